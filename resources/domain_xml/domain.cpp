@@ -294,6 +294,7 @@ void add_cdroms(xml_node domain, const std::vector<std::string>& paths) {
     const std::string bus = is_q35 || free_target(devices, "ide").empty() ? "sata" : "ide";
     xml_node disk =
         add_disk(devices, "cdrom", "raw", path, next_target(devices, bus, "cdrom"), bus);
+    if (path.empty()) disk.remove_child("source");
     disk.append_child("readonly");
     add_child(disk, "boot", {{"order", std::to_string(++last)}});
   }

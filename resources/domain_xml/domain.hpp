@@ -41,7 +41,7 @@ struct DomainInput {
   std::optional<CephLogin> ceph{};     // With it, the paths of the disks are "POOL/IMAGE".
   std::vector<BackingFile> backing{};  // The files below `disk_path`, nearest first.
   MachineTypes machine_types{};        // If empty, the template's machine type stays.
-  std::vector<std::string> cdroms{};   // The paths of VmSettings::cdroms.
+  std::vector<std::string> cdroms{};   // The paths of VmSettings::cdroms; "" is an empty drive.
   std::string firmware_monitor{};      // See add_firmware_disk().
 };
 

@@ -42,6 +42,15 @@ void copy_disk_sources(xml_node devices, xml_node destination) {
       throw std::invalid_argument("the VM's disk " + std::string(target_of(disk)) +
                                   " is missing from its definition on the destination");
     }
+    // A running guest neither gains nor loses the medium of a CD-ROM drive.
+    const std::string medium = disk.child("source").attribute("file").value();
+    if (has_value(disk, "device", "cdrom") && has_value(disk, "type", "file")) {
+      if (medium.empty()) continue;
+      if (!other.child("source")) {
+        throw std::invalid_argument("the destination lacks the ISO image " + medium +
+                                    "; import it again, or restart the VM");
+      }
+    }
     replace_child(disk, other, "source");
     set_attribute(disk, "type", other.attribute("type").value());
     replace_child(disk, other, "backingStore");

@@ -155,7 +155,15 @@ std::string other_image(const PlacementRequest& request, const HostView& host) {
 // Returns why the instance's disks do not fit on the host.
 Reason space_problem(const PlacementRequest& request, const CapacityLedger& ledger,
                      const FreeCapacity& capacity) {
-  return disk_space_problem(capacity, ledger.disk_needed(*request.instance, capacity.host->id));
+  const HostView& host = *capacity.host;
+  std::uint64_t bytes = ledger.disk_needed(*request.instance, host.id);
+  if (const auto data =
+          request.live_from ? ledger.data_to_migrate(*request.instance, host.id) : 0) {
+    // A migration is canceled when its destination reports no free space, and a host rounds that
+    // figure down by up to this much.
+    bytes += data + std::min<std::uint64_t>(host.capacity.disk_total_bytes / 256, 1 << 30);
+  }
+  return disk_space_problem(capacity, bytes);
 }
 
 // Builds the sentence that names every host and what it lacks.
@@ -282,6 +290,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
                seen.host == migrate->to && seen.name == command.action.instance;
       });
       if (!there) take(migrate->to, migrate->instance);
+      take_disk_space(migrate->to, data_to_migrate(migrate->instance, migrate->to));
     }
   }
   if (!cluster.disk_records.empty()) reserve_for_promotions(cluster, index);
@@ -293,6 +302,7 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
     for (const Instance& instance : desired.instances) {
       if (!needs_standby_host(instance) || cluster.stopped.contains(instance.name)) continue;
       const DiskRecord& record = records_.of(instance);
+      reserve_unreported_replica(instance, record);
       // A VM that is to leave its host may need that memory for its live migration.
       const HostView* primary = index.host(record.host);
       const bool leaves =
@@ -310,6 +320,17 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
         reserve_for_promotion(host, instance);
       }
     }
+  }
+}
+
+// The host sets the space aside itself once it has created the replica.
+void CapacityLedger::reserve_unreported_replica(const Instance& instance,
+                                                const DiskRecord& record) {
+  const RecordedReplica* planned = syncing_replica(record.replication);
+  if (!planned || find_replica(index_, instance.name, *planned)) return;
+  for (const Observed* seen : index_.observed(instance.name)) {
+    if (seen->host == record.host && seen->presence == Presence::present)
+      take_disk_space(planned->host, space_for_replica(instance, seen->primary.layout));
   }
 }
 
@@ -369,13 +390,7 @@ std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId h
 }
 
 std::uint64_t CapacityLedger::disk_needed(const Instance& instance, HostId host) const {
-  std::uint64_t bytes = declared_disk_bytes(instance);
-  if (std::ranges::any_of(instance.volumes, [](const auto& one) { return one.second.thin; })) {
-    for (const Observed* seen : index_.observed(instance.name)) {
-      if (seen->presence == Presence::present)
-        bytes = std::max(bytes, seen->primary.layout.used_bytes);
-    }
-  }
+  const std::uint64_t bytes = declared_disk_bytes(instance);
   if (bytes == 0 || !storage_traits(instance.disk).copied_on_migration) return 0;
   const auto has_disk = [&](const Observed* seen) { return seen->host == host && seen->overlay; };
   const bool has_space = std::ranges::any_of(index_.observed(instance.name), has_disk) ||
@@ -383,11 +398,28 @@ std::uint64_t CapacityLedger::disk_needed(const Instance& instance, HostId host)
   return has_space ? 0 : bytes;
 }
 
+std::uint64_t CapacityLedger::data_to_migrate(const Instance& instance, HostId host) const {
+  std::uint64_t all = 0, arrived = 0;
+  for (const Observed* seen : index_.observed(instance.name)) {
+    if (seen->presence != Presence::present) continue;
+    const std::uint64_t bytes = thin_data_bytes(instance, seen->primary.layout);
+    if (seen->host == host) arrived = bytes;
+    if (seen->arrival == Arrival::no) all = std::max(all, bytes);
+  }
+  if (all <= arrived || replica_on(records_.of(instance).replication, host)) return 0;
+  return all - arrived;
+}
+
+void CapacityLedger::take_disk_space(HostId id, std::uint64_t bytes) {
+  if (FreeCapacity* capacity = of(id))
+    capacity->disk_free_bytes -= std::min(capacity->disk_free_bytes, bytes);
+}
+
 void CapacityLedger::take(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   capacity->take(instance.memory_kib, instance.vcpus);
-  capacity->disk_free_bytes -= std::min(capacity->disk_free_bytes, disk_needed(instance, id));
+  take_disk_space(id, disk_needed(instance, id));
   affinity_.put(id, instance);
 }
 
@@ -417,14 +449,20 @@ void CapacityLedger::forget_kept() {
   }
 }
 
+Reason iso_problem(const HostView& host, const Instance& instance, const HostView* live_from) {
+  for (const std::string& iso : instance.cdroms) {
+    if (live_from && !live_from->images.contains(iso)) continue;
+    if (Reason problem = image_problem(host, iso); !problem.empty()) return problem;
+  }
+  return {};
+}
+
 Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
   const HostView& host = *capacity.host;
   // Copying the image would not help a host that lacks something else.
-  const bool may_run = state_problem(host).empty() && requirement_problem(host, instance).empty();
+  const bool may_run = state_problem(host).empty() && name_problem(host, instance).empty() &&
+                       requirement_problem(host, instance).empty();
   Reason problem = may_run ? image_problem(host, instance.image) : Reason{};
-  for (const std::string& iso : instance.cdroms) {
-    if (may_run && problem.empty()) problem = image_problem(host, iso);
-  }
   if (!problem.empty()) return problem;
   return cannot_take_with_image(capacity, instance, beside_kept);
 }
@@ -435,6 +473,7 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
   if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
   if (Reason problem = ineligible(network_problem(host, instance)); !problem.empty())
     return problem;
+  if (Reason problem = ineligible(name_problem(host, instance)); !problem.empty()) return problem;
   if (Reason problem = requirement_problem(host, instance); !problem.empty()) return problem;
   return capacity_problem(capacity, instance, beside_kept);
 }
@@ -485,9 +524,14 @@ std::string next_image_to_copy(const HostView& host, const Instance& instance) {
   return {};
 }
 
+std::string name_problem(const HostView& host, const Instance& instance) {
+  if (!std::ranges::binary_search(host.foreign_vms, instance.name.value)) return {};
+  return "has a libvirt VM named " + instance.name.value + " that Cierzo does not manage";
+}
+
 bool could_ever_take(const HostView& host, const Instance& instance) {
   return state_problem(host).empty() && network_problem(host, instance).empty() &&
-         requirement_problem(host, instance).empty() &&
+         name_problem(host, instance).empty() && requirement_problem(host, instance).empty() &&
          instance.memory_kib <= host.capacity.memory_total_kib &&
          instance.vcpus <= host.capacity.cpus_total;
 }
@@ -551,6 +595,7 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
   if (why.empty()) {
     why = cannot_take(returns ? for_return(capacity) : capacity, instance, request.beside_kept);
   }
+  if (why.empty() && request.needs_isos) why = iso_problem(host, instance, request.live_from);
   if (why.empty()) why = ineligible(other_image(request, host));
   if (!why.empty()) return why;
   why.text = ledger.affinity().against(instance, host.id);

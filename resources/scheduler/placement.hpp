@@ -58,6 +58,9 @@ class CapacityLedger {
   // The space that a new VM of the instance takes on the host: its declared sizes, or nothing if
   // the host already has its disk or a replica, or does not store that kind.
   [[nodiscard]] std::uint64_t disk_needed(const Instance& instance, HostId host) const;
+  // The thin_data_bytes() that a live migration has yet to copy to the host.
+  [[nodiscard]] std::uint64_t data_to_migrate(const Instance& instance, HostId host) const;
+  void take_disk_space(HostId id, std::uint64_t bytes);
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Undoes take().
   // Keeps the instance's memory and vCPUs free on the host of its replica. A VM that starts on its
@@ -81,6 +84,7 @@ class CapacityLedger {
   };
 
   void reserve_for_promotions(const ClusterState& cluster, const StateIndex& index);
+  void reserve_unreported_replica(const Instance& instance, const DiskRecord& record);
 
   const StateIndex& index_;
   Affinity affinity_;
@@ -103,6 +107,7 @@ struct PlacementRequest {
   const HostView* live_from = nullptr;                  // The source of a live migration.
   bool beside_kept = false;                             // It must not use kept capacity.
   std::optional<HostId> only{};                         // No other is eligible.
+  bool needs_isos = true;                               // See iso_problem().
 };
 
 struct Placement {
@@ -135,7 +140,13 @@ struct Placement {
 // True when the host could run the instance if it were empty and had the image.
 [[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);
 
-// Returns why the host cannot run the instance now; empty if it can. The pool is ignored.
+// Returns why the host cannot provide one of the instance's ISO images; empty if it has all. A live
+// migration needs only those that its source, `live_from`, has.
+[[nodiscard]] Reason iso_problem(const HostView& host, const Instance& instance,
+                                 const HostView* live_from = nullptr);
+
+// Returns why the host cannot run the instance now; empty if it can. The pool is ignored, and so
+// are the ISO images, because a VM can run with an empty drive.
 [[nodiscard]] Reason cannot_take(const FreeCapacity& capacity, const Instance& instance,
                                  bool beside_kept = false);
 
@@ -181,5 +192,8 @@ struct Placement {
 
 // Returns the instance's failed starts on that host, or nullptr.
 [[nodiscard]] const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host);
+
+// Returns why the host's hypervisor would refuse the instance's name, or an empty string.
+[[nodiscard]] std::string name_problem(const HostView& host, const Instance& instance);
 
 }  // namespace cierzo

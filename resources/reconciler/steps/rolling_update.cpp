@@ -128,6 +128,7 @@ std::string restart_obstacle(Context& ctx, const Subject& s) {
   std::string why = obstacle_besides_image(ctx, s);
   if (!why.empty()) return why;
   why = cannot_take(capacity_without(ctx, *s.vm), s.instance).text;
+  if (why.empty()) why = iso_problem(*ctx.index.host(s.vm->host), s.instance).text;
   return why.empty() ? why : ctx.index.host_name(s.vm->host) + " " + why;
 }
 

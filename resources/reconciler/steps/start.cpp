@@ -123,6 +123,23 @@ std::string older_disk_advice(const Context& ctx, const Subject& s, const Observ
          ", without anything that was written since: agentctl disk abandon " + s.name.value;
 }
 
+// Returns the text to append to the reason of a start on this host; usually empty.
+std::string empty_drive_note(const HostView& host, const Instance& instance) {
+  const Reason lack = iso_problem(host, instance);
+  return lack.empty() ? "" : "; a CD-ROM drive stays empty, as " + host.name + " " + lack.text;
+}
+
+// True when a placement must not wait for the ISO images: the instance has been in service, needs
+// no installation, and has lost its host or cannot get them.
+bool may_go_without_isos(Context& ctx, ImageDistribution& images, const Subject& s) {
+  const DiskRecord& record = ctx.record(s);
+  const bool keeps_disk = storage_traits(s.instance.disk).survives_host_loss && !record.abandoned;
+  if (s.instance.cdroms.empty() || (s.instance.image == blank_image && !keeps_disk)) return false;
+  const auto has_source = [&](const std::string& iso) { return images.has_source(iso); };
+  return s.copies.lost_seen ||
+         (record.host != HostId{} && !std::ranges::all_of(s.instance.cdroms, has_source));
+}
+
 Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   const FreeCapacity capacity = for_return(*ctx.ledger().of(disk.host));
   const std::string& host = capacity.host->name;
@@ -134,6 +151,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
                         ", which must start first");
   }
   if (why.empty()) why = ctx.ledger().storage_problem(s.instance, *capacity.host);
+  if (why.empty() && disk.disk_unused) why = iso_problem(*capacity.host, s.instance);
   if (!pool_rank(s.instance, *capacity.host))
     why = {ReasonCode::no_eligible_host, "is not in its pool"};
   if (!why.empty()) {
@@ -155,6 +173,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   } else if (disk.start.count > 0) {
     reason = "the last start failed: " + brief(disk.start.error);
   }
+  reason += empty_drive_note(*capacity.host, s.instance);
   StartVm start{s.instance, {}};
   start.replaces = storage_traits(s.instance.disk).redundant && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
@@ -211,6 +230,8 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   if (const Decision decision = await_image_reports(ctx, s)) return decision;
   PlacementRequest request = placement_request(ctx, s);
   if (old_disk) request.avoid = request.home = old_disk->host;
+  if (may_go_without_isos(ctx, images, s))
+    request.needs_isos = place(request, ctx.ledger()).host != nullptr;
   const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);
   request.beside_kept = claimant != nullptr;
   Placement placement = place(request, ctx.ledger());
@@ -239,6 +260,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   std::string reason = replacement_reason(ctx, s, old_disk);
   const bool replaces = !reason.empty();
   if (!replaces) reason = first_start_reason(ctx, s, failure);
+  reason += empty_drive_note(host, s.instance);
   const StorageTraits storage = storage_traits(s.instance.disk);
   const bool new_disk =
       storage.survives_host_loss ? storage.managed && ctx.record(s).abandoned : replaces;

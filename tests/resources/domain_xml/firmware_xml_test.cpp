@@ -109,6 +109,12 @@ TEST_F(FirmwareXml, vnc_replaces_every_server_on_the_network) {
             "/vnc.sock");
 }
 
+TEST_F(FirmwareXml, a_missing_iso_image_leaves_an_empty_drive) {
+  input_.cdroms = {""};
+  EXPECT_TRUE(has("device=\"cdrom\""));
+  EXPECT_FALSE(has("file=\"\""));
+}
+
 TEST_F(FirmwareXml, the_disk_boots_before_the_iso_images) {
   input_.cdroms = {"/images/setup.iso", "/images/drivers.iso"};
   use_template("<boot dev='cdrom'/>");

@@ -1,4 +1,5 @@
-"""The installation from an ISO image onto a blank disk. Only one host has that image at first."""
+"""The installation from an ISO image onto a blank disk. One host has that image at first, and
+none at the failover."""
 
 import json
 
@@ -17,6 +18,12 @@ def cluster_without_images():
         yield created
 
 
+def has_installer(vm):
+    """True if a host has the ISO image. The row of a failed copy has no digest."""
+    rows = json.loads(vm.agentctl("--output", "json", "images"))["images"]
+    return any(row["image"] == disks.INSTALLER and row.get("sha256") for row in rows)
+
+
 @pytest.mark.parametrize("kind, number", [("bios", 3), ("uefi", 4)])
 def test_an_installed_system_boots_migrates_and_fails_over(cluster, kind, number):
     imported = cluster.agentctl(cluster.host(1), "--output", "json", "image", "import",
@@ -30,7 +37,11 @@ def test_an_installed_system_boots_migrates_and_fails_over(cluster, kind, number
     vm.wait_until_in_sync()
     for one in (place, disks.FILE):
         disks.write(vm.address, one, "installed")
+    for host in cluster.hosts:
+        (samples.images_of(host) / disks.INSTALLER).unlink(missing_ok=True)
+    cluster.wait_until(lambda: not has_installer(vm), 30, "no host reports the ISO image")
     vm.cut_power()
+    assert "a CD-ROM drive stays empty" in vm.agentctl("events")
     vm.apply(cdrom=None)
     assert [disks.read(vm.address, one) for one in (place, disks.FILE)] == ["installed"] * 2
     vm.agentctl("delete", kind, "--yes")

@@ -139,10 +139,11 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
   } else {
     std::string why;
     for (const HostView* host : sources(image).hosts) {
-      const std::string lacks =
+      std::string lacks =
           pool_rank(s.instance, *host)
               ? cannot_take(*ctx_.ledger().of(host->id), s.instance, request.beside_kept).text
               : "is not in its pool";
+      if (lacks.empty()) lacks = iso_problem(*host, s.instance).text;
       why += (why.empty() ? "" : "; ") + host->name + " " + lacks;
       if (why.size() > brief_line_bytes) break;
     }
@@ -174,11 +175,16 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
 
 Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to) {
   const FreeCapacity capacity = for_return(*ctx_.ledger().of(to.id));
-  const bool lacks_only_image =
-      cannot_take(capacity, s.instance).code == ReasonCode::image_missing &&
-      cannot_take_with_image(capacity, s.instance).empty() && !to.maintenance &&
-      pool_rank(s.instance, to) && ctx_.ledger().storage_problem(s.instance, to).empty();
   const std::string image = next_image_to_copy(to, s.instance);
+  Reason lack = cannot_take(capacity, s.instance);
+  // A VM that has been in service waits for no ISO image after a host loss or a failed transfer.
+  const bool is_urgent = ctx_.record(s).host != HostId{} &&
+                         (s.copies.lost_seen || has_transfer_failed(ctx_, s, image, to));
+  if (lack.empty() && !is_urgent) lack = iso_problem(to, s.instance);
+  const bool lacks_only_image = lack.code == ReasonCode::image_missing &&
+                                cannot_take_with_image(capacity, s.instance).empty() &&
+                                !to.maintenance && pool_rank(s.instance, to) &&
+                                ctx_.ledger().storage_problem(s.instance, to).empty();
   if (!lacks_only_image || image.empty()) return Decision::pass();
   const auto delay = check_transfer(image, to);
   if (!delay) return transfer(s, image, to, "needed to start " + s.name.value + " there");
