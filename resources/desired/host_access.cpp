@@ -9,6 +9,8 @@
 namespace cierzo {
 namespace {
 
+const std::string import_key_prefix = "import ";
+
 // The files beside an image, such as its sidecar, must not be named as images.
 bool has_image_suffix(const std::string& path) {
   return path.ends_with(".qcow2") || path.ends_with(".raw") || path.ends_with(".img");
@@ -32,9 +34,10 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
   const std::string& image = instance.image;
   const bool is_written = !storage_traits(instance.disk).managed;
   const std::string path = image.starts_with('/') ? image : allowed.images + "/" + image;
-  // It has the secrets of the VM that it was copied from.
-  if (image.find("-imported") != image.npos)
-    found.emplace("imported " + image, "the imported disk " + image);
+  if (is_imported_image(image)) {
+    found.emplace(import_key_prefix + "image " + image,
+                  "the image " + image + ", which has the data of an imported VM");
+  }
   const bool is_name = image.find_first_of(std::string("/\0", 2)) == image.npos;
   if (image.empty() ||
       (has_image_suffix(image) &&
@@ -49,7 +52,7 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
   HostAccess found;
   const TemplateAllowances for_templates{
       [&](const std::string& path) {
-        return (path.ends_with(".iso") || has_image_suffix(path)) &&
+        return (path.ends_with(".iso") || has_image_suffix(path)) && !is_imported_image(path) &&
                is_in_allowed_directory(path, allowed, false);
       },
       allowed.bridges};
@@ -73,13 +76,22 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
   std::ranges::for_each(desired.instances, add);
   for (const auto& [name, instance] : desired.surplus) add(instance);
   if (const std::string& original = desired.resource->imported_from; !original.empty())
-    found.emplace(
-        "original " + original,
-        (has_original_vm(*desired.resource) ? "the libvirt VM " : "the file ") + original);
+    found.emplace(import_key_prefix + "source " + original,
+                  (has_original_vm(*desired.resource) ? "the libvirt VM " : "the file ") +
+                      original + " as the source of an import");
   return found;
 }
 
 }  // namespace
+
+bool is_imported_image(const std::string& image) {
+  return image.find(imported_image_mark, image.rfind('/') + 1) != image.npos;
+}
+
+bool is_only_import(const HostAccess& access) {
+  return std::ranges::all_of(
+      access, [](const auto& one) { return one.first.starts_with(import_key_prefix); });
+}
 
 HostAccess find_host_access(const DesiredResource& desired, const DesiredResource* stored,
                             const OperatorAllowances& allowed) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "resources/model/cluster_state.hpp"
@@ -18,8 +19,19 @@ struct OperatorAllowances {
   std::set<std::string> bridges{};         // Those of the guest networks.
 };
 
+// The boot disk of an imported VM becomes an image, which has that VM's secrets. An import stores
+// it only under a name that contains this text, and only an admin may give a VM such an image.
+// Unlike a record in the catalog, the name holds before the import, and in a restore on another
+// cluster.
+inline constexpr std::string_view imported_image_mark = "-imported";
+// `image` is a name or a path.
+[[nodiscard]] bool is_imported_image(const std::string& image);
+
 // Maps a key that identifies each access exactly to its description, such as "the image /etc/x".
 using HostAccess = std::map<std::string, std::string>;
+
+// True if all of them only name the image or the source of an import. None of those makes root.
+[[nodiscard]] bool is_only_import(const HostAccess& access);
 
 // Returns the accesses of `desired` that `stored` does not have. `stored` may be null.
 [[nodiscard]] HostAccess find_host_access(const DesiredResource& desired,

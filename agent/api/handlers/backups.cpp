@@ -71,11 +71,12 @@ jobs::Task make_query(jobs::Kind kind, const backup::Repository& repository,
                       const std::string& request_id, const BackupRequest& request = {}) {
   jobs::Task task;
   task.set_id(sha256_of({request_id, kind_name(kind), repository.url(), repository.password(),
-                         request.resource(), request.id()})
+                         request.resource(), request.instance(), request.id()})
                   .substr(0, 32));
   task.set_kind(kind);
   *task.mutable_repository() = repository;
   task.set_resource(request.resource());
+  task.set_only_instance(request.instance());
   task.set_backup(request.id());
   return task;
 }
@@ -145,6 +146,7 @@ void add_rows(const Leader& leader, const std::string& repository, const jobs::S
     row.set_cluster(listed.cluster());
     row.set_origin(listed.origin());
     row.set_manual(listed.manual());
+    row.set_only_instance(listed.only_instance());
     const auto history = histories.find(listed.resource());
     row.set_predecessor(!row.other_cluster() && history != histories.end() &&
                         history->second.lineage() != listed.lineage());
@@ -159,6 +161,7 @@ jobs::Job job_of(const Call& call, const Leader& leader, jobs::Kind kind,
   jobs::Job job = leader.backups().make_job(sha256_of({seed, kind_name(kind), request.resource()}),
                                             kind, request.resource(), repository);
   job.set_user(call.request.user);
+  job.set_only_instance(request.instance());
   return job;
 }
 
@@ -257,6 +260,12 @@ std::vector<InstanceName> saved_instances(const backup::Listed& listed,
   return names;
 }
 
+// Instances with empty disks could overwrite the restored one, or the backups that they still need.
+std::string describe_partial_restore(const std::string& resource) {
+  return resource + " stays stopped; restore its other instances, and then run: agentctl start " +
+         resource;
+}
+
 bool has_run(const ClusterState& cluster, const DesiredResource& desired) {
   const StateIndex index(cluster);
   return std::ranges::any_of(desired.instances, [&](const Instance& instance) {
@@ -267,17 +276,11 @@ bool has_run(const ClusterState& cluster, const DesiredResource& desired) {
   });
 }
 
-// Returns a hint if `name` is an instance, a role or a seat, or else an empty string.
-std::string whole_resource_hint(const Leader& leader, const std::string& name) {
-  const auto& resources = leader.desired().resources();
-  if (resources.contains(ResourceName{name})) return {};
-  std::string owner = name.substr(0, name.find('/'));
-  for (const auto& [resource, desired] : resources) {
-    if (find_instance(desired, name)) owner = resource.value;
-  }
-  if (owner.empty() || owner == name) return {};
-  return "only whole resources are restored; to get the data of " + name +
-         ", restore a copy: agentctl backup restore " + owner + " --as NAME --first-address IP";
+// Returns a hint if `name` is a role or a seat, or else an empty string.
+std::string single_instance_hint(const std::string& name) {
+  const std::size_t slash = name.find('/');
+  if (slash == name.npos) return {};
+  return "name a resource or one of its instances; see: agentctl status " + name.substr(0, slash);
 }
 
 // Returns "the address A is used by B" for a static address of `restored` that another resource
@@ -337,12 +340,14 @@ std::optional<ApiResponse> refuse_host_access(const Call& call, const BackupRequ
   const std::string digest = sha256(keys).substr(0, 16);
   const bool is_admin = call.request.identity.role == Role::admin;
   if (access.empty() || (is_admin && request.accept() == digest)) return std::nullopt;
-  return failure(
-      is_admin ? 409 : 403,
-      "backup " + id + " uses files, devices or programs of the hosts; nothing was changed",
-      is_admin ? "if you trust all of that as you trust root, add: --accept " + digest
-               : "ask an admin to restore it",
-      uses);
+  const bool is_import = is_only_import(access);
+  const std::string what = is_import ? " is of an imported VM, which needs an admin's consent"
+                                     : " uses files, devices or programs of the hosts";
+  const std::string condition = is_import ? "if that import belongs to this resource"
+                                          : "if you trust all of that as you trust root";
+  return failure(is_admin ? 409 : 403, "backup " + id + what + "; nothing was changed",
+                 is_admin ? condition + ", add: --accept " + digest : "ask an admin to restore it",
+                 uses);
 }
 
 void restore_into(const Call& call, Leader& leader, const BackupRequest& request,
@@ -352,9 +357,12 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   const bool is_copy = name != request.resource();
   const bool moves = !request.addresses().empty() || !request.first_address().empty();
   // The advice names the backup, because following it may make a newer one.
-  const std::string command = "agentctl backup restore " + request.resource() + " --repo " +
-                              answer.backups(0).repository() + " --id " + listed.id();
-  const std::string elsewhere = "to restore a copy: " + command + " --as NAME --first-address IP";
+  const std::string& only = request.instance();
+  const std::string restore = "agentctl backup restore ";
+  const std::string which = " --repo " + answer.backups(0).repository() + " --id " + listed.id();
+  const std::string command = restore + (only.empty() ? request.resource() : only) + which;
+  const std::string elsewhere = "to restore a copy: " + restore + request.resource() + which +
+                                " --as NAME --first-address IP";
   jobs::Job job = job_of(call, leader, jobs::RESTORE, request, answer.backups(0).repository());
   if (leader.jobs().records().contains(job.id()))
     return submit_backup_job(call, leader, job, answer);
@@ -376,7 +384,14 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
                                    describe_cluster(listed.cluster(), listed.origin()),
                                {}, "to restore that, use --id " + listed.id()));
   }
-  const RestorePlan plan = plan_restore(source, target, saved_instances(listed, names), is_new);
+  std::vector<InstanceName> saved = saved_instances(listed, names);
+  if (!only.empty() && std::ranges::count(saved, only, &InstanceName::value) == 0) {
+    return call.answer(refused("backup " + listed.id() + " has no disks of " + only + ", only of " +
+                                   manifests::join(saved, ", ", &InstanceName::value),
+                               {}, "see: agentctl backup list " + only));
+  }
+  if (!only.empty()) saved = {InstanceName{only}};
+  const RestorePlan plan = plan_restore(source, target, saved, is_new, !only.empty());
   if (!plan.refusal.empty()) {
     const bool has_remedy = !plan.remedy.empty() && !is_copy;
     return call.answer(refused(
@@ -386,11 +401,16 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   job.set_resource(name);
   job.set_source(request.resource());
   job.set_backup(listed.id());
-  job.set_start(is_new && describe_expiry(*target.resource, leader.wall_seconds()).empty());
+  const bool is_partial = !only.empty() || !listed.only_instance().empty();
+  if (is_new && is_partial) answer.add_warnings(describe_partial_restore(name));
+  job.set_start(is_new && !is_partial &&
+                describe_expiry(*target.resource, leader.wall_seconds()).empty());
   for (const std::string& one : listed.instances()) {
+    const std::string instance = value_or(names, {one}, {one}).value;
+    if (!includes_instance(job, instance)) continue;
     backup::Part& part = *job.add_parts();
     part.set_source(one);
-    part.set_instance(value_or(names, {one}, {one}).value);
+    part.set_instance(instance);
     part.set_volumes_only(plan.volumes_only.contains({part.instance()}));
     part.set_disk_id(call.host.random_id().substr(0, 8));
   }
@@ -472,10 +492,23 @@ void list_backups(const Call& call, Leader& leader, const BackupRequest& request
 }
 
 void create_backup(const Call& call, Leader& leader, const BackupRequest& request) {
-  if (!lacks_dry_run(call, request) || !find_backed_up(call, leader, request.resource())) return;
+  if (!lacks_dry_run(call, request)) return;
+  const DesiredResource* desired = find_backed_up(call, leader, request.resource());
+  if (desired == nullptr) return;
+  const std::string& only = request.instance();
+  if (!only.empty() && !find_instance(*desired, only)) {
+    return call.answer(not_found(request.resource() + " has no instance " + only,
+                                 "see: agentctl status " + request.resource()));
+  }
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   jobs::Job job = job_of(call, leader, jobs::BACKUP, request, repository->name());
+  // The only instance that is backed up stands for its resource.
+  const std::set<RoleName> roles = desired->resource->backup.value_or(BackupPolicy{}).roles;
+  const auto is_as_usual = [&](const Instance& one) {
+    return is_backed_up(one, roles) == (one.name.value == only);
+  };
+  if (std::ranges::all_of(desired->instances, is_as_usual)) job.clear_only_instance();
   if (request.full()) job.set_full_reason("that was requested");
   submit_backup_job(call, leader, job);
 }
@@ -496,12 +529,17 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
+  const bool is_in_place = request.name().empty() && leader.desired().find({request.resource()});
+  if (!request.instance().empty() && !is_in_place) {
+    return call.answer(
+        refused("one instance can be restored only into its own resource", {},
+                "a copy has all instances, so name the resource instead: " + request.resource()));
+  }
   const auto found = await_query(
       call, leader, make_query(jobs::INSPECT, *repository, request.request_id(), request));
   if (!found) return;
   if (found->state() != jobs::SUCCEEDED) {
-    return call.answer(
-        refused(found->message(), {}, whole_resource_hint(leader, request.resource())));
+    return call.answer(refused(found->message(), {}, single_instance_hint(request.resource())));
   }
   std::string error;
   const auto stored = from_declaration(found->declaration(), error);
@@ -549,6 +587,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
     answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
   append(*answer.mutable_warnings(),
          plan_restore(source, source, saved_instances(listed, names), true).left_out);
+  if (!listed.only_instance().empty())
+    answer.add_warnings(describe_partial_restore(resource.name.value));
   answer.set_created(true);
   answer.set_message(answer.message() + " will be restored as the new resource " +
                      resource.name.value + " with the addresses " +
@@ -591,6 +631,7 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   const ClusterState cluster = leader.cluster();
   const DesiredResource* desired = find_declared(cluster, name);
   if (name.empty()) return call.answer(usage("the request needs a resource"));
+  if (!request.instance().empty()) return call.answer(usage("pruning takes no `instance`"));
   if (request.id().empty() && desired == nullptr) {
     return call.answer(not_found("there is no resource " + name,
                                  "to delete a backup of a deleted resource, add --id ID"));

@@ -14,6 +14,7 @@
 #include "manifests/print.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/common/units.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/domain_xml/import/addressing.hpp"
 #include "resources/os/files.hpp"
 #include "resources/schema/network/interfaces.hpp"
@@ -138,7 +139,7 @@ AddressingOptions addressing_options(const ImportOptions& options) {
 
 std::vector<NetworkConfig> guest_networks(const api::LocalHostView& host) {
   std::vector<NetworkConfig> networks;
-  for (const api::GuestNetworkRow& row : host.networks()) {
+  for (const api::NetworkRow& row : host.networks()) {
     NetworkConfig& network = networks.emplace_back();
     network.name = row.name();
     network.cidr = row.cidr();
@@ -175,6 +176,10 @@ Volumes measure_volumes(const Original& original, const ImageImporter& importer,
 
 Original find_source(const api::LocalHostView& host, const std::string& source,
                      const ImageImporter& importer) {
+  if (manifests::to_lowercase(source).ends_with(".ovf")) {
+    throw Refusal{exit_failed, source + " is only the descriptor of an appliance",
+                  "pack it with its files, and import that: tar -cf NAME.ova *.ovf *.mf *.vmdk*"};
+  }
   // The name of a domain cannot contain a slash.
   if (source.find('/') != source.npos || manifests::to_lowercase(source).ends_with(".ova"))
     return open_appliance(source, importer);
@@ -209,7 +214,7 @@ api::ImportView adopt_source(Context& context, const ImportOptions& options,
   adoption.source =
       original.archive ? std::filesystem::canonical(options.source).string() : original.uuid;
   adoption.name = options.name.empty() ? resource_name_for(original.name) : options.name;
-  adoption.image = adoption.name + "-imported.qcow2";
+  adoption.image = adoption.name + std::string(imported_image_mark) + ".qcow2";
   adoption.template_file = std::filesystem::absolute(
       options.template_file.empty() ? adoption.name + ".template.xml" : options.template_file);
   adoption.interfaces = choose_interfaces(original, guest_networks(host), addressing);

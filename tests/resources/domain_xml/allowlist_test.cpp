@@ -103,6 +103,20 @@ TEST(Allowlist, AdmitsImagesOnlyFromTheAllowedDirectories) {
   EXPECT_TRUE(with("a.qcow2", Disk::shared)) << "the guest would write to everybody's image";
 }
 
+TEST(Allowlist, TheImageOfAnImportedVmNeedsAnAdminWhereverItIsNamed) {
+  EXPECT_FALSE(needs_admin(resource_with(cdrom_of("/images/wiki.qcow2"))));
+  const DesiredResource as_cdrom = resource_with(cdrom_of("/images/wiki-imported.qcow2"));
+  EXPECT_TRUE(needs_admin(as_cdrom));
+  EXPECT_TRUE(needs_admin(resource_with(cdrom_of("/images/wiki&#45;imported.qcow2"))));
+  EXPECT_FALSE(is_only_import(find_host_access(as_cdrom, nullptr, allowed)));
+  for (const char* image : {"wiki-imported.qcow2", "/images/wiki-imported-2.qcow2"}) {
+    DesiredResource desired = resource_with("");
+    desired.instances[0].image = image;
+    EXPECT_TRUE(needs_admin(desired)) << image;
+    EXPECT_TRUE(is_only_import(find_host_access(desired, nullptr, allowed))) << image;
+  }
+}
+
 TEST(Allowlist, AStoredTemplateExcusesOnlyItself) {
   const DesiredResource stored = resource_with(cdrom_of("/srv/a.iso"));
   EXPECT_TRUE(find_host_access(stored, &stored, allowed).empty());
