@@ -3,9 +3,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <iterator>
 #include <pugixml.hpp>
 #include <set>
 #include <string_view>
+#include <tuple>
 
 #include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
@@ -32,6 +34,7 @@ enum OvfDevice {
   ovf_logical_disk = 31,
 };
 constexpr std::size_t appliance_disks_max = 17;  // The root disk and 16 volumes.
+constexpr int vmware_targets_max = 7;            // Guests take the ID 7 for the controller's own.
 
 struct OvfError {
   std::ptrdiff_t offset;
@@ -126,7 +129,7 @@ class OvfReader {
     add_child(devices(), "graphics", {{"type", "vnc"}});
     add_child(devices().append_child("video"), "model", {{"type", "vga"}});
     add_child(devices(), "memballoon", {{"model", "none"}});
-    if (ovf_child(ovf_child(system_, "ProductSection"), "Property"))
+    if (!properties().empty())
       warn("its OVF properties are not passed to the guest; set them up on its console");
     appliance_.xml = printed(domain_);
     return appliance_;
@@ -149,6 +152,21 @@ class OvfReader {
   }
   bool has_vmware_setting(const std::string& key, const char* value) const {
     return ovf_attribute(find_ovf(hardware_, "Config", "key", key), "value") == value;
+  }
+
+  std::vector<xml_node> properties() const {
+    std::vector<xml_node> found;
+    for (const xml_node section : ovf_children(system_, "ProductSection"))
+      std::ranges::copy(ovf_children(section, "Property"), std::back_inserter(found));
+    return found;
+  }
+  // Replaces "${KEY}" by the default value of that property.
+  std::string expanded(const std::string& text) const {
+    for (const xml_node property : properties()) {
+      if (text == "${" + ovf_attribute(property, "key") + "}")
+        return ovf_attribute(property, "value");
+    }
+    return text;
   }
 
   // Takes the devices of the default configuration, such as "small".
@@ -216,19 +234,21 @@ class OvfReader {
     if (reference.empty()) {
       const std::string unit = ovf_attribute(disk, "capacityAllocationUnits");
       const std::uint64_t bytes =
-          ovf_bytes(disk, ovf_attribute(disk, "capacity"), unit.empty() ? "byte" : unit);
+          ovf_bytes(disk, expanded(ovf_attribute(disk, "capacity")), unit.empty() ? "byte" : unit);
       return {{}, (bytes + 511) / 512 * 512};
     }
     const xml_node file = find_ovf(ovf_child(envelope_, "References"), "File", "id", reference);
     if (!file) reject_ovf(is_file ? item : disk, "its file is not among the References");
-    if (!ovf_attribute(file, "chunkSize").empty())
-      reject_ovf(file, "the disk is split into chunks; export the VM without a chunk size");
     std::string name = ovf_attribute(file, "href");
     if (name.starts_with("./")) name.erase(0, 2);
-    if (name.empty() || name.starts_with('.') || name.find_first_of("/\\:") != name.npos ||
+    if (name.empty() || name.starts_with('.') || name.starts_with('/') ||
+        name.find("/.") != name.npos || name.find_first_of("\\:") != name.npos ||
         name != strip_control_characters(name) || std::ranges::any_of(name, manifests::is_control))
-      reject_ovf(file, "href must be the name of a file in the archive, and no path or URL");
+      reject_ovf(file,
+                 "href must be the name of a file in the archive, and no URL or path outside it");
     if (!files_.insert(name).second) reject_ovf(item, "two disks have the same file");
+    appliance_.file_bytes[name] =
+        manifests::parse_number<std::uint64_t>(ovf_attribute(file, "size")).value_or(0);
     return {name};
   }
 
@@ -255,7 +275,9 @@ class OvfReader {
     if (is_ide) {
       set_attribute(domain_.child("os").child("type"), "machine", "pc");
     } else if (!model.empty()) {
-      if (std::ranges::count(scsi_controllers_, controller) == 0) {
+      // QEMU gives VMware's controllers at most nine targets, and one or two units on each.
+      if (std::ranges::count(scsi_controllers_, controller) == 0 ||
+          (model != "virtio-scsi" && scsi_units_ == vmware_targets_max)) {
         add_child(devices(), "controller",
                   {{"type", "scsi"},
                    {"index", std::to_string(scsi_controllers_.size())},
@@ -266,7 +288,7 @@ class OvfReader {
       add_child(disk, "address",
                 {{"type", "drive"},
                  {"controller", std::to_string(scsi_controllers_.size() - 1)},
-                 {"unit", std::to_string(scsi_units_++)}});
+                 {model == "virtio-scsi" ? "unit" : "target", std::to_string(scsi_units_++)}});
     } else if (subtype.find("ahci") == subtype.npos) {
       warn("its disk controller " + plain_ovf_name(subtype) +
            " is replaced by SATA. If the guest has no driver for that, change the template");
@@ -289,9 +311,13 @@ class OvfReader {
     for (const xml_node item : disks) {
       if (!boot_id.empty() && ovf_text(item, "InstanceID") == boot_id) boot = item;
     }
-    std::map<xml_node, std::pair<std::ptrdiff_t, int>> places;
+    // VMware lists the controllers of one type from the highest bus number to the lowest.
+    std::map<xml_node, std::tuple<std::ptrdiff_t, int, std::ptrdiff_t, int>> places;
     for (const xml_node item : disks) {
-      places[item] = {controller_of(item) - items_.begin(),
+      const auto controller = controller_of(item);
+      const xml_node parent = controller == items_.end() ? xml_node() : *controller;
+      places[item] = {std::ranges::find(items_, type_of(parent), type_of) - items_.begin(),
+                      ovf_child(parent, "Address").text().as_int(), controller - items_.begin(),
                       ovf_child(item, "AddressOnParent").text().as_int()};
     }
     std::ranges::stable_sort(disks, {}, [&](xml_node item) { return places.at(item); });

@@ -11,7 +11,7 @@ namespace cierzo {
 inline constexpr std::uint64_t appliance_disk_bytes_max = std::uint64_t{64} << 40;
 
 struct ApplianceDisk {
-  std::string file{};       // A name in the archive, without a directory. Empty for a blank disk.
+  std::string file{};       // A relative URL in the archive. Empty for a blank disk.
   std::uint64_t bytes = 0;  // Only for a blank disk.
 };
 
@@ -20,6 +20,7 @@ struct Appliance {
   std::string xml{};    // For read_original(). Its disks have no source.
   std::map<std::string, ApplianceDisk> disks{};  // By target.
   std::vector<std::string> warnings{};
+  std::map<std::string, std::uint64_t> file_bytes{};  // The declared sizes, by file. 0: unknown.
 };
 
 // `file` names the descriptor in an error.

@@ -3,11 +3,13 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <thread>
@@ -191,6 +193,19 @@ HashedFile ImageImporter::extract(const std::string& path, const std::string& me
                  "unpacking", {}, {}, bytes_max);
 }
 
+HashedFile ImageImporter::join(std::size_t count,
+                               const std::function<StagedFile(std::size_t)>& part) const {
+  StagedFile file(directory_);
+  Sha256 hash;
+  for (std::size_t i = 0; i < count; ++i) {
+    read(part(i).path(), "unpacking", [&](std::string_view bytes) {
+      file.append(bytes);
+      hash.add(bytes);
+    });
+  }
+  return {std::move(file), hash.end()};
+}
+
 HashedFile ImageImporter::extract_disk(const StagedFile& archive) const {
   std::vector<std::string> disks = list_archive(archive.path());
   std::erase_if(disks, [](const std::string& member) { return !is_disk_member(member); });
@@ -352,6 +367,26 @@ UniqueFd open_disk_source(const std::string& path) {
   if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode))
     refuse(path + " is neither a file nor a block device");
   return file;
+}
+
+// The seventh of the kernel's statistics of a block device counts the written sectors, and the
+// fourteenth the discarded ones (Documentation/block/stat.rst).
+std::string write_mark(const std::string& path) {
+  const UniqueFd file = open_disk_source(path);
+  struct stat status {};
+  if (::fstat(file.get(), &status) != 0) refuse_errno(path);
+  if (S_ISREG(status.st_mode)) return file_identity(path);
+  (void)::fsync(file.get());  // A write that is still in the page cache has not been counted.
+  const std::string device = "/sys/dev/block/" + std::to_string(major(status.st_rdev)) + ":" +
+                             std::to_string(minor(status.st_rdev));
+  const std::string disk = path_exists(device + "/partition") ? device + "/.." : device;
+  if (first_bytes(disk + "/queue/iostats", 1) == "0") return {};
+  std::ifstream statistics(device + "/stat");
+  std::string mark, field;
+  for (int number = 1; statistics >> field; ++number) {
+    if (number == 7 || number == 14) mark += field + " ";
+  }
+  return mark;
 }
 
 std::optional<DirectKernel> kernel_beside(const std::string& path) {

@@ -51,6 +51,10 @@ class ImageImporter {
   [[nodiscard]] HashedFile extract(const std::string& path, const std::string& member,
                                    std::uint64_t bytes_max = UINT64_MAX) const;
 
+  // Concatenates the files that `part` returns for 0 to `count` - 1. It keeps only one at a time.
+  [[nodiscard]] HashedFile join(std::size_t count,
+                                const std::function<StagedFile(std::size_t)>& part) const;
+
   // Unpacks and converts an untrusted file. A qcow2 image stays as it is, and so keeps its
   // published checksum. Refuses a damaged image, and one that names other files: converting it
   // would copy files of this host into the image.
@@ -99,6 +103,10 @@ class ImageImporter {
 
 // Opens a file or a block device for reading, and refuses anything else.
 [[nodiscard]] UniqueFd open_disk_source(const std::string& path);
+
+// Returns a text that changes when this host writes to the file or block device. It is empty for a
+// device without statistics.
+[[nodiscard]] std::string write_mark(const std::string& path);
 
 // Returns the kernel that the sidecar PATH.yaml of an image names, if there is a sidecar.
 // Refuses files outside the image's own directory.

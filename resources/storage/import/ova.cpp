@@ -1,5 +1,6 @@
 #include "resources/storage/import/ova.hpp"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <sstream>
@@ -15,8 +16,22 @@ namespace {
 
 constexpr std::uint64_t descriptor_bytes_max = 4 * 1024 * 1024;  // It may contain licenses.
 
-std::string without_dot(const std::string& member) {
-  return member.starts_with("./") ? member.substr(2) : member;
+// The descriptor names a file by a URL, so "my%20vm.vmdk" may be "my vm.vmdk" in the archive.
+std::string plain_member(const std::string& member) {
+  std::string name;
+  for (std::size_t at = member.starts_with("./") ? 2 : 0; at < member.size(); ++at) {
+    const std::string code = manifests::to_lowercase(member.substr(at + 1, 2));
+    const bool is_escape = member[at] == '%' && code.size() == 2 &&
+                           manifests::consists_of(code, manifests::hex_digits);
+    name += is_escape ? static_cast<char>(std::stoi(code, nullptr, 16)) : member[at];
+    if (is_escape) at += 2;
+  }
+  return name;
+}
+
+// DSP0243, section 7.1.
+std::string chunk_name(const std::string& file, std::size_t number) {
+  return fmt::format("{}.{:09}", file, number);
 }
 
 std::string shown_member(const std::string& member) {
@@ -41,14 +56,16 @@ OvaArchive::OvaArchive(const std::string& path, const ImageImporter& importer)
       path_("/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(archive_.get())) {
   const Outcome listed = guarded([&] {
     for (const std::string& member : importer.list_archive(path_)) {
-      if (!members_.emplace(without_dot(member), member).second)
+      if (!members_.emplace(plain_member(member), member).second)
         refuse("it contains " + shown_member(member) + " twice");
     }
   });
   if (!listed.ok()) refuse("it is no valid OVA: " + brief(strip_control_characters(listed.text)));
   const auto text_of = [&](const std::string& file) {
-    return about_member(
-        file, [&] { return file_text(extract(file, importer, descriptor_bytes_max).file.path()); });
+    return about_member(file, [&] {
+      require_checksum(file);
+      return file_text(extract(file, importer, descriptor_bytes_max).file.path());
+    });
   };
   const std::string descriptor = find_by_suffix(".ovf"), listing = find_by_suffix(".mf");
   if (descriptor.empty())
@@ -64,7 +81,8 @@ std::string OvaArchive::find_by_suffix(const std::string& suffix) const {
   std::string found;
   for (const auto& [file, member] : members_) {
     // macOS adds a hidden file for each member.
-    if (!file.ends_with(suffix) || file.starts_with('.') || file.find('/') != file.npos) continue;
+    if (file.starts_with('.') || file.find('/') != file.npos) continue;
+    if (!manifests::to_lowercase(file).ends_with(suffix)) continue;
     if (!found.empty()) refuse("it has several " + suffix + " files; export one VM at a time");
     found = file;
   }
@@ -73,7 +91,7 @@ std::string OvaArchive::find_by_suffix(const std::string& suffix) const {
 
 // A line is "SHA256(disk1.vmdk)= 0123...", with optional blanks.
 void OvaArchive::read_checksums(const std::string& file, const std::string& text) {
-  std::istringstream lines(text);
+  std::istringstream lines(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0));  // From Windows.
   int number = 0;
   for (std::string line; std::getline(lines, line);) {
     ++number;
@@ -88,7 +106,7 @@ void OvaArchive::read_checksums(const std::string& file, const std::string& text
     const bool is_known =
         sum.algorithm == "sha1" || sum.algorithm == "sha256" || sum.algorithm == "sha512";
     if (!is_known || !manifests::consists_of(sum.value, manifests::hex_digits) ||
-        !checksums_.emplace(without_dot(line.substr(open + 1, close - open - 1)), sum).second) {
+        !checksums_.emplace(plain_member(line.substr(open + 1, close - open - 1)), sum).second) {
       refuse(brief(strip_control_characters(file)) + ":" + std::to_string(number) +
              ":1: expected one SHA1, SHA256 or SHA512 checksum for each file");
     }
@@ -100,22 +118,56 @@ HashedFile OvaArchive::extract(const std::string& file, const ImageImporter& imp
                                std::uint64_t bytes_max) const {
   const std::string* member = find_value(members_, file);
   if (member == nullptr) refuse("the archive has no such file");
-  const Checksum* expected = find_value(checksums_, file);
-  if (expected == nullptr && !checksums_.empty()) refuse("the .mf file has no checksum for it");
   HashedFile content = importer.extract(path_, *member, bytes_max);
   if (content.file.size() == 0) refuse("it is empty, or is not a regular file");
-  if (expected == nullptr) return content;
+  compare_checksum(file, content, importer);
+  return content;
+}
+
+void OvaArchive::require_checksum(const std::string& file) const {
+  if (!checksums_.empty() && members_.contains(file) && !checksums_.contains(file))
+    refuse("the .mf file has no checksum for it");
+}
+
+void OvaArchive::compare_checksum(const std::string& file, const HashedFile& content,
+                                  const ImageImporter& importer) const {
+  const Checksum* expected = find_value(checksums_, file);
+  if (expected == nullptr) return;
   const std::string actual = expected->algorithm == "sha256"
                                  ? content.sha256
                                  : importer.checksum_of(content.file, expected->algorithm);
   if (actual != expected->value)
     refuse("its checksum differs from that in the .mf file; fetch the OVA again");
-  return content;
+}
+
+// The .mf file lists the chunks, the whole file, or both.
+HashedFile OvaArchive::join_chunks(const std::string& file, std::uint64_t bytes,
+                                   const ImageImporter& importer) const {
+  std::size_t count = 0;
+  while (members_.contains(chunk_name(file, count))) ++count;
+  HashedFile whole = importer.join(count, [&](std::size_t number) {
+    const std::string chunk = chunk_name(file, number);
+    return about_member(chunk, [&] {
+      if (!checksums_.contains(file)) require_checksum(chunk);
+      return extract(chunk, importer, appliance_disk_bytes_max).file;
+    });
+  });
+  const auto later = members_.upper_bound(chunk_name(file, count));
+  const bool has_gap = later != members_.end() && later->first.starts_with(file + ".0");
+  if (has_gap || whole.file.size() < bytes || checksums_.contains(chunk_name(file, count)))
+    refuse("its chunk " + shown_member(chunk_name(file, count)) + " is missing");
+  compare_checksum(file, whole, importer);
+  return whole;
 }
 
 CheckedDisk OvaArchive::unpack(const std::string& file, const ImageImporter& importer) const {
-  return about_member(
-      file, [&] { return importer.unpack(extract(file, importer, appliance_disk_bytes_max)); });
+  const std::string name = plain_member(file);
+  return about_member(name, [&] {
+    if (!members_.contains(name) && members_.contains(chunk_name(name, 0)))
+      return importer.unpack(join_chunks(name, value_or(appliance_.file_bytes, file), importer));
+    require_checksum(name);
+    return importer.unpack(extract(name, importer, appliance_disk_bytes_max));
+  });
 }
 
 }  // namespace cierzo

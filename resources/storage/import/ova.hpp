@@ -17,7 +17,8 @@ class OvaArchive {
   OvaArchive(const std::string& path, const ImageImporter& importer);
 
   [[nodiscard]] const Appliance& appliance() const { return appliance_; }
-  // Unpacks the disk in the file that the descriptor names, and compares its checksum.
+  // Unpacks the disk in the file that the descriptor names, or in its chunks, and
+  // compares its checksum.
   [[nodiscard]] CheckedDisk unpack(const std::string& file, const ImageImporter& importer) const;
 
  private:
@@ -28,11 +29,16 @@ class OvaArchive {
   [[nodiscard]] std::string find_by_suffix(const std::string& suffix) const;
   [[nodiscard]] HashedFile extract(const std::string& file, const ImageImporter& importer,
                                    std::uint64_t bytes_max) const;
+  [[nodiscard]] HashedFile join_chunks(const std::string& file, std::uint64_t bytes,
+                                       const ImageImporter& importer) const;
+  void compare_checksum(const std::string& file, const HashedFile& content,
+                        const ImageImporter& importer) const;
+  void require_checksum(const std::string& file) const;
   void read_checksums(const std::string& file, const std::string& text);
 
   UniqueFd archive_;
   std::string path_;                            // By which other programs open `archive_`.
-  std::map<std::string, std::string> members_;  // As tar names them, by their names without "./".
+  std::map<std::string, std::string> members_;  // As tar names them, by their plain names.
   std::map<std::string, Checksum> checksums_;   // By file. Empty if it has no .mf file.
   Appliance appliance_;
 };
