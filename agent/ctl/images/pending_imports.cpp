@@ -1,6 +1,9 @@
 #include "agent/ctl/images/pending_imports.hpp"
 
+#include <fcntl.h>
+
 #include <algorithm>
+#include <cerrno>
 
 #include "agent/ctl/images/space_guard.hpp"
 #include "agent/ctl/images/step_printer.hpp"
@@ -11,6 +14,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/firmware/libvirt_files.hpp"
 #include "resources/os/disk_lock.hpp"
@@ -68,6 +72,37 @@ std::string imported_image(const Resource& resource) {
                     ": imported_from needs one role with one address, an image "
                     "without a path, and no `disk: shared`",
                 "to scale it, apply it unchanged first, and then remove imported_from"};
+}
+
+// Any operator could boot an image of another name.
+void require_private_name(const Resource& resource, const std::string& place) {
+  const std::string image = imported_image(resource), mark(imported_image_mark);
+  if (is_imported_image(image)) return;
+  throw Refusal{exit_failed,
+                (place.empty() ? "" : place + ": ") + resource.name.value + ": the image " + image +
+                    " would show the VM's data to every operator; nothing was changed",
+                "give it a name with " + mark + ", such as " + image.substr(0, image.rfind('.')) +
+                    mark + ".qcow2"};
+}
+
+// Keeps a second `apply` from deleting the disks that this one stores. `id` is hexadecimal.
+UniqueFd lock_import(const std::string& state_directory, const std::string& id) {
+  const std::string path = state_directory + "/import.lock";
+  UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  lock.l_start = static_cast<off_t>(std::stoull(id, nullptr, 16));
+  lock.l_len = 1;
+  if (file && ::fcntl(file.get(), F_OFD_SETLK, &lock) == 0) return file;
+  if (errno != EAGAIN) refuse_errno(path);
+  refuse("another `agentctl apply` is importing it; wait until that has ended");
+}
+
+std::vector<std::string> write_marks(const Original& original) {
+  std::vector<std::string> marks;
+  if (original.archive) return marks;
+  for (const OriginalDisk& disk : original.disks) marks.push_back(write_mark(disk.path));
+  return marks;
 }
 
 VmSettings imported_settings(const Resource& resource) {
@@ -185,6 +220,7 @@ PendingImports::PendingImports(Context& context, const Declarations& request)
                     "wait until `agentctl status` no longer lists it, and apply it again"};
     }
     const bool is_new = stored_name(status, resource).empty();
+    if (is_new) require_private_name(resource, value_or(request.places, resource.name.value).title);
     if (!has_original_vm(resource)) {
       if (is_new) require_in_pool(resource, host_.name());
       if (is_new) imports_.push_back({&resource, std::nullopt});
@@ -250,9 +286,17 @@ void PendingImports::copy(const Import& import, const InstanceName& instance) {
   const images::AgentClient agent{context_.socket, uncanceled};
   const images::ImageDirectory directory(agent, observer);
   const ImageImporter& importer = directory.importer();
+  locks_.push_back(lock_import(host_.state(), id));
   const Original original =
       import.original ? *import.original : open_appliance(resource.imported_from, importer);
   const auto sources = match_volumes(resource, original);
+  const std::vector<std::string> marks = write_marks(original);
+  for (std::size_t i = 0; i < marks.size(); ++i) {
+    if (!marks[i].empty()) continue;
+    printer.print_line("warning: the kernel has no statistics of " + original.disks[i].path +
+                       ", so a write during the copy would go unnoticed; do not start " +
+                       original.name);
+  }
   if (!original.archive) {
     for (const OriginalDisk& disk : original.disks) {
       locks_.push_back(lock_against_writers(disk.path));
@@ -290,6 +334,10 @@ void PendingImports::copy(const Import& import, const InstanceName& instance) {
       volumes.emplace(name, convert_original(original, *disk, {disks.staging_directory(), observer},
                                              declared.at(name).bytes));
     }
+    // The lock does not reach a block device, for which libvirt gives each VM its own device node.
+    if (!original.archive) require_retired(find_original(host_, original.uuid).value_or(original));
+    if (write_marks(original) != marks)
+      refuse("a disk was written to while it was copied; stop what uses it, and apply again");
     // The image comes late, because its name is lost if the original runs again afterwards.
     subject = instance.value;
     observer("storing its disks", {});

@@ -1,13 +1,18 @@
 """Libvirt VMs and OVAs for `agentctl import`."""
 
+import contextlib
+import fcntl
 import hashlib
+import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import tempfile
 
 from . import enclosure, guest, samples
 from .cluster import IMAGES
+from .replication import Instance
 
 DISK = """<disk type='file' device='disk'><driver name='qemu' type='{format}'/>
 <source file='{path}'/><target dev='{target}' bus='{bus}'/>{more}</disk>"""
@@ -53,13 +58,57 @@ def manifest(cluster, host, source, *options, name=None):
         host, "import", "--template", cluster.directory / f"{name}.template.xml", *options, source))
 
 
+@contextlib.contextmanager
+def locked(images):
+    """Keeps imports from installing their images in a directory."""
+    directory = os.open(images, os.O_RDONLY)
+    try:
+        fcntl.flock(directory, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(directory)
+
+
+@contextlib.contextmanager
+def applying(cluster, host, path, step):
+    """Runs `agentctl apply` until it prints a step, and kills it at the end of the block."""
+    with subprocess.Popen(cluster.agentctl_command(host, "apply", path), text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          start_new_session=True) as process:
+        try:
+            printed = ""
+            while step not in printed:
+                line = process.stdout.readline()
+                assert line, f"apply has ended without {step!r}:\n{printed}"
+                printed += line
+            yield
+        finally:
+            # The process is nsenter, and agentctl is its child.
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            process.stdout.read()
+
+
+def start_copy(cluster, host, path, name, address):
+    """Applies a manifest. The test image does not keep its address, as a real guest would."""
+    cluster.agentctl(host, "apply", "--no-wait", path, seconds=samples.BOOT_SECONDS)
+    vm = Instance(cluster, f"{name}-server-1")
+    vm.shell(f"ip addr add {address}/16 dev eth0; ip link set eth0 up")
+    return vm
+
+
 def checksums(*paths):
     """The checksums of some small files."""
     return [hashlib.sha256(path.read_bytes()).hexdigest() for path in paths]
 
 
-def pack_ova(directory, name, disks, macs):
-    """Creates an OVA of a VirtualBox VM with these disks on virtio-scsi, and virtio interfaces."""
+def pack_ova(directory, name, disks, macs, controllers=None):
+    """Creates an OVA with these disks and virtio interfaces.
+
+    `controllers` has the kind of each disk's controller (default: VirtualBox's virtio-scsi).
+    """
+    controllers = controllers or ["VirtioSCSI"] * len(disks)
+
     def item(kind, **fields):
         inner = "".join(f"<rasd:{key}>{value}</rasd:{key}>" for key, value in fields.items())
         return f"<Item><rasd:ResourceType>{kind}</rasd:ResourceType>{inner}</Item>"
@@ -68,8 +117,9 @@ def pack_ova(directory, name, disks, macs):
         subprocess.run(["qemu-img", "convert", "-O", "vmdk", "-o", "subformat=streamOptimized",
                         source, directory / member], check=True)
     items = [item(4, VirtualQuantity=256, AllocationUnits="MegaBytes"),
-             item(20, InstanceID=1, ResourceSubType="VirtioSCSI"),
-             *(item(17, Parent=1, HostResource=f"/disk/{one}") for one in members),
+             *(item(20, InstanceID=one, ResourceSubType=one) for one in dict.fromkeys(controllers)),
+             *(item(17, Parent=parent, HostResource=f"/disk/{one}")
+               for one, parent in zip(members, controllers)),
              *(item(10, Connection="NAT", ResourceSubType="virtio", Address=mac) for mac in macs)]
     (directory / "vm.ovf").write_text(
         "<Envelope xmlns:ovf='o' xmlns:rasd='r'><References>"

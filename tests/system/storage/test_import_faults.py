@@ -1,7 +1,6 @@
 """Imports with unusual disks, interruptions, Ceph and an OVA, and what their copies survive."""
 
 import re
-import subprocess
 
 import pytest
 
@@ -25,25 +24,18 @@ def cluster_fixture():
         yield created
 
 
-def start_copy(cluster, host, manifest, name, address):
-    """Applies a manifest. The test image does not keep its address, as a real guest would."""
-    cluster.agentctl(host, "apply", "--no-wait", manifest, seconds=samples.BOOT_SECONDS)
-    vm = Instance(cluster, f"{name}-server-1")
-    vm.shell(f"ip addr add {address}/16 dev eth0; ip link set eth0 up")
-    return vm
-
-
 def test_an_interrupted_import_of_a_huge_sparse_disk_is_repeated(cluster):
     host = cluster.host(1)
     data = imports.marked_file(host.directory / "huge.raw", "old", 500 * GIB)
     imports.define(cluster, host, "huge", imports.disk(data, "vdb", "virtio"))
     manifest = imports.manifest(cluster, host, "huge", "--ip", "10.77.6.21")
-    for step in ("copying the disk", "converting raw", "storing its disks"):
-        with subprocess.Popen(cluster.agentctl_command(host, "apply", manifest), text=True,
-                              stdout=subprocess.PIPE) as apply:
-            assert any(step in line for line in apply.stdout)
-            apply.kill()
-    vm = start_copy(cluster, host, manifest, "huge", "10.77.6.21")
+    with imports.locked(cluster.images):  # No apply finishes, however late it is killed.
+        for step in ("copying the disk", "converting raw", "storing its disks"):
+            with imports.applying(cluster, host, manifest, step):
+                if step == "storing its disks":
+                    assert "another `agentctl apply` is importing it" in samples.expect_failure(
+                        cluster, host, "apply", manifest).errors
+    vm = imports.start_copy(cluster, host, manifest, "huge", "10.77.6.21")
     assert vm.shell("head -c 3 /dev/vdb; cat /sys/block/vdb/size") == f"old{500 * GIB // 512}"
     vm.wait_until_in_sync()
     cluster.agentctl(host, "delete", "--yes", "huge")
@@ -55,7 +47,7 @@ def test_the_disks_are_imported_into_ceph(cluster):
     imports.define(cluster, host, "pooled", imports.disk(data, "vdb", "virtio"))
     manifest = imports.manifest(cluster, host, "pooled", "--ip", "10.77.6.22")
     manifest.write_text(manifest.read_text(encoding="utf-8") + "    disk: rbd\n", encoding="utf-8")
-    vm = start_copy(cluster, host, manifest, "pooled", "10.77.6.22")
+    vm = imports.start_copy(cluster, host, manifest, "pooled", "10.77.6.22")
     assert vm.shell("head -c 3 /dev/vdb") == "old"
     assert vm.primary().virsh("dumpxml", vm.name).count("protocol='rbd'") == 2
     cluster.agentctl(host, "delete", "--yes", "pooled")
@@ -64,8 +56,10 @@ def test_the_disks_are_imported_into_ceph(cluster):
 def test_an_ova_boots_with_all_its_disks(cluster):
     host = cluster.host(2)
     data = imports.marked_file(host.directory / "ova.raw", "old", 4 << 20)
-    ova = imports.pack_ova(host.directory, "box", [cluster.images / "mini.qcow2", data],
-                           ["52:54:00:4d:06:17"])
+    # The guest has no driver for VMware's controllers, but QEMU must accept their disks.
+    controllers = ["VirtioSCSI"] * 2 + ["VirtualSCSI"] * 2 + ["lsilogicsas"] * 3
+    ova = imports.pack_ova(host.directory, "box", [cluster.images / "mini.qcow2", *[data] * 6],
+                           ["52:54:00:4d:06:17"], controllers)
     manifest = imports.manifest(cluster, host, ova, "--ip", "10.77.6.23", name="box")
     assert "channel: none" in manifest.read_text(encoding="utf-8")
     # The mini image has no boot loader.
@@ -102,7 +96,7 @@ def test_disks_on_every_bus_are_restored_together_and_fail_over(cluster):
         return re.sub("machine='.*?'", "machine='pc'", xml)
     imports.define(cluster, host, "mixed", devices, to_i440fx)
     manifest = imports.manifest(cluster, host, "mixed", "--ip", "10.77.6.24")
-    vm = start_copy(cluster, host, manifest, "mixed", "10.77.6.24")
+    vm = imports.start_copy(cluster, host, manifest, "mixed", "10.77.6.24")
     assert vm.shell("head -c 3 /dev/sda; grep -ao 'drive-[a-z0-9-]*' "
                     "/sys/block/sda/device/vpd_pg83") == "sdadrive-scsi0-0-0-0"
     vm.wait_until_in_sync()
