@@ -1,5 +1,6 @@
 #include "resources/scheduler/replica_placement.hpp"
 
+#include <algorithm>
 #include <tuple>
 
 #include "resources/common/lookup.hpp"
@@ -49,6 +50,20 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
 }
 
 }  // namespace
+
+std::uint64_t thin_data_bytes(const Instance& instance, const DiskLayout& layout) {
+  std::uint64_t bytes = 0;
+  for (const auto& [name, allocated] : layout.allocated) {
+    const Volume* volume = find_value(instance.volumes, name);
+    if (name.empty() ? instance.disk_bytes == 0 : !volume || volume->thin) bytes += allocated;
+  }
+  return bytes;
+}
+
+std::uint64_t space_for_replica(const Instance& instance, const DiskLayout& layout) {
+  return std::max(layout.used_bytes + replica_headroom_bytes,
+                  declared_disk_bytes(instance) + thin_data_bytes(instance, layout));
+}
 
 std::optional<bool> is_same_image(const HostView& a, const HostView& b, const std::string& image) {
   const auto *here = find_value(a.contents, image), *there = find_value(b.contents, image);

@@ -12,6 +12,12 @@ namespace cierzo {
 // A replica needs this much space beyond the present size of the disk.
 inline constexpr std::uint64_t replica_headroom_bytes = 64 << 20;
 
+// The space that the data takes on the disks without a promised size: thin volumes, and a root disk
+// without `disk_size`. Another copy needs it in addition to declared_disk_bytes().
+[[nodiscard]] std::uint64_t thin_data_bytes(const Instance& instance, const DiskLayout& layout);
+// The space that a new replica of these disks needs.
+[[nodiscard]] std::uint64_t space_for_replica(const Instance& instance, const DiskLayout& layout);
+
 struct ReplicaRequest {
   const Instance* instance = nullptr;
   const HostView* primary = nullptr;

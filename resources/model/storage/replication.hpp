@@ -100,7 +100,8 @@ struct DiskLayout {
   std::string image_sample;  // The fingerprint of the image on which the root disk was created.
   // The size of each disk as the guest sees it, in bytes, by volume. The root disk has no name.
   std::map<std::string, std::uint64_t> sizes;
-  std::uint64_t used_bytes = 0;  // The space that they occupy, rounded up.
+  std::uint64_t used_bytes = 0;                      // The space that they occupy, rounded up.
+  std::map<std::string, std::uint64_t> allocated{};  // The same for each, with the keys of `sizes`.
   bool operator==(const DiskLayout&) const = default;
 };
 

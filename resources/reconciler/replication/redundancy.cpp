@@ -526,8 +526,7 @@ Decision Redundancy::rebuild(const Subject& s) {
     return decision;
   add_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host.id);
   if (!current_.is_unreserved) ctx_.ledger().reserve_for_promotion(host.id, s.instance);
-  std::uint64_t& free_bytes = ctx_.ledger().of(host.id)->disk_free_bytes;
-  free_bytes -= std::min(free_bytes, replica_bytes(s));
+  ctx_.ledger().take_disk_space(host.id, replica_bytes(s));
   return sync_.advance(s);
 }
 

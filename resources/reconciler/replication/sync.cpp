@@ -34,8 +34,7 @@ std::string why_sent(const HostView& host, SyncMethod method) {
 }  // namespace
 
 std::uint64_t replica_bytes(const Subject& s) {
-  const std::uint64_t used = s.vm ? s.vm->primary.layout.used_bytes : 0;
-  return std::max(used + replica_headroom_bytes, declared_disk_bytes(s.instance));
+  return space_for_replica(s.instance, s.vm ? s.vm->primary.layout : DiskLayout{});
 }
 
 ReusableCopy find_reusable_copy(const Context& ctx, const Subject& s, HostId host) {

@@ -11,7 +11,7 @@
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/volume_changes.hpp"
-#include "resources/scheduler/placement.hpp"
+#include "resources/scheduler/replica_placement.hpp"
 #include "tests/resources/model/one_host.hpp"
 #include "tests/resources/read.hpp"
 
@@ -160,13 +160,19 @@ TEST(PlainVolumes, AnotherImageOrAMountPointNeedsConsent) {
   EXPECT_EQ(unsafe_change(before, one_vm("volumes: {a: {size: 1G}, data: {size: 1G}}")), "");
 }
 
-TEST(PlainVolumes, AThinOneMigratesOnlyWhereItsDataFits) {
-  const DesiredResource desired = one_vm("volumes: {data: {size: 500G, thin: true}}");
+TEST(PlainVolumes, AnotherCopyNeedsTheThinDataBesideThePromisedSizes) {
+  const DesiredResource desired =
+      one_vm("volumes: {data: {size: 500G, thin: true}, logs: {size: 100G}}");
+  const Instance& instance = desired.instances[0];
   ClusterState cluster = cluster_running(desired);
-  cluster.observed[0].primary.layout.used_bytes = 40 * gibibyte;
+  DiskLayout& layout = cluster.observed[0].primary.layout;
+  layout.allocated = {{"", 2 * gibibyte}, {"data", 40 * gibibyte}, {"logs", gibibyte}};
+  layout.used_bytes = 43 * gibibyte;
+  EXPECT_EQ(space_for_replica(instance, layout), 142 * gibibyte);
   const StateIndex index(cluster);
-  EXPECT_EQ(CapacityLedger(cluster, index).disk_needed(desired.instances[0], HostId{2}),
-            40 * gibibyte);
+  const CapacityLedger ledger(cluster, index);
+  EXPECT_EQ(ledger.disk_needed(instance, HostId{2}), 100 * gibibyte);
+  EXPECT_EQ(ledger.data_to_migrate(instance, HostId{2}), 42 * gibibyte);
 }
 
 TEST(VolumeChanges, AnImageMayChangeOnceTheDataIsOnVolumes) {

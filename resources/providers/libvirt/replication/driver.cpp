@@ -63,6 +63,11 @@ std::string replica_host(std::string address) {
   return colon == address.rfind(':') ? address.substr(0, colon) : address;
 }
 
+void measure_files(const VolumePaths& files, DiskLayout& layout) {
+  layout.used_bytes = rounded_allocation(files);
+  for (const auto& file : files) layout.allocated[file.first] = rounded_allocation({file});
+}
+
 }  // namespace
 
 LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& hypervisor,
@@ -516,9 +521,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
   });
   for (PolledVm& vm : poll.vms) {
     const StorageTraits storage = storage_traits(vm.metadata.disk);
-    // A live migration needs this much space for thin volumes.
-    if (storage.copied_on_migration && !declared_volumes(vm.metadata.volumes).empty())
-      vm.primary.layout.used_bytes = rounded_allocation(paths_of(vm.metadata));
+    if (storage.copied_on_migration) measure_files(paths_of(vm.metadata), vm.primary.layout);
     if (!storage.replicated || !poll.has_processes) continue;
     Known* known = find_value(known_, vm.metadata.instance);
     vm.primary.unknown = true;
@@ -528,7 +531,8 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
       vm.run = RunState::running;
       vm.disk_fails = false;
     }
-    known->graph.primary.layout.used_bytes = rounded_allocation(paths_of(vm.metadata));
+    known->graph.primary.layout.used_bytes = vm.primary.layout.used_bytes;
+    known->graph.primary.layout.allocated = vm.primary.layout.allocated;
     check_links(vm, *known);
     vm.primary = describe(*known);
   }

@@ -147,6 +147,12 @@ std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, cons
     if (asked->kind == Kind::migrate && asked->to != HostId{} && asked->to != work.to)
       return asked->user + " has asked for another host";
   }
+  // The guest and the other VMs there keep writing, so the data may no longer fit.
+  if (const HostView* to = ctx.index.host(work.to);
+      to && to->capacity.disk_total_bytes != 0 && to->capacity.disk_free_bytes == 0 &&
+      ctx.ledger().data_to_migrate(s.instance, work.to) > 0) {
+    return to->name + " has run out of disk space";
+  }
   const bool must_leave =
       !evacuation_reason(ctx, s, *s.vm).empty() || ctx.index.host(s.vm->host)->shutdown_at;
   return work.evacuates && !must_leave ? "it is no longer requested" : "";
@@ -310,6 +316,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     leaving.state = Leaving::State::in_progress;
     leaving.reason = "live migration to " + to.name;
     ctx_.ledger().take(to.id, s.instance);
+    ctx_.ledger().take_disk_space(to.id, ctx_.ledger().data_to_migrate(s.instance, to.id));
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
