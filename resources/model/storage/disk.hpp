@@ -59,6 +59,7 @@ struct PoolContents {
   std::vector<InstanceName> disks;          // The instances with a disk that is not retained.
   std::optional<std::uint64_t> free_bytes;  // None if it is unknown.
   PoolAccess access = PoolAccess::none;     // A host that cannot use the pool lists no `disks`.
+  std::vector<InstanceName> importing{};    // Those with volumes of an unfinished import.
 };
 
 // A volume as a storage driver provides it to the hypervisor.

@@ -5,7 +5,6 @@
 #include "resources/common/digest.hpp"
 #include "resources/os/error.hpp"
 #include "resources/storage/local/qcow2.hpp"
-#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo::rbd {
 namespace {
@@ -62,28 +61,24 @@ Device BaseImages::find_or_import(const Image& file, const std::string& host, Du
   return result.get();
 }
 
-Device BaseImages::copy(const std::string& path, const std::string& image, Duration wait) {
-  const auto write = [this, path, image] {
-    const Device device{image, virtual_size(path)};
-    const Outcome written = guarded([&] {
-      pool_.remove(image);  // An earlier process may have left it.
-      pool_.create(image, device.bytes);
-      pool_.write({path, "qcow2", {}}, image);
-    });
-    if (!written.ok()) (void)guarded([&] { pool_.remove(image); });
-    require_ok(written);
-    return device;
-  };
+void BaseImages::copy(const std::string& path, const std::string& image, Duration wait) {
   std::unique_lock lock(mutex_);
-  std::shared_future<Device>& entry = copies_[image];
-  if (!entry.valid()) entry = std::async(launch_, write);
-  const std::shared_future<Device> result = entry;
+  std::shared_future<void>& entry = copies_[image];
+  if (!entry.valid())
+    entry = std::async(launch_, [this, path, image] { pool_.write({path, "qcow2", {}}, image); });
+  const std::shared_future<void> result = entry;
   lock.unlock();
   if (launch_ == std::launch::deferred) result.wait();
   if (result.wait_for(wait) != std::future_status::ready)
     refuse(FailureKind::unreachable, path + " is still being copied into Ceph");
-  if (!guarded([&] { (void)result.get(); }).ok()) forget(image);
-  return result.get();
+  const Outcome written = guarded([&] { result.get(); });
+  if (!written.ok()) forget(image);
+  require_ok(written);
+}
+
+bool BaseImages::knows_copy(const std::string& image) {
+  const std::lock_guard lock(mutex_);
+  return copies_.contains(image);
 }
 
 void BaseImages::forget(const std::string& image) {

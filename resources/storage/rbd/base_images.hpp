@@ -21,9 +21,10 @@ class BaseImages {
   // longer than `wait` continues, and the call refuses with `unreachable` so that it is repeated.
   // `host` distinguishes this host's unfinished import from those of other hosts.
   [[nodiscard]] Device find_or_import(const Image& file, const std::string& host, Duration wait);
-  // Copies a qcow2 file into a new image, in the background like find_or_import(). Later calls
-  // return the same result until forget(). It replaces an image of that name.
-  [[nodiscard]] Device copy(const std::string& path, const std::string& image, Duration wait);
+  // Copies a qcow2 file into an empty image, in the background like find_or_import(). Later calls
+  // return the same result until forget(). A failure is forgotten once a call has thrown it.
+  void copy(const std::string& path, const std::string& image, Duration wait);
+  [[nodiscard]] bool knows_copy(const std::string& image);
   void forget(const std::string& image);
 
  private:
@@ -36,7 +37,7 @@ class BaseImages {
   std::map<std::string, std::string> digests_;  // By the identity of the files. Under importing_.
   std::mutex mutex_;
   std::map<std::string, std::shared_future<Device>> running_;  // By the identity of the files.
-  std::map<std::string, std::shared_future<Device>> copies_;   // By image.
+  std::map<std::string, std::shared_future<void>> copies_;     // By image.
 };
 
 }  // namespace cierzo::rbd

@@ -75,6 +75,7 @@ void read_entry(const std::string& key, const std::string& value, Index& index) 
   if (key.starts_with(retained_key) && add_version(index, key))
     index.retained[subject] = read_retained(json::parse(value));
   if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
+  if (key.starts_with(import_key)) index.imports[name] = {value};
   if (key.starts_with(trash_key)) index.trash.insert(name);
   if (key.starts_with(note_key(subject, "")))
     index.notes[subject][name.substr(subject.size() + 1)] = value;

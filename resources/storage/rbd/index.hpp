@@ -5,6 +5,7 @@
 //   disks/INSTANCE/V  the ImageSet of the instance, or a tombstone
 //   retained/ID/V     a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
+//   import/IMAGE      the instance of an imported volume that is not committed yet
 //   trash/IMAGE       an image that is deleted once no disk set has it
 //   note/IMAGE/NAME   what is known of the snapshots of an image; see the constants below
 //
@@ -68,6 +69,7 @@ inline constexpr const char* cluster_key = "cluster/";
 inline constexpr const char* disks_key = "disks/";
 inline constexpr const char* retained_key = "retained/";
 inline constexpr const char* writer_key = "writer/";
+inline constexpr const char* import_key = "import/";
 inline constexpr const char* trash_key = "trash/";
 
 [[nodiscard]] inline std::string note_key(const std::string& image, const std::string& name) {
@@ -91,8 +93,9 @@ struct Index {
   // The entries of `retained/` that have only volumes, all of which are current again.
   std::map<std::string, InstanceName> restored_volumes;
   std::map<std::string, Writer> writers;
-  std::set<std::string> trash;              // Without the images of any disk set.
-  std::map<std::string, Metadata> notes{};  // By image, and then by name.
+  std::set<std::string> trash;                    // Without the images of any disk set.
+  std::map<std::string, Metadata> notes{};        // By image, and then by name.
+  std::map<std::string, InstanceName> imports{};  // By image.
 };
 
 // Throws Refused for an entry that cannot be read, because an omitted disk would be replaced.

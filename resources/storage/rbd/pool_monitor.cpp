@@ -96,6 +96,7 @@ void PoolMonitor::list(DiskInventory& disks) {
                                    : PoolAccess::unusable;
   if (health_.ok()) {
     for (const auto& [instance, set] : index_.disks) disks.pool.disks.push_back(instance);
+    for (const auto& [image, instance] : index_.imports) disks.pool.importing.push_back(instance);
   }
   disks.pool.free_bytes = free_bytes_;
   for (const auto& [id, retained] : index_.retained)

@@ -455,6 +455,7 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
   return guarded([&] {
     const Index index = read_index();
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
+    end_imports(index, name);
     const bool erases = removal.disposal == Disposal::erase;
     if (!erases && retire_predecessor(index, name, removal.since, removal.incarnation)) return;
     const auto current = index.disks.find(name);
@@ -486,6 +487,44 @@ Retained RbdStorage::find_retained(const InstanceName& name, const std::string& 
   refuse(FailureKind::not_found, name.value + " has no retained disk " + id);
 }
 
+// Deletes the image of an imported volume, unless a commit has put it into use. Ceph refuses the
+// deletion while the copy is still being written, and the trash is emptied again later.
+void RbdStorage::end_import(const Index& index, const std::string& image) {
+  const auto current = index.disks.find(index.imports.at(image));
+  if (current == index.disks.end() || !images_of(current->second).contains(image))
+    set(trash_key + image, "yes");
+  unset(import_key + image);
+}
+
+void RbdStorage::end_imports(const Index& index, const InstanceName& name) {
+  for (const auto& [image, instance] : index.imports) {
+    if (instance == name) end_import(index, image);
+  }
+}
+
+// Continues this process's copy of the file, or begins one. The index names the image before it
+// exists, so that a deletion finds it. No name is used twice, because it may be in the trash.
+Device RbdStorage::copy_volume(const Index& index, const InstanceName& name,
+                               const std::string& stem, const std::string& path) {
+  Device device{{}, virtual_size(path)};
+  for (const auto& [image, instance] : index.imports) {
+    if (!image.starts_with(stem)) continue;
+    if (bases_->knows_copy(image) && !index.trash.contains(image) && pool_->info(image)) {
+      device.name = image;
+    } else {
+      end_import(index, image);
+    }
+  }
+  if (device.name.empty()) {
+    device.name = stem + environment_.random_id();
+    set(import_key + device.name, name.value);
+    monitor_->changed();
+    pool_->create(device.name, device.bytes);
+  }
+  bases_->copy(path, device.name, import_wait);
+  return device;
+}
+
 // Takes the disks of an import, whose root disk is still equal to its image. The call is repeated
 // until all files are in the pool, and perhaps after the commit. The ID is therefore that of these
 // very files, and differs for any other import.
@@ -495,12 +534,17 @@ void RbdStorage::copy_into_pool(const InstanceName& name, const RestoreDisk& res
   const std::string host = monitor_->owner().host;
   const std::string id = sha256_of({host, file_identity(files.root)}).substr(0, 8);
   const bool is_current = index.disks.contains(name) && index.disks.at(name).id == id;
-  if (is_current || index.retained.contains(id)) return require_ok(files_.purge(name, restore.id));
+  const auto finish = [&] {
+    end_imports(read_index(), name);
+    monitor_->changed();
+    require_ok(files_.purge(name, restore.id));
+  };
+  if (is_current || index.retained.contains(id)) return finish();
   const Device root = bases_->find_or_import(find_image(files.image), host, import_wait);
   std::map<std::string, Device> volumes;
   for (const auto& [volume, path] : files.volumes) {
-    volumes[volume] = bases_->copy(
-        path, config_.prefix + "." + name.value + "." + volume + "." + id, import_wait);
+    const std::string stem = config_.prefix + "." + name.value + "." + volume + "." + id;
+    volumes[volume] = copy_volume(index, name, stem, path);
   }
   // The planner sends this only for an instance that has never run, so any disk is a predecessor's.
   (void)retire_predecessor(read_index(), name, restore.incarnation, restore.incarnation);
@@ -508,6 +552,10 @@ void RbdStorage::copy_into_pool(const InstanceName& name, const RestoreDisk& res
   require_newest(index, name, restore.incarnation);
   if (index.disks.contains(name))
     refuse("the Ceph pool already has a disk of " + name.value + "; choose another name");
+  for (const auto& [volume, device] : volumes) {
+    if (!index.imports.contains(device.name) || index.trash.contains(device.name))
+      refuse("the copy of the volume " + volume + " has been deleted meanwhile");
+  }
   Instance instance;
   instance.name = name;
   instance.image = files.image;
@@ -515,9 +563,8 @@ void RbdStorage::copy_into_pool(const InstanceName& name, const RestoreDisk& res
   disks.id = id;
   disks.volumes = volumes;
   commit(index, name, restore.incarnation, disks);
-  monitor_->changed();
   for (const auto& [volume, device] : volumes) bases_->forget(device.name);
-  require_ok(files_.purge(name, restore.id));
+  finish();
 }
 
 void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {

@@ -93,6 +93,10 @@ class RbdStorage : public StorageDriver {
                                         const Incarnation& since, const Incarnation& incarnation);
   void require_space(const Instance& instance) const;
   [[nodiscard]] ImageSet clone_root(const Instance& instance, const Device& base);
+  [[nodiscard]] Device copy_volume(const Index& index, const InstanceName& name,
+                                   const std::string& stem, const std::string& path);
+  void end_import(const Index& index, const std::string& image);
+  void end_imports(const Index& index, const InstanceName& name);
   void copy_into_pool(const InstanceName& name, const RestoreDisk& restore);
   void provide_devices(const Instance& instance, ImageSet& disks);
   void retain(const Index& index, const Incarnation& incarnation, Retained retained);

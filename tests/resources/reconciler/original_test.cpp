@@ -77,6 +77,16 @@ TEST_F(ImportedVm, TakesItsCopiedDisksAndNeverStartsWithEmptyVolumes) {
   EXPECT_TRUE(plan(cluster_.cluster()).actions.empty());
 }
 
+TEST_F(ImportedVm, ItsDeletionRemovesTheVolumesThatAreOnlyPartlyInCeph) {
+  Resource resource = *cluster_.cluster().desired.at(0).resource;
+  resource.ensure = Ensure::absent;
+  cluster_.declare(std::make_shared<const Resource>(resource), plain_type());
+  EXPECT_FALSE(plans<RemoveDisk>());
+  cluster_.host("node1").pool.importing = {{"wiki-vm-1"}};
+  ASSERT_TRUE(plans<RemoveDisk>());
+  EXPECT_TRUE(std::get<RemoveDisk>(plan(cluster_.cluster()).actions[0].work).pooled);
+}
+
 TEST_F(ImportedVm, IsStoppedIfTheOriginalRuns) {
   for (int i = 0; i < 5; ++i) {
     for (const Action& action : plan(cluster_.cluster()).actions) cluster_.perform(action);

@@ -18,6 +18,7 @@ std::map<InstanceName, HostId> find_pooled_disks(const ClusterState& cluster, bo
     for (const HostView& host : cluster.hosts) {
       if (!StateIndex::answers(host) || host.maintenance != in_maintenance) continue;
       for (const InstanceName& name : host.pool.disks) found.emplace(name, host.id);
+      for (const InstanceName& name : host.pool.importing) found.emplace(name, host.id);
       if (!deleted || host.pool.access != PoolAccess::usable) continue;
       for (const RetainedDisk& disk : host.retained) {
         if (disk.pooled && !disk.switched) found.emplace(disk.instance, host.id);

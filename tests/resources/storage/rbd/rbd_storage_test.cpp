@@ -8,6 +8,8 @@
 #include <fstream>
 #include <thread>
 
+#include "resources/storage/import/imported_disks.hpp"
+#include "resources/storage/import/importer.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/owner_file.hpp"
 #include "resources/storage/rbd/ceph_tools.hpp"
@@ -106,6 +108,53 @@ class Rbd : public ::testing::Test {
   std::uint64_t sequence = 0, nonce = 0;
   Clients last_clients;
 };
+
+// Each write to the pool fails in turn. The resource is then deleted, or the import is repeated.
+TEST_F(Rbd, AnInterruptedImportLeavesNoVolumeBehind) {
+  const auto volumes_in_pool = [&] {
+    const std::lock_guard lock(ceph.mutex);
+    std::vector<std::string> names;
+    for (const auto& [image, bytes] : ceph.images) {
+      if (image.starts_with("cierzo." + db.name.value + ".data.")) names.push_back(image);
+    }
+    return names;
+  };
+  std::filesystem::resize_file(directory + "/v2.raw", 4096);
+  const ImageImporter importer(directory, [](const auto&, const auto&) {});
+  importer.install(importer.flatten(directory + "/v2.raw", "raw"), "a.qcow2");
+  const ImageImporter beside_disks(directory + "/a/disks", [](const auto&, const auto&) {});
+  for (const bool is_deleted : {true, false}) {
+    for (int writes = 0, failed = 1; failed; ++writes) {
+      // This driver has no thread, which could use up the failure.
+      RbdStorage driver({{"10.0.0.1"}, "vms", "cierzo", "/keyring", "cierzo"},
+                        std::make_unique<FakePool>(ceph), a.files, {std::launch::deferred});
+      driver.set_owner({"cluster", "a"});
+      (void)driver.identify(pool_source, true);
+      db.name = {(is_deleted ? "deleted-" : "repeated-") + std::to_string(writes)};
+      std::map<std::string, StagedFile> volumes;
+      volumes.emplace("data", beside_disks.flatten(directory + "/v2.raw", "raw"));
+      ImportedDisks(directory + "/a", db.name, "0123abcd")
+          .store(directory + "/a.qcow2", volumes, "origin");
+      const auto import = [&] { driver.restore(db.name, {"0123abcd", next(), true}); };
+      ceph.writes_left = writes;
+      failed = !guarded(import).ok();
+      ceph.writes_left = -1;
+      DiskInventory listed;
+      driver.list(listed);
+      EXPECT_TRUE(volumes_in_pool().empty() || !listed.pool.importing.empty() ||
+                  std::ranges::count(listed.pool.disks, db.name) > 0);
+      if (is_deleted) {
+        EXPECT_TRUE(driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+      } else if (failed) {
+        import();
+      }
+      listed = {};
+      driver.list(listed);  // This empties the trash.
+      EXPECT_TRUE(listed.pool.importing.empty()) << db.name.value;
+      EXPECT_EQ(volumes_in_pool().size(), is_deleted ? 0U : 1U) << db.name.value;
+    }
+  }
+}
 
 TEST_F(Rbd, EqualContentIsImportedOnce) {
   const auto first = start(a);
