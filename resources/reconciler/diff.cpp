@@ -357,7 +357,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent && seen.spec.is_known()) running[seen.name] = &seen.spec;
   }
-  std::vector<std::string> resized;
+  std::vector<std::string> resized, unprotected;
   const auto classify = [&](const Instance& old, const Instance& now) {
     const VmSpec& spec = *value_or(running, old.name, &old.spec);
     const bool is_down = stops || cluster.stopped.contains(old.name);
@@ -366,6 +366,10 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     const bool runs_on = !restarts || (!is_down && after.resource->update == Update::manual);
     if (restarts && (stops || !is_down)) restarted.push_back(old.name.value);
     if (runs_on && grown_spec(spec, now.spec) != spec) resized.push_back(old.name.value);
+    if (runs_on && storage_traits(old.disk).replicated &&
+        grown_spec(spec, now.spec).disk_sizes != spec.disk_sizes) {
+      unprotected.push_back(old.name.value);
+    }
   };
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
@@ -403,6 +407,8 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   add(shared ? "VMs to remove" : "VMs to remove, with their disks retained", gone);
   add("Cloud instances to terminate, which deletes their disks", terminated);
   add("VMs to resize without a restart", resized);
+  add("VMs that cannot fail over for the seconds in which their replicated disks grow",
+      unprotected);
   add("VMs to restart on their current disks, " + how, restarted);
   add("VMs to restart on new disks (the old disks are retained), " + how, on_new_disk);
   add("VMs to restart with their volumes on new root disks (files outside the volumes stay on "

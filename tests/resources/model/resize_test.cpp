@@ -47,7 +47,7 @@ std::string resize_error(const std::string& before, const std::string& after,
   const Places places{.title = "db.yaml:1:11",
                       .first_mac = {},
                       .addresses = {},
-                      .sizes = {{"node.vm_mem", "db.yaml:2:9"}}};
+                      .settings = {{"node.vm_mem", "db.yaml:2:9"}}};
   const auto errors =
       find_resize_errors({sized_vm(after)}, host_with(was, was), {{"db", places}}, allow_restart);
   return errors.empty() ? "" : errors.front();
@@ -81,6 +81,17 @@ TEST(Resize, PlanSaysWhichChangesRestart) {
   EXPECT_EQ(
       effects("vm_mem: 2G, vm_mem_max: 4G, vm_ncpu: 2"),
       std::vector<std::string>{"VMs to restart on their current disks, one at a time: db-node-1"});
+}
+
+TEST(Resize, PlanSaysThatAGrowingReplicatedDiskCannotFailOver) {
+  const auto with = [](const std::string& disk, const std::string& size) {
+    return sized_vm("disk: " + disk + ", stateful: true, disk_size: " + size);
+  };
+  for (const std::string disk : {"replicated", "local"}) {
+    const DesiredResource before = with(disk, "1G");
+    const auto effects = difference(&before, with(disk, "2G"), host_with(before, before)).effects;
+    EXPECT_EQ(effects.back().starts_with("VMs that cannot fail over"), disk == "replicated");
+  }
 }
 
 TEST(Resize, ASizeAboveItsMaximumIsAnErrorAtItsPosition) {
