@@ -71,6 +71,8 @@ bool has_blocked_thread(std::int64_t pid) {
     if (std::string count = current_sleep(thread); !count.empty()) sleeps[thread] = count;
   }
   if (sleeps.empty()) return false;
+  // This separates the two samples. Healthy storage ends a sleep much sooner, and the count of a
+  // thread that has slept again meanwhile differs.
   std::this_thread::sleep_for(std::chrono::milliseconds(200));
   return std::ranges::any_of(
       sleeps, [&](const auto& entry) { return current_sleep(entry.first) == entry.second; });
