@@ -83,7 +83,7 @@ class Shop:
 
 
 @pytest.fixture(scope="module", name="shop")
-def site_fixture(request):
+def shop_fixture(request):
     """The first cluster. No VM is defined yet."""
     shop = Shop(request.config.getoption("guests").split(","))
     yield shop
