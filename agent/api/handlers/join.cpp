@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/cluster/membership.hpp"
 #include "agent/cluster/timing.hpp"
@@ -60,16 +61,7 @@ void revoke_invitations(const Call& call, const std::string& name) {
 // Returns the settings that a joining host copies to its configuration file, without defaults.
 JoinView cluster_settings(const Config& own, const election::Timing& timing) {
   JoinView view;
-  for (const NetworkConfig& network : own.networks) {
-    NetworkRow& row = *view.add_networks();
-    row.set_name(network.name);
-    row.set_cidr(network.cidr);
-    row.set_bridge(network.bridge);
-    row.set_gateway(network.gateway);
-    append(*row.mutable_dns(), network.dns);
-    row.set_vlan(network.vlan);
-    append(*row.mutable_dhcp_servers(), network.dhcp_servers);
-  }
+  for (const NetworkConfig& network : own.networks) *view.add_networks() = network_row(network);
   const auto add = [&view](const std::string& key, const std::string& value) {
     *view.add_settings() = setting_row(key, value);
   };

@@ -1,6 +1,7 @@
 // Requests that every host answers about itself.
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
+#include "agent/api/views/hosts_view.hpp"
 #include "agent/ui/page.hpp"
 #include "monitor/metrics/prometheus.hpp"
 
@@ -24,14 +25,7 @@ void get_local_host(const Call& call) {
   view.set_hypervisor(config.hypervisor);
   view.set_shutdown_migration_seconds(
       std::chrono::duration<double>(config.shutdown_migration_time).count());
-  for (const NetworkConfig& network : config.networks) {
-    GuestNetworkRow& row = *view.add_networks();
-    row.set_name(network.name);
-    row.set_cidr(network.cidr);
-    row.set_bridge(network.bridge);
-    row.set_vlan(network.vlan);
-    row.mutable_dhcp_servers()->Assign(network.dhcp_servers.begin(), network.dhcp_servers.end());
-  }
+  for (const NetworkConfig& network : config.networks) *view.add_networks() = network_row(network);
   for (const election::Member& member : call.cluster.members().all()) {
     if (member.id != config.self) continue;
     view.set_witness(member.witness);

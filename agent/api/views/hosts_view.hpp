@@ -1,4 +1,4 @@
-// Converts drains, maintenance and rebalancing to the rows of the API. Pure.
+// Converts networks, drains, maintenance and rebalancing to the rows of the API. Pure.
 #pragma once
 #include <set>
 #include <string>
@@ -6,6 +6,7 @@
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/request.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
@@ -14,6 +15,8 @@ namespace cierzo {
 // Returns the hint for a name that is not one of the hosts.
 [[nodiscard]] std::string suggest_host(const std::string& name,
                                        const std::vector<HostFacts>& hosts);
+
+[[nodiscard]] api::NetworkRow network_row(const NetworkConfig& network);
 
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left);
