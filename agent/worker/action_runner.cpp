@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "monitor/health/reply_judge.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/scripts.hpp"
@@ -164,6 +165,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void start_cpus(const StartVm& start);
   void resume_vm(const Resume& resume);
   void set_clock(Time give_up);
+  void request_reboot(const ResetVm& reset);
   void press_power_button(const StopVm& stop, Time deadline);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
   [[nodiscard]] bool guest_hangs(const StopVm& stop) const;
@@ -329,6 +331,10 @@ void ActionRunner::begin(const ResetVm& reset) {
   // The leader decided by a report, which may be older than the guest's recovery.
   if (reset.hung && context_.silence().phase == Silence::Phase::none)
     return finish(Outcome{FailureKind::other, "its guest is no longer silent"});
+  if (!reset.hung && reset.request.empty() && context_.judge != nullptr &&
+      context_.judge->deserves_reboot(action_.instance, context_.executor->now())) {
+    return request_reboot(reset);
+  }
   call_qemu("resetting the VM", call_deadline, reset.incarnation,
             on_vm(&ComputeDriver::reset, reset.incarnation),
             [self = shared_from_this(), reset](Outcome outcome) {
@@ -338,6 +344,19 @@ void ActionRunner::begin(const ResetVm& reset) {
               self->call("recording the reset", call_deadline,
                          self->on_vm(&ComputeDriver::note_reset, reset), self->finisher());
             });
+}
+
+// It does not wait for the guest, because a user's reset or stop would have to wait behind it. If
+// the guest ignores the request, its check fails again, and the next ResetVm resets it.
+void ActionRunner::request_reboot(const ResetVm& reset) {
+  call_qemu("rebooting the guest", call_deadline, reset.incarnation,
+            on_vm(&ComputeDriver::reboot, reset.incarnation), after_success([this] {
+              if (const auto watch = context_.watch()) {
+                context_.judge->note_reboot_request(action_.instance, context_.executor->now());
+                watch->was_asked_to_reboot();
+              }
+              finish({});
+            }));
 }
 
 void ActionRunner::begin(const PauseVm& pause) {

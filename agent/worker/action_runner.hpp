@@ -19,6 +19,7 @@
 
 namespace cierzo {
 
+class ReplyJudge;
 class SnapshotDriver;
 
 struct ActionResult {
@@ -35,6 +36,7 @@ struct ActionContext {
   SnapshotDriver* snapshots = nullptr;  // It may be null.
   GuestChannel* guests = nullptr;
   Guard* guard = nullptr;
+  ReplyJudge* judge = nullptr;  // It may be null.
   std::vector<NetworkConfig> networks;
   std::map<std::string, long> bridge_mtus;  // HostPoll::bridge_mtus
   // Returns whether the command's term and host lease are still valid at this instant.

@@ -255,6 +255,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   action_context.snapshots = deps_.drivers.snapshots;
   action_context.guests = &deps_.drivers.guests;
   action_context.guard = &deps_.guard;
+  action_context.judge = &checks_.judge();
   action_context.networks = config_.networks;
   action_context.bridge_mtus = last_poll_.bridge_mtus;
   action_context.silence = [this, name] {

@@ -499,6 +499,13 @@ void GuestMonitor::was_reset(bool by_itself) {
   turn_after(ping_every);
 }
 
+void GuestMonitor::was_asked_to_reboot() {
+  if (!booted_) return;  // It has obeyed already.
+  ++changes_;
+  forget_results({});
+  checks_.limit_boot_grace(executor_.now());
+}
+
 Readiness GuestMonitor::readiness() const {
   if (answers_) return Readiness::ready;
   // A guest agent starts before the services do, so a check that has yet to pass knows better.

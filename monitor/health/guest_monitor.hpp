@@ -57,6 +57,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void member_script_ended(const RunScript& run, bool ok);  // For `join` and `leave`.
   // A guest that reboots `by_itself` again and again gets no further time for its boot.
   void was_reset(bool by_itself = false);
+  // Forgets the failures so far. The boot begins only when the guest has obeyed.
+  void was_asked_to_reboot();
   void forget_restarts(const RoleName& role) { checks_.forget_restarts(role); }
 
   [[nodiscard]] Readiness readiness() const;

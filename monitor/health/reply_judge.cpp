@@ -13,7 +13,8 @@ namespace {
 constexpr Duration common_cause_window = std::chrono::minutes(1);
 constexpr Duration trial_after = std::chrono::minutes(2);
 constexpr Duration next_result_slack = std::chrono::seconds(5);
-// A guest whose disk has been idle for this long is taken not to be shutting down.
+// The failures of a guest count once its disk has been idle for this long. It may still be shutting
+// down, which deserves_reboot() allows for.
 constexpr Duration idle_disk_after = std::chrono::seconds(30);
 constexpr Duration outage_slack = std::chrono::minutes(1);
 
@@ -64,6 +65,22 @@ bool ReplyJudge::may_be_shutting_down(const RoleKey& key, const RoleCheck& check
          now - outage->since < check.timeouts.shutdown;
 }
 
+bool ReplyJudge::deserves_reboot(const InstanceName& instance, Time now) const {
+  bool has_lived = false;
+  for (const auto& [key, outage] : outages_) {
+    if (key.first != instance || outage.expires < now) continue;
+    if (outage.reboot_requested) return false;
+    has_lived = has_lived || outage.has_replied || outage.last_disk_request.has_value();
+  }
+  return has_lived;
+}
+
+void ReplyJudge::note_reboot_request(const InstanceName& instance, Time now) {
+  for (auto& [key, outage] : outages_) {
+    if (key.first == instance) outage.reboot_requested = now;
+  }
+}
+
 Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& check,
                                  const CheckReply& reply, const Circumstances& circumstances,
                                  Time now) {
@@ -86,8 +103,9 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
   const bool begins_outage = !outages_.contains(key);
   follow_outage(key, check, circumstances.disk_requests, now);
   // A guest that refuses is alive, and may have written just before its service stopped.
-  if (Outage* outage = find_value(outages_, key); outage && begins_outage && !is_silent)
-    outage->last_disk_request = now;
+  Outage* const outage = find_value(outages_, key);
+  if (outage && begins_outage && !is_silent) outage->last_disk_request = now;
+  if (outage && !is_silent) outage->has_replied = true;
   std::erase_if(witnesses_, [now](const auto& entry) { return entry.second.expires < now; });
 
   const auto excuse = [&](const std::string& why) {
@@ -104,6 +122,12 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     return excuse(std::string("the ") +
                   (circumstances.loss == CheckLoss::reply ? "guest's reply" : "check") +
                   " is lost within its host. Check the firewall of that host");
+  }
+  // Once the guest has rebooted, it has no count of disk requests until its check has passed.
+  if (outage && outage->reboot_requested && circumstances.disk_requests &&
+      now - *outage->reboot_requested < check.timeouts.shutdown) {
+    return excuse("the guest was asked to reboot. It is reset unless it has shut down within " +
+                  format_duration(check.timeouts.shutdown) + " (shutdown_timeout)");
   }
   if (may_be_shutting_down(key, check, now)) {
     return excuse("the guest may be shutting down. While it uses its disk, it gets up to " +

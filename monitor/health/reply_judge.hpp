@@ -32,6 +32,12 @@ class ReplyJudge {
                                      const CheckReply& reply, const Circumstances& circumstances,
                                      Time now);
 
+  // True when a guest without an agent has shown a sign of life since its check began to fail, and
+  // has not been asked to reboot. It may be shutting down, and a reset could cost its data.
+  [[nodiscard]] bool deserves_reboot(const InstanceName& instance, Time now) const;
+  // The failures of the guest then do not count for its shutdown timeout.
+  void note_reboot_request(const InstanceName& instance, Time now);
+
  private:
   // A check that has had a reply, and is still being sent.
   struct Witness {
@@ -47,6 +53,8 @@ class ReplyJudge {
     std::uint64_t disk_requests = 0;
     std::optional<Time> last_disk_request{};
     Time expires{};
+    bool has_replied = false;
+    std::optional<Time> reboot_requested{};
   };
   void follow_outage(const RoleKey& key, const RoleCheck& check,
                      std::optional<std::uint64_t> disk_requests, Time now);

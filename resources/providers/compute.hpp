@@ -149,6 +149,10 @@ class ComputeDriver {
                                         const Incarnation& incarnation) = 0;
   // Resets the guest. A VM whose process hangs cannot do that, and is destroyed instead.
   [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Presses the power button, so that the guest shuts down and then boots in the same VM. Does not
+  // wait for it. A VM whose process hangs is treated as by reset().
+  [[nodiscard]] virtual Outcome reboot(const InstanceName& name,
+                                       const Incarnation& incarnation) = 0;
   // Stores VmMetadata::booted. It fails rather than wait for a VM that is busy.
   [[nodiscard]] virtual Outcome mark_booted(const InstanceName& name,
                                             const Incarnation& incarnation, bool booted) = 0;

@@ -38,6 +38,8 @@ class CheckSender {
     return std::bind_front(&CheckSender::send, this);
   }
 
+  [[nodiscard]] ReplyJudge& judge() { return judge_; }
+
   // Brings VmMetadata::booted up to date. Call it before each report.
   void update(const LocalInstance& local);
 

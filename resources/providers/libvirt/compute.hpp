@@ -40,6 +40,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome reboot(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
   Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   std::optional<GuestActivity> read_activity(const InstanceName& name) override;

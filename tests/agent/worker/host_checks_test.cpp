@@ -168,7 +168,33 @@ TEST_F(HostChecksTest, ItGetsHalfAMinuteWithAnIdleDiskUnlessItHangs) {
   EXPECT_TRUE(becomes(Health::failing, 16s));
 }
 
-TEST_F(HostChecksTest, ThatTimeEndsWhenItsDiskIsIdle) {
+TEST_F(HostChecksTest, ALiveGuestWithoutAnAgentIsResetOnlyAfterItsShutdownTimeout) {
+  const auto repair = [this](const std::string& call) {
+    worker_->command(command(++commands_, ResetVm{{test::worker_term, 1}}));
+    executor_.run_for(1s);
+    return std::ranges::count(provider_.calls(), call + " " + app1.value);
+  };
+  provider_.set_guest_silent(app1, true);
+  start_and_pass();
+  provider_.set_ignores_shutdown(app1, true);
+  refuse();
+  ASSERT_TRUE(becomes(Health::failing, 1min));
+  EXPECT_EQ(repair("reset"), 0);
+  EXPECT_EQ(std::ranges::count(provider_.calls(), "reboot " + app1.value), 1);
+  provider_.hang_guest(app1);  // Its shutdown has turned the network off.
+  provider_.set_check_reply(app1, {CheckReply::Kind::no_reply, "no reply"});
+  EXPECT_FALSE(becomes(Health::failing, 290s));
+  ASSERT_TRUE(becomes(Health::failing, 40s));
+  EXPECT_EQ(repair("reset"), 1);
+
+  provider_.set_check_reply(app1, {CheckReply::Kind::passed});
+  ASSERT_TRUE(becomes(Health::passing, 1min));
+  provider_.hang_guest(app1);
+  ASSERT_TRUE(becomes(Health::failing, 30s));
+  EXPECT_EQ(repair("reset"), 2) << "a guest that hangs is not asked";
+}
+
+TEST_F(HostChecksTest, TheTimeForAShutdownEndsWhenItsDiskIsIdle) {
   provider_.set_guest_silent(app1, true);
   start_and_pass();
   provider_.set_disk_busy(app1, true);

@@ -189,6 +189,7 @@ HostPoll FakeProvider::poll() {
   for (const InstanceName& name : disks_.arriving) {
     if (!vms_.contains(name)) poll.unarrived.push_back(name);
   }
+  for (const InstanceName& name : names_taken_) poll.host.foreign_vms.push_back(name.value);
   if (config_.reach) poll.host.capabilities[Capability::live_migration] = "";
   poll.images = images_.list();
   poll.host.capacity.memory_total_kib = config_.memory_total_kib;
@@ -376,6 +377,17 @@ Outcome FakeProvider::reset(const InstanceName& name, const Incarnation& incarna
   if (call.failed()) return call.failure();
   Outcome outcome;
   if (Vm* const vm = find(name, incarnation, outcome); vm != nullptr) boot(*vm);
+  return outcome;
+}
+
+Outcome FakeProvider::reboot(const InstanceName& name, const Incarnation& incarnation) {
+  const Call call(*this, "reboot", name.value);
+  if (call.failed()) return call.failure();
+  Outcome outcome;
+  Vm* const vm = find(name, incarnation, outcome);
+  if (vm == nullptr || vm->guest.hangs || faults_[name].ignores_shutdown) return outcome;
+  boot(*vm);
+  queue_event(What::rebooted, name);
   return outcome;
 }
 

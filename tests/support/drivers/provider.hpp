@@ -90,6 +90,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  [[nodiscard]] Outcome reboot(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
   [[nodiscard]] Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   [[nodiscard]] std::optional<GuestActivity> read_activity(const InstanceName& name) override;
