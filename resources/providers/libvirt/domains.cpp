@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "manifests/ascii.hpp"
+
 namespace cierzo::libvirt {
 namespace {
 
@@ -186,6 +188,20 @@ void DomainList::undefine_ours(const Connection& connection) {
   std::free(defined);  // The caller owns the array.
   lock.lock();
   foreign_ = std::move(foreign);
+}
+
+std::vector<std::string> DomainList::foreign_names(const std::vector<DomainRow>& running) const {
+  constexpr std::size_t foreign_name_bytes_max = 255;  // The limit of a name in a report.
+  std::set<std::string> names;
+  for (const DomainRow& row : running) {
+    if (!row.metadata) names.insert(row.name.domain);
+  }
+  const std::lock_guard lock(mutex_);
+  for (const ProcessName& defined : foreign_) names.insert(defined.domain);
+  std::erase_if(names, [](const std::string& name) {
+    return name.size() > foreign_name_bytes_max || !manifests::is_alnum_or(name, "-_");
+  });
+  return {names.begin(), names.end()};
 }
 
 void DomainList::forget(const ProcessName& name) {

@@ -68,6 +68,8 @@ class DomainList {
   // their names after they stop, and could start them at boot. Running domains keep running. (rule
   // 13)
   void undefine_ours(const Connection& connection);
+  // Returns HostInventory::foreign_vms, from the `running` domains and the last undefine_ours().
+  [[nodiscard]] std::vector<std::string> foreign_names(const std::vector<DomainRow>& running) const;
   // Drops a domain from the cache after its metadata has changed.
   void forget(const ProcessName& name);
 

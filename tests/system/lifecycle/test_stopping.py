@@ -9,7 +9,8 @@ import pytest
 from harness.guest import UnmanagedVm
 from harness.vms import VmWatcher, wait_until_clean, qemu_pids, qemu_pids_on
 from harness.cluster import outcomes
-from harness.samples import apply, console, wait_until_deleted, instances, manifest
+from harness.samples import (apply, console, expect_failure, instances, manifest,
+                             wait_until_deleted, write)
 
 HOSTS = 2
 GRACE = 20  # Seconds from the power button until the VM is destroyed.
@@ -102,15 +103,20 @@ def test_delete_removes_the_disks_and_nothing_else(cluster, foreign):
 
 
 def test_a_name_used_by_a_foreign_vm_or_disk_is_reported(cluster):
-    apply(cluster, cluster.host(1), manifest("bare", "grim", {"node": "10.77.4.1-10.77.4.3"},
-                                             pool=["node1"]), "--no-wait")
+    def grim(node):
+        return json.dumps({"bare": {"grim": {"ensure": "running", "vm_mem": "128 MiB",
+                                             "pool": ["node1"], "node": node}}})
+    path = write(cluster, "grim.yaml", grim({"ips": "10.77.4.1-10.77.4.3", "image": "mini.qcow2"}))
+    errors = expect_failure(cluster, cluster.host(1), "apply", path).errors
+    assert f"{path}:1:" in errors and "node1 has a libvirt VM named grim-node-2" in errors
+    apply(cluster, cluster.host(1), grim({"ips": ["10.77.4.1", "10.77.4.3"], "image": "mini.qcow2",
+                                          "names": ["grim-node-1", "grim-node-3"]}), "--no-wait")
 
     def reasons():
         return {name: row["reason"] for name, row in instances(cluster, "grim").items()}
     cluster.wait_until(lambda: "node-1" in " ".join(qemu_pids_on(cluster.host(1))) and
-                       "grim-node-2" in reasons()["grim-node-2"] and
                        "grim-node-3.qcow2" in reasons()["grim-node-3"], 30,
-                       "status reports both name conflicts")
+                       "status reports the foreign disk")
     assert cluster.status()["resources"][0]["state"] in ("degraded", "converging")
     cluster.agentctl(cluster.host(1), "delete", "--yes", "grim", seconds=60)
     wait_until_deleted(cluster, "grim")
