@@ -19,7 +19,7 @@ api::ApplyRequest to_request(const Declarations& from) {
   for (const auto& [name, places] : from.places) {
     api::ManifestLocations& made = (*to.mutable_locations())[name];
     made.set_title(places.title);
-    made.mutable_sizes()->insert(places.sizes.begin(), places.sizes.end());
+    made.mutable_settings()->insert(places.settings.begin(), places.settings.end());
     made.set_first_mac(places.first_mac);
     made.mutable_checks()->insert(places.checks.begin(), places.checks.end());
     made.mutable_addresses()->insert(places.addresses.begin(), places.addresses.end());
@@ -48,7 +48,7 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
     to.places[name] = {
         places.title(), places.first_mac(), {places.addresses().begin(), places.addresses().end()}};
     to.places[name].checks.insert(places.checks().begin(), places.checks().end());
-    to.places[name].sizes.insert(places.sizes().begin(), places.sizes().end());
+    to.places[name].settings.insert(places.settings().begin(), places.settings().end());
   }
   to.planned.insert(from.planned().begin(), from.planned().end());
   to.new_disks = from.new_disks();

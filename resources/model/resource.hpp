@@ -285,8 +285,8 @@ struct Places {
   std::string title, first_mac;
   std::map<std::string, std::string> addresses;  // By address.
   std::map<std::string, std::string> checks{};   // The health checks from the host, by role.
-  // By attribute: "vm_mem", "tpm", "volumes.NAME", and the same after "ROLE." for those of a role.
-  std::map<std::string, std::string> sizes{};
+  // By path: "vm_mem", "volumes.NAME.size", "ROLE", and the same after "ROLE." for those of a role.
+  std::map<std::string, std::string> settings{};
 };
 
 }  // namespace cierzo

@@ -53,12 +53,16 @@ bool may_be_renamed(const Volume& was, const Volume& now, bool another_gains_tar
 void check_volume_change(const Instance& was, const Instance& now, const ClusterState& cluster,
                          bool new_disks, const Places& places, std::vector<std::string>& errors) {
   const std::string& vm = now.name.value;
+  // Returns "FILE:LINE:COLUMN: INSTANCE".
+  const auto vm_at = [&](const std::string& path) {
+    return place_of_setting(places, now, path) + vm;
+  };
   const auto check_size = [&](const std::string& field, const std::string& what, std::uint64_t from,
                               std::uint64_t to) {
     if (to >= from) return;
-    errors.push_back(fmt::format("{}{}: {} cannot shrink from {} to {}; declare {} or more",
-                                 place_of_size(places, now, field), vm, what, print_disk_size(from),
-                                 print_disk_size(to), print_disk_size(from)));
+    errors.push_back(fmt::format("{}: {} cannot shrink from {} to {}; declare {} or more",
+                                 vm_at(field), what, print_disk_size(from), print_disk_size(to),
+                                 print_disk_size(from)));
   };
   if (now.disk_bytes != 0 && was.image == now.image) {
     check_size("disk_size", "the root disk", was.disk_bytes, now.disk_bytes);
@@ -69,21 +73,25 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
       });
   for (const auto& [name, volume] : was.volumes) {
     const auto kept = now.volumes.find(name);
+    const std::string path = "volumes." + name;
     if (kept != now.volumes.end())
-      check_size("volumes." + name, "the volume " + name, volume.bytes, kept->second.bytes);
+      check_size(path + ".size", "the volume " + name, volume.bytes, kept->second.bytes);
     if (new_disks || !was.stateful) continue;
     if (kept == now.volumes.end() && name == firmware_volume) {
-      errors.push_back(vm +
+      errors.push_back(vm_at(was.tpm                          ? "tpm"
+                             : was.firmware != Firmware::bios ? "firmware"
+                                                              : "vm_domain") +
                        ": it would lose its UEFI variables and its TPM state. To move them to the "
                        "retention area, add --new-disks");
     } else if (kept == now.volumes.end()) {
       errors.push_back(fmt::format(
           "{}: the volume {} would be removed, and {} would lose its data. A volume cannot be "
           "renamed. To move it to the retention area, add --new-disks",
-          vm, name, volume.mount.empty() ? "the guest" : volume.mount));
+          vm_at(path), name, volume.mount.empty() ? "the guest" : volume.mount));
     } else if (kept->second.mount.empty() != volume.mount.empty()) {
       errors.push_back(fmt::format(
-          "{}: the volume {} would {}. To accept that, add --new-disks", vm, name,
+          "{}: the volume {} would {}. To accept that, add --new-disks", vm_at(path + ".mount"),
+          name,
           volume.mount.empty()
               ? "be mounted at " + kept->second.mount + ", and formatted if it begins with zeros"
               : "no longer be mounted at " + volume.mount));
@@ -92,12 +100,12 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
       errors.push_back(fmt::format(
           "{}: the guest may find the volume {} under another name, because a target, a bus or a "
           "serial number changes. To accept that, add --new-disks, which keeps its data",
-          vm, name));
+          vm_at(path), name));
     } else if (kept->second.mount != volume.mount) {
       errors.push_back(fmt::format(
           "{}: the data of the volume {} would move from {} to {}, and hide what is there. To "
           "accept that, add --new-disks",
-          vm, name, volume.mount, kept->second.mount));
+          vm_at(path + ".mount"), name, volume.mount, kept->second.mount));
     }
   }
   // The host would refuse this start, because it cannot know of --new-disks.
@@ -108,16 +116,17 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
       });
   if (was.stateful && now.stateful && was.image != now.image && lacks_volumes &&
       !mounted_volumes(now.volumes).empty()) {
-    errors.push_back(vm +
+    errors.push_back(vm_at("image") +
                      ": its data is not on volumes yet. Add the volumes first, and change the "
                      "image once the VM has restarted with them");
   }
 }
 
-// Returns the key of Places::sizes for a disk that is to be larger than it was.
+// Returns the key of Places::settings for a disk that is to be larger than it was.
 std::string grown_field(const Instance* was, const Instance& now) {
   for (const auto& [name, volume] : declared_volumes(now.volumes)) {
-    if (!was || volume.bytes > value_or(was->volumes, name).bytes) return "volumes." + name;
+    if (!was || volume.bytes > value_or(was->volumes, name).bytes)
+      return "volumes." + name + ".size";
   }
   return "disk_size";
 }
@@ -205,10 +214,10 @@ std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>
       const Instance* was = before ? find_declared(*before, now.name) : nullptr;
       const std::string why = take_disk_space(was, now, index, ledger);
       if (why.empty() || !reported.insert(now.roles.front()).second) continue;
-      errors.push_back(
-          place_of_size(value_or(places, after.resource->name.value), now, grown_field(was, now)) +
-          now.name.value + ": " + why +
-          ". Declare smaller sizes, or free space; see: agentctl hosts");
+      errors.push_back(place_of_setting(value_or(places, after.resource->name.value), now,
+                                        grown_field(was, now)) +
+                       now.name.value + ": " + why +
+                       ". Declare smaller sizes, or free space; see: agentctl hosts");
     }
   }
   return errors;

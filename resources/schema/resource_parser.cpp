@@ -96,7 +96,7 @@ class ResourceReader {
     check_rules(context);
     read_overrides();
     check_maxima();
-    for (const auto& [key, at] : size_at_) places_.sizes[key] = to_string(at);
+    for (const auto& [key, at] : setting_at_) places_.settings[key] = to_string(at);
     check_disk_settings(context);
     check_installation(context);
     check_interfaces(context);
@@ -137,6 +137,7 @@ class ResourceReader {
     if (const RoleType* role = type_.role(role_name)) {
       RoleValues values = read_role_values(entry.value, *role, read_file_, field(entry.key));
       role_at_[role_name] = entry.at;
+      locate({}, entry, 1);
       resource_.roles[role_name] = {.slots = std::move(values.slots),
                                     .count = values.count,
                                     .rules = std::move(values.rules),
@@ -198,7 +199,7 @@ class ResourceReader {
   // The attribute table parses every attribute that is one scalar and is independent of the others.
   void read_built_in(const Entry& entry) {
     const std::string& key = entry.key;
-    locate_size(entry);
+    locate({}, entry, key == "volumes" ? 2 : 0);
     if (key == "pool") return read_pool(entry);
     if (key == "user_data" || key == "ssh_authorized_keys") return read_cloud_init(entry);
     if (key == "channel" || key == "ssh_user" || key == "ssh_key") return read_channel(entry);
@@ -233,19 +234,12 @@ class ResourceReader {
     if (key == "starting_mac_address") places_.first_mac = to_string(entry.value.at);
   }
 
-  void locate_size(const Entry& entry) {
-    if (entry.key.starts_with("vm_mem") || entry.key.starts_with("vm_ncpu") ||
-        entry.key == "disk_size" || entry.key == "firmware" || entry.key == "tpm" ||
-        entry.key == "vm_domain") {
-      size_at_[entry.key] = entry.value.at;
-    }
-    const auto* volumes = entry.key == "volumes" ? entry.value.get<manifests::Hash>() : nullptr;
-    if (!volumes) return;
-    for (const Entry& volume : *volumes) {
-      const auto* fields = volume.value.get<manifests::Hash>();
-      const Value* size = fields ? manifests::find(*fields, "size") : nullptr;
-      if (size) size_at_["volumes." + volume.key] = size->at;
-    }
+  // Records where a setting is, with `depth` levels of the mappings in it.
+  void locate(const std::string& prefix, const Entry& entry, int depth = 0) {
+    const auto* fields = entry.value.get<manifests::Hash>();
+    setting_at_[prefix + entry.key] = fields ? entry.at : entry.value.at;
+    if (!fields || depth == 0) return;
+    for (const Entry& inner : *fields) locate(prefix + entry.key + ".", inner, depth - 1);
   }
 
   // Reports each value above its maximum once, however many roles inherit it.
@@ -258,9 +252,9 @@ class ResourceReader {
                               const std::string& most) {
         // Without a value of its own, the size is the default, and the maximum is to blame.
         for (const std::string& key : {own + name, own + name + "_max", name, name + "_max"}) {
-          if (!size_at_.contains(key)) continue;
+          if (!setting_at_.contains(key)) continue;
           if (!reported.insert(key).second) return;
-          return error(size_at_.at(key), key,
+          return error(setting_at_.at(key), key,
                        fmt::format("{} is {}, but {}_max is {}; lower it, or raise the maximum, "
                                    "which restarts running VMs",
                                    name, size, name, most));
@@ -337,7 +331,7 @@ class ResourceReader {
       own.resource_ = resource_;
       own.channel_ = channel_;
       for (const Entry& entry : entries) own.read_built_in(entry);
-      for (const auto& [key, at] : own.size_at_) size_at_[role.value + "." + key] = at;
+      for (const auto& [key, at] : own.setting_at_) setting_at_[role.value + "." + key] = at;
       cloud_init = cloud_init || own.resource_.network == NetworkBy::cloud_init;
       ssh = ssh || own.channel_ != nullptr;
       own.check_cloud_init(false);
@@ -556,7 +550,7 @@ class ResourceReader {
   std::vector<Diagnostic> diagnostics_;
   std::map<RoleName, Position> role_at_;
   Places places_;
-  std::map<std::string, Position> size_at_;  // By the keys of Places::sizes.
+  std::map<std::string, Position> setting_at_;  // By the keys of Places::settings.
   const std::set<RoleName>* layout_ = nullptr;
   // These point into the declaration.
   std::vector<const Entry*> for_cloud_init_, for_ssh_;

@@ -42,6 +42,17 @@ std::string title_place(const Places& places) {
   return places.title.empty() ? "" : places.title + ": ";
 }
 
+// The same for a path in Places::settings, or for the resource if the manifest lacks it.
+std::string setting_place(const Places& places, const std::string& path) {
+  const std::string* place = find_value(places.settings, path);
+  return place ? *place + ": " : title_place(places);
+}
+
+void add_errors_at(const std::string& place, const std::vector<std::string>& found,
+                   std::vector<std::string>& errors) {
+  for (const std::string& error : found) errors.push_back(place + error);
+}
+
 // Returns "; did you mean 'NEAREST'?", or an empty string.
 std::string suggestion(const std::string& name, const std::vector<std::string>& known) {
   const std::string text = manifests::did_you_mean(name, known);
@@ -66,7 +77,8 @@ void check_addresses(const Resource& resource, const Places& places,
         const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
         if (why.empty() || (!place.empty() && place == reported)) continue;
         reported = place;
-        errors.push_back(place + path_of(resource) + role.value + ": " + address + " " + why);
+        errors.push_back((place.empty() ? setting_place(places, role.value) : place) +
+                         path_of(resource) + role.value + ": " + address + " " + why);
       }
     }
   }
@@ -134,11 +146,41 @@ void check_firmware_needs(const DesiredResource& desired, const DesiredResource*
       }
       if (lack.empty() || !reported.emplace(instance.roles.front(), attribute).second) continue;
       errors.push_back(
-          place_of_size(places, instance, attribute) + path_of(*desired.resource) +
+          place_of_setting(places, instance, attribute) + path_of(*desired.resource) +
           instance.roles.front().value + ": " + (names.size() > 1 ? "each of " : "") +
           manifests::join(names, ", ") + " " + lack + "; install " +
           (need.is_for_boot() ? "the package ovmf" : "the packages swtpm and swtpm-tools"));
     }
+  }
+}
+
+// Reports the instances whose name another VM has on a host of their pool. That is an error for a
+// new one that has no other host. As for clouds, an import or a rollback only gets a warning.
+void check_names(const DesiredResource* before, const DesiredResource& after, const Places& places,
+                 bool is_restored, const std::vector<HostView>& hosts, Declared& made) {
+  if (after.resource->ensure == Ensure::absent) return;
+  for (const Instance& instance : after.instances) {
+    std::vector<std::string> names;
+    std::string problem;
+    for (const HostView& host : hosts) {
+      std::string text = name_problem(host, instance);
+      if (text.empty() || !pool_rank(instance, host)) continue;
+      names.push_back(host.name);
+      problem = std::move(text);
+    }
+    if (names.empty()) continue;
+    const bool has_host = std::ranges::any_of(hosts, [&](const HostView& host) {
+      return pool_rank(instance, host) && name_problem(host, instance).empty();
+    });
+    const bool is_new = !before || !find_instance_or_surplus(*before, instance.name);
+    const std::string& role = instance.roles.front().value;
+    const char* const setting = places.settings.contains(role + ".names") ? "names" : "name";
+    (is_new && !has_host && !is_restored ? made.errors : made.warnings)
+        .push_back(place_of_setting(places, instance, setting) + path_of(*after.resource) + role +
+                   ": " + (names.size() > 1 ? "each of " : "") + manifests::join(names, ", ") +
+                   " " + problem + ", so the instance cannot run there; " +
+                   (is_new ? "choose another `name`, or " : "") +
+                   "rename that VM with: virsh domrename");
   }
 }
 
@@ -154,7 +196,7 @@ void check_clouds(const Resource& resource, const Places& places, bool is_restor
     const std::string& cloud = spec.overflow->cloud;
     (is_restored ? made.warnings : made.errors)
         .push_back(
-            title_place(places) + path_of(resource) + role.value +
+            setting_place(places, role.value + ".overflow") + path_of(resource) + role.value +
             ".overflow.cloud: there is no cloud '" + cloud + "'; " +
             manifests::did_you_mean(cloud, names, "add it with: agentctl cloud add " + cloud));
   }
@@ -335,21 +377,25 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
   return row;
 }
 
-void check_disks(const DesiredResource* before, const DesiredResource& after,
+void check_disks(const DesiredResource* before, const DesiredResource& after, const Places& places,
                  const ClusterState& cluster, std::vector<std::string>& errors) {
   if (!before) return;
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
     const Instance* now = find_by(after.instances, &Instance::name, InstanceName{name});
     const Instance* was = find_by(before->instances, &Instance::name, InstanceName{name});
+    const bool has_other_disk = now && was && was->disk != now->disk;
+    const std::string place =
+        now ? place_of_setting(places, *now, has_other_disk ? "disk" : "image")
+            : title_place(places);
     if (now && was && !mounted_volumes(now->volumes).empty() && was->disk == now->disk) {
-      errors.push_back(name +
+      errors.push_back(place + name +
                        ": it has not yet run with all of these volumes, so the new image could "
                        "leave data behind on the root disk. Change the image later, or add "
                        "--new-disks, which keeps the volumes");
       continue;
     }
     errors.push_back(
-        name +
+        place + name +
         ": the new image or `disk` setting would restart this VM on another disk, without its "
         "data. The old disk would be retained. To accept that, add --new-disks");
   }
@@ -362,6 +408,7 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
                   const ClusterState& cluster, Declared& made) {
   const DesiredResource& after = made.resources.back();
   if (after.resource->ensure == Ensure::absent) return;
+  const Places places = value_or(request.places, after.resource->name.value);
   for (const RoleDisk& disk : disks) {
     api::RoleDiskRow& row = *made.changes.back().add_disks();
     row.set_role(disk.role.value);
@@ -369,13 +416,13 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
     row.set_reason(disk.reason);
     if (!disk.is_guess) continue;
     made.errors.push_back(
-        after.type->name + "." + after.resource->name.value + "." + disk.role.value +
+        setting_place(places, disk.role.value) + path_of(*after.resource) + disk.role.value +
         ": it may have RBD disks from before the cluster was recovered, and no host can read the "
         "Ceph pool. Make the pool readable (see: agentctl hosts), or set `disk` in the manifest: "
         "rbd uses those disks, and replicated or local does not. If no host has ever had Ceph, set "
         "replicated or local");
   }
-  const std::string place = title_place(value_or(request.places, after.resource->name.value));
+  const std::string place = title_place(places);
   for (ReplicationProblem& problem : find_replication_problems(disks, before, after, cluster)) {
     if (problem.is_error && requested.revision == 0) {
       made.errors.push_back(place + problem.text);
@@ -385,11 +432,14 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
   }
 }
 
-void check_planned(const Declarations& request, const api::ChangeRow& row,
+// A resource that is being deleted also counts as one that does not exist.
+void check_planned(const Declarations& request, const api::ChangeRow& row, const Resource* stored,
                    std::vector<std::string>& errors) {
-  if (value_or(request.planned, row.name(), row.before()) == row.before()) return;
+  const std::string planned = value_or(request.planned, row.name(), row.before());
+  if (planned == row.before() || (planned.empty() && stored && stored->ensure == Ensure::absent))
+    return;
   errors.push_back(
-      row.name() +
+      title_place(value_or(request.places, row.name())) + row.name() +
       ": the resource has changed since the plan was made; plan again, or see: agentctl history " +
       row.name());
 }
@@ -474,12 +524,12 @@ Declared declared(const Declarations& request, const Desired& desired,
     const Resource* stored = was ? was->resource.get() : nullptr;
     merged.revision = stored ? stored->revision : 0;
     merged.leases = stored ? stored->leases : Leases{};
-    std::ranges::move(restore_hidden_secrets(merged, stored), std::back_inserter(made.errors));
+    const Places places = value_or(request.places, resource.name.value);
+    const std::string title = title_place(places);
+    add_errors_at(title, restore_hidden_secrets(merged, stored), made.errors);
     fill_secrets(merged, *type, stored, generate_secret);
-    const std::string title = title_place(value_or(request.places, resource.name.value));
     const auto clashes = assign_identities(merged, *type, was, identities, request.new_disks);
-    for (const std::string& error : clashes)
-      made.errors.push_back(title + path_of(resource) + error);
+    add_errors_at(title + path_of(resource), clashes, made.errors);
     if (!clashes.empty()) continue;  // The other checks rely on unique names.
     if (stored != nullptr) {
       if (stored->ensure != Ensure::absent) keep_volume_order(*stored, merged);
@@ -497,21 +547,21 @@ Declared declared(const Declarations& request, const Desired& desired,
                                           was ? was->outputs : std::map<RoleKey, Outputs>{}));
     made.changes.push_back(change_of(was, made.resources.back(), cluster));
     report_disks(disks, was, resource, request, cluster, made);
-    check_planned(request, made.changes.back(), made.errors);
+    check_planned(request, made.changes.back(), stored, made.errors);
     if (was) {
       // The leader deletes a temporary resource with its disks when no build uses it.
       if (stored->temporary != merged.temporary)
-        made.errors.push_back(merged.name.value +
+        made.errors.push_back(title + merged.name.value +
                               ": an image build and a resource cannot share a name");
-      std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
-      if (!original.empty()) made.errors.push_back(std::move(original));
-      std::ranges::move(
-          find_unsafe_volume_changes(*was, made.resources.back(), cluster, request.new_disks,
-                                     value_or(request.places, resource.name.value)),
-          std::back_inserter(made.errors));
+      const std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
+      if (!original.empty())
+        made.errors.push_back(setting_place(places, "imported_from") + original);
+      std::ranges::move(find_unsafe_volume_changes(*was, made.resources.back(), cluster,
+                                                   request.new_disks, places),
+                        std::back_inserter(made.errors));
     }
-    std::ranges::move(find_pool_problems(was, made.resources.back(), cluster.hosts),
-                      std::back_inserter(made.errors));
+    add_errors_at(setting_place(places, "disk"),
+                  find_pool_problems(was, made.resources.back(), cluster.hosts), made.errors);
     if (request.new_disks) continue;
     // A rollback names the VMs that it brings back, so it is never ambiguous.
     if (was && !request.rollback.contains(resource.name.value)) {
@@ -521,9 +571,9 @@ Declared declared(const Declarations& request, const Desired& desired,
                               ". To replace it, add --new-disks");
       }
     }
-    check_disks(was, made.resources.back(), cluster, made.errors);
+    check_disks(was, made.resources.back(), places, cluster, made.errors);
     if (desired.unreadable().contains(resource.name)) {
-      made.errors.push_back(resource.name.value +
+      made.errors.push_back(title + resource.name.value +
                             ": its stored declaration cannot be read, so VMs could restart on "
                             "empty disks, and generated secrets and scaled sizes would be reset. "
                             "Install the version that stored it, or add --new-disks");
@@ -555,6 +605,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const auto requested = std::ranges::find(request.resources, changed.name, &Resource::name);
     if (requested->revision == 0)
       check_firmware_needs(resource, before, *places, cluster.hosts, made.errors);
+    check_names(before, resource, *places, requested->revision != 0, cluster.hosts, made);
     check_clouds(changed, *places, requested->revision != 0, cluster.cloud, made);
     check_routes(before, resource, *places, requested->revision != 0, cluster.hosts, made);
     all[changed.name] = {&changed, places};

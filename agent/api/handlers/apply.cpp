@@ -7,6 +7,7 @@
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/labs.hpp"
+#include "agent/api/manifests/record.hpp"
 #include "agent/api/renames.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/backups_view.hpp"
@@ -137,6 +138,7 @@ struct Admission {
   std::function<std::string()> generate_secret;
   Incarnation upcoming;
   std::string cluster_id;
+  std::shared_ptr<const ManifestSource> source;  // Null unless the request has manifest text.
 
   // The results. `desired` and `cluster` get the new names of what the request renames.
   std::vector<std::shared_ptr<const Resource>> seen{};  // The stored resources, by name.
@@ -145,11 +147,16 @@ struct Admission {
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
   HostQuestions questions{};             // What the hosts must report on.
   std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
+  std::string manifest_record{};         // The source, as the catalog stores it.
 
   void run() {
     for (const auto& [name, stored] : desired.resources()) seen.push_back(stored.resource);
     auto errors = add_rollbacks(requested, catalog, desired);
     std::vector<std::string> warnings;
+    if (source && size_after(requested, desired).problem().empty()) {
+      errors = find_client_errors(requested, desired, source->keep_disks);
+      warnings = source->warnings;
+    }
     renames = admit_renames(requested, desired, cluster, errors, warnings);
     for (const Rename& rename : renames) {
       if (rename.from != rename.to && !is_in_scope(identity, rename.from.value))
@@ -170,6 +177,12 @@ struct Admission {
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
     if (!forbidden.empty()) return;
     find_stops();
+    if (source && made.errors.empty()) {
+      const DesiredResource& only = made.resources.front();
+      StoredManifest manifest = source->manifest;
+      manifest.digest = declaration_digest(*only.resource, *only.type);
+      manifest_record = encode_manifest(manifest);
+    }
     questions = storage_to_probe(requested, desired);
     for (const DesiredResource& resource : made.resources)
       questions.requirements.merge(route_questions(resource));
@@ -192,8 +205,10 @@ struct Admission {
   }
 
   void check_privileges(const DesiredResource& resource) {
+    const std::string title = value_or(requested.places, resource.resource->name.value).title;
+    const std::string place = title.empty() ? "" : title + ": ";
     if (const std::string error = find_unsafe_name(resource); !error.empty())
-      return made.errors.push_back(error);
+      return made.errors.push_back(place + error);
     if (identity.role == Role::admin) return;
     const ResourceName& name = resource.resource->name;
     // The retained disks of a VM belong to its name, even after its resource is gone.
@@ -206,16 +221,17 @@ struct Admission {
                has_vm_named(*other.second.resource, one->name);
       };
       if (std::ranges::any_of(desired.resources(), has_had_it)) {
-        forbidden.push_back(one->name.value + ": another resource has had a VM of this name");
+        forbidden.push_back(place + one->name.value +
+                            ": another resource has had a VM of this name");
         continue;
       }
       if (one->name.value.starts_with(name.value + "-")) continue;
-      forbidden.push_back(one->name.value +
+      forbidden.push_back(place + one->name.value +
                           ": this token may only add VMs whose names start with " + name.value +
                           "-");
     }
     for (const auto& [key, text] : find_host_access(resource, desired.find(name), allowed)) {
-      forbidden.push_back(name.value + ": only an admin may use " + text);
+      forbidden.push_back(place + name.value + ": only an admin may use " + text);
     }
   }
 
@@ -274,6 +290,16 @@ void store_declared(const Call& call, Leader& leader, const Admission& admission
     for (auto& change : leader.desired().settlement_changes(resource.name)) {
       values[change.key] = std::move(change.value);
     }
+    // The text of an earlier manifest may have secrets that are now obsolete.
+    for (const std::string& key : {manifest_key(old_name), manifest_key(resource.name)}) {
+      if (row.change() != ChangeKind::unchanged && catalog.entries.contains(key))
+        values[key] = std::nullopt;
+    }
+    if (const std::string key = manifest_key(resource.name);
+        admission.source &&
+        (values.contains(key) || value_or(catalog.entries, key) != admission.manifest_record)) {
+      values[key] = admission.manifest_record;
+    }
     if (row.change() == ChangeKind::unchanged) continue;
     if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
       const auto left = disks_on_drained_hosts(leader.cluster(),
@@ -315,6 +341,14 @@ class Submission : public std::enable_shared_from_this<Submission> {
         dry_run_(dry_run),
         term_(call_.cluster.leader_term()),
         give_up_(call_.executor.now() + planning_limit) {}
+  Submission(Call call, bool dry_run, ManifestSource source, Time give_up)
+      : call_(std::move(call)),
+        dry_run_(dry_run),
+        term_(call_.cluster.leader_term()),
+        give_up_(give_up),
+        source_(std::make_shared<const ManifestSource>(std::move(source))) {
+    is_large_ = true;  // The size of a text says nothing about what it has expanded to.
+  }
 
   void parse(Leader& leader) {
     constexpr std::size_t large_body = 128 * 1024;
@@ -367,7 +401,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
         leader.desired(),
         declarations_.rollback.empty() ? election::Catalog{} : call_.cluster.committed(),
         leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), std::move(generate),
-        leader.upcoming_incarnation(), leader.backups().cluster_id()});
+        leader.upcoming_incarnation(), leader.backups().cluster_id(), source_});
     compute_aside(
         call_, leader, strand(), give_up_, [admission = admission_] { admission->run(); },
         then(&Submission::judge));
@@ -452,6 +486,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
   const bool dry_run_;
   const std::optional<Term> term_;
   const Time give_up_;
+  const std::shared_ptr<const ManifestSource> source_{};
   Declarations declarations_;
   bool is_large_ = false, has_probed_ = false;
   std::shared_ptr<Admission> admission_;
@@ -470,6 +505,12 @@ void apply_manifests(const Call& call, Leader* leader) {
 
 void admit_declarations(const Call& call, Leader& leader, Declarations declarations, bool dry_run) {
   std::make_shared<Submission>(call, dry_run)->begin(leader, std::move(declarations));
+}
+
+void admit_manifest(const Call& call, Leader& leader, Declarations declarations,
+                    ManifestSource source, bool dry_run, Time give_up) {
+  std::make_shared<Submission>(call, dry_run, std::move(source), give_up)
+      ->begin(leader, std::move(declarations));
 }
 
 // The export is complete or refused, because an unreadable entry could not be imported again.

@@ -67,14 +67,16 @@ void admit_labs(Declarations& request, const Desired& desired, std::int64_t now,
     }
     const DesiredResource* stored = desired.find(lab.name);
     if (stored == nullptr) continue;
+    const std::string title = value_or(request.places, lab.name.value).title;
+    const std::string place = title.empty() ? "" : title + ": ";
     const std::string renaming = find_renaming(*stored->resource, lab);
     if (!renaming.empty() && !request.new_disks) {
-      errors.push_back(subject + ": " + renaming +
+      errors.push_back(place + subject + ": " + renaming +
                        ". Keep the old names, give a renamed role its `renamed_from`, or add "
                        "--new-disks to start with empty disks");
     }
     const std::string error = keep_seat_addresses(*stored->resource, lab);
-    if (!error.empty()) errors.push_back(subject + ".ips: " + error);
+    if (!error.empty()) errors.push_back(place + subject + ".ips: " + error);
   }
 }
 

@@ -69,11 +69,14 @@ SizeError take_added_capacity(const Instance& was, const Instance& now, const Ob
 
 }  // namespace
 
-std::string place_of_size(const Places& places, const Instance& instance,
-                          const std::string& field) {
-  std::string place = value_or(places.sizes, field, places.title);
-  for (const RoleName& role : instance.roles)
-    place = value_or(places.sizes, role.value + "." + field, place);
+std::string place_of_setting(const Places& places, const Instance& instance, std::string path) {
+  for (; !path.empty(); path.resize(path.rfind('.') == path.npos ? 0 : path.rfind('.'))) {
+    std::string place = value_or(places.settings, path);
+    for (const RoleName& role : instance.roles)
+      place = value_or(places.settings, role.value + "." + path, place);
+    if (!place.empty()) return place + ": ";
+  }
+  const std::string place = value_or(places.settings, instance.roles.front().value, places.title);
   return place.empty() ? place : place + ": ";
 }
 
@@ -101,7 +104,7 @@ std::vector<std::string> find_resize_errors(const std::vector<DesiredResource>& 
       if (error.text.empty() && vm) error = take_added_capacity(*was, now, *vm, ledger);
       if (error.text.empty() || !reported.insert(now.roles.front()).second) continue;
       errors.push_back(
-          place_of_size(value_or(places, after.resource->name.value), now, error.field) +
+          place_of_setting(value_or(places, after.resource->name.value), now, error.field) +
           now.name.value + ": " + error.text);
     }
   }

@@ -9,11 +9,11 @@
 
 namespace cierzo {
 
-// Returns "FILE:LINE:COLUMN: " of the value that gives the instance a size, or else of its
-// resource. `field` is a key of Places::sizes without a role. The result is empty without a
-// manifest.
-[[nodiscard]] std::string place_of_size(const Places& places, const Instance& instance,
-                                        const std::string& field);
+// Returns "FILE:LINE:COLUMN: " for the instance's setting with that path in Places::settings. If
+// the manifest lacks it, that is the place of the nearest enclosing setting, the role or the
+// resource. The result is empty for a request without a manifest.
+[[nodiscard]] std::string place_of_setting(const Places& places, const Instance& instance,
+                                           std::string path);
 
 // One error for each role whose VMs would grow beyond the capacity of their hosts. Without
 // `allow_restart`, also one for each that declares a maximum, and would be restarted for a size all
