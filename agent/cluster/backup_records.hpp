@@ -33,6 +33,16 @@ struct BackupRecords {
 [[nodiscard]] const Instance* find_instance(const DesiredResource& desired,
                                             const std::string& name);
 
+// Returns the name of what a job for snapshots or backups works on: an instance or a resource.
+[[nodiscard]] inline const std::string& subject_of(const jobs::Job& job) {
+  return job.only_instance().empty() ? job.resource() : job.only_instance();
+}
+
+// False for the instances of its resource that such a job leaves alone.
+[[nodiscard]] inline bool includes_instance(const jobs::Job& job, const std::string& instance) {
+  return job.only_instance().empty() || job.only_instance() == instance;
+}
+
 // Sets Task::former_names, by which a host finds the backups of renamed resources.
 inline void set_former_names(jobs::Task& task, const BackupRecords& records) {
   for (const auto& [owner, history] : records.histories) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "agent/ctl/output/format.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -27,6 +28,24 @@ void print_note_and_end(int number) {
 
 bool is_over(const api::JobRow& job) {
   return job.state() == api::JobState::succeeded || job.state() == api::JobState::failed;
+}
+
+void await_instance_health(Context& context, Duration limit, const api::JobRow& job) {
+  Waiting waiting(context, limit);
+  do {
+    const auto status = waiting.poll<api::StatusView>("GET", "/v1/status");
+    if (!status || status->local_view()) continue;
+    const api::ResourceRow* resource = find_named(status->resources(), job.resource());
+    const auto* row = resource ? find_named(resource->instances(), job.subject()) : nullptr;
+    if (!row || resource->ensure() != api::DesiredState::running || is_serving(*row)) return;
+    const ReasonCode code = parse_reason_code(row->reason_code());
+    if (code == ReasonCode::stopped_by_user) return;
+    waiting.report_problem(row->name() + ": " + api::word(row->state()) +
+                           prefixed(": ", notable_reason(*row)));
+    if (!row->circuit_breakers().empty()) break;
+  } while (waiting.again());
+  throw Refusal{exit_failed, job.message() + ", but " + job.subject() + " is not healthy",
+                "see: agentctl describe " + job.subject()};
 }
 
 }  // namespace
@@ -133,8 +152,12 @@ const api::JobRow& JobFollower::await_success() {
       exit_failed, job_.message(), job_.hint(), {job_.errors().begin(), job_.errors().end()}};
 }
 
-void await_health_after(Context& context, const WaitOptions& options, const std::string& name,
-                        const std::string& result) {
+void await_health_after(Context& context, const WaitOptions& options, const api::JobRow& job) {
+  const std::string& name = job.resource();
+  WaitOptions limit = options;
+  if (limit.timeout.count() == 0) limit.timeout = WaitOptions{}.timeout;
+  // The other instances may be waiting for their own restore.
+  if (job.subject() != name) return await_instance_health(context, limit.timeout, job);
   const auto status = api_get<api::StatusView>(context, "/v1/status");
   const api::ResourceRow* row = find_named(status.resources(), name);
   if (row && row->ensure() == api::DesiredState::running) {
@@ -143,10 +166,8 @@ void await_health_after(Context& context, const WaitOptions& options, const std:
                      context.live && context.output == Output::table, context.color, context.poll},
                     context.subcommand,
                     context.socket};
-    WaitOptions limit = options;
-    if (limit.timeout.count() == 0) limit.timeout = WaitOptions{}.timeout;
     if (finish_change(waiting, limit, {}, {{name, Ensure::running}}, true) != exit_done)
-      throw Refusal{exit_failed, result + ", but " + name + " is not healthy"};
+      throw Refusal{exit_failed, job.message() + ", but " + name + " is not healthy"};
   }
 }
 

@@ -45,10 +45,9 @@ class JobFollower {
   void (*former_handler_)(int) = nullptr;
 };
 
-// Waits until a resource that is to run is healthy, after a job with this `result` has replaced its
-// data. Throws Refusal if it does not become healthy.
-void await_health_after(Context& context, const WaitOptions& options, const std::string& name,
-                        const std::string& result);
+// Waits until the resource or the instance whose data the job has replaced is healthy, if it is to
+// run. Throws Refusal if it does not become healthy.
+void await_health_after(Context& context, const WaitOptions& options, const api::JobRow& job);
 
 // Cancels the job, and returns it once it has ended. Throws Refusal if it has succeeded instead.
 [[nodiscard]] api::JobRow cancel_job(Context& context, const std::string& id);

@@ -56,4 +56,26 @@ std::vector<DesiredResource> verification_groups(const DesiredResource& desired)
   return groups;
 }
 
+std::set<InstanceName> find_booted_instances(const DesiredResource& group,
+                                             const InstanceName& only) {
+  std::vector<const Instance*> open;
+  for (const Instance& one : group.instances) {
+    if (only.value.empty() || one.name == only) open.push_back(&one);
+  }
+  std::set<InstanceName> booted;
+  std::set<RoleName> awaited;
+  while (!open.empty()) {
+    const Instance& one = *open.back();
+    open.pop_back();
+    booted.insert(one.name);
+    for (const RoleName& role : one.roles) {
+      for (const RoleName& before : group.type->role(role)->after) {
+        if (!awaited.insert(before).second) continue;
+        for (const Instance* member : members(group.instances, before)) open.push_back(member);
+      }
+    }
+  }
+  return booted;
+}
+
 }  // namespace cierzo

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <set>
 #include <tuple>
 
 namespace cierzo {
@@ -35,16 +36,18 @@ Number tag_number(const StoredSnapshot& snapshot, const std::string& key) {
 }
 
 std::vector<std::string> label_tags(const BackupLabel& backup, const std::string& content) {
-  return {"cierzo=" + content,
-          "backup=" + backup.id,
-          "resource=" + backup.resource,
-          "cluster=" + backup.cluster,
-          "lineage=" + backup.lineage,
-          "time=" + std::to_string(backup.time),
-          "sequence=" + std::to_string(backup.sequence),
-          "clock=" + std::to_string(backup.clock_epoch),
-          "origin=" + backup.origin,
-          backup.manual ? "manual=yes" : "manual=no"};
+  std::vector<std::string> tags{"cierzo=" + content,
+                                "backup=" + backup.id,
+                                "resource=" + backup.resource,
+                                "cluster=" + backup.cluster,
+                                "lineage=" + backup.lineage,
+                                "time=" + std::to_string(backup.time),
+                                "sequence=" + std::to_string(backup.sequence),
+                                "clock=" + std::to_string(backup.clock_epoch),
+                                "origin=" + backup.origin,
+                                backup.manual ? "manual=yes" : "manual=no"};
+  if (!backup.only_instance.empty()) tags.push_back("only=" + backup.only_instance);
+  return tags;
 }
 
 // A part may have been written twice, by a task that was repeated.
@@ -113,6 +116,48 @@ std::int64_t period_of(KeepRule rule, std::int64_t time) {
   return time;
 }
 
+// `backups` are a result of backups_of().
+std::vector<StoredBackup> find_expired_in_series(const std::vector<StoredBackup>& backups,
+                                                 const KeepCounts& keep) {
+  KeepCounts left = keep;
+  std::array<std::optional<std::int64_t>, keep_rule_names.size()> last_period;
+  bool has_newest = false, has_verified = false, has_good = false;
+  std::vector<StoredBackup> expired;
+  const StoredBackup* successor = nullptr;
+  int jumps = 0;
+  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
+    if (!backup->complete) {
+      // The next backup reuses the data of the newest incomplete ones. A verified backup that has
+      // lost a snapshot may still be the best that there is.
+      if (has_newest && (backup->verified_at == 0 || has_good)) expired.push_back(*backup);
+      continue;
+    }
+    const bool verified = backup->verified_at != 0;
+    const bool good = backup->verified_at > backup->failed_at;
+    bool kept =
+        keep == KeepCounts{} || !has_newest || (verified && !has_verified) || (good && !has_good);
+    has_newest = true;
+    has_verified = has_verified || verified;
+    has_good = has_good || good;
+    const bool precedes_jump = successor && (successor->clock_epoch != backup->clock_epoch ||
+                                             successor->time < backup->time);
+    if (precedes_jump) ++jumps;
+    successor = &*backup;
+    for (std::size_t i = 0; i < left.size(); ++i) {
+      const auto rule = static_cast<KeepRule>(i);
+      const std::int64_t period = period_of(rule, backup->time);
+      const bool has_periods = rule != KeepRule::last,
+                 is_free = has_periods && precedes_jump && jumps <= free_jumps_max;
+      if (has_periods && !is_free && last_period[i] == period) continue;
+      last_period[i] = period;
+      if (!is_free) --left[i];
+      kept = kept || left[i] >= 0;
+    }
+    if (!kept) expired.push_back(*backup);
+  }
+  return expired;
+}
+
 }  // namespace
 
 std::vector<std::string> disk_tags(const BackupLabel& backup, const std::string& name) {
@@ -150,7 +195,8 @@ std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapsh
                             tag_value(snapshot, "lineage"),
                             tag_number<std::int64_t>(snapshot, "sequence"),
                             tag_number<unsigned>(snapshot, "clock"),
-                            tag_value(snapshot, "origin")};
+                            tag_value(snapshot, "origin"),
+                            tag_value(snapshot, "only")};
     if (tag_value(snapshot, "cierzo").empty() || label.id.empty()) return nullptr;
     return &found.try_emplace({label.resource, label.id}, StoredBackup{label}).first->second;
   };
@@ -174,6 +220,19 @@ std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapsh
   return in_order_of_creation(std::move(backups));
 }
 
+bool has_instance(const StoredBackup& backup, const std::string& instance) {
+  return std::ranges::any_of(backup.parts,
+                             [&](const auto& part) { return part.second.instance == instance; });
+}
+
+std::vector<StoredBackup> backups_of(std::vector<StoredBackup> backups,
+                                     const std::string& instance) {
+  std::erase_if(backups, [&](const StoredBackup& one) {
+    return one.only_instance != instance && (instance.empty() || !has_instance(one, instance));
+  });
+  return backups;
+}
+
 std::vector<StoredBackup> find_newest_backups(const std::vector<StoredBackup>& backups,
                                               const std::string& cluster) {
   std::vector<StoredBackup> newest;
@@ -194,43 +253,18 @@ bool is_in_scope(const StoredBackup& backup, const PruneScope& scope) {
 
 std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& backups,
                                                const KeepCounts& keep) {
-  KeepCounts left = keep;
-  std::array<std::optional<std::int64_t>, keep_rule_names.size()> last_period;
-  bool has_newest = false, has_verified = false, has_good = false;
-  std::vector<StoredBackup> expired;
-  const StoredBackup* successor = nullptr;
-  int jumps = 0;
-  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
-    if (!backup->complete) {
-      // The next backup reuses the data of the newest incomplete ones. A verified backup that has
-      // lost a snapshot may still be the best that there is.
-      if (has_newest && (backup->verified_at == 0 || has_good)) expired.push_back(*backup);
-      continue;
+  std::set<std::string> series, ids;
+  for (const StoredBackup& one : backups) series.insert(one.only_instance);
+  // The whole backups come first, so that no partial one expires in favor of one that expires too.
+  for (const std::string& instance : series) {
+    std::vector<StoredBackup> left = backups_of(backups, instance);
+    std::erase_if(left, [&](const StoredBackup& one) { return ids.contains(one.id); });
+    for (const StoredBackup& one : find_expired_in_series(left, keep)) {
+      if (one.only_instance == instance) ids.insert(one.id);
     }
-    const bool verified = backup->verified_at != 0;
-    const bool good = backup->verified_at > backup->failed_at;
-    bool kept =
-        keep == KeepCounts{} || !has_newest || (verified && !has_verified) || (good && !has_good);
-    has_newest = true;
-    has_verified = has_verified || verified;
-    has_good = has_good || good;
-    const bool precedes_jump = successor && (successor->clock_epoch != backup->clock_epoch ||
-                                             successor->time < backup->time);
-    if (precedes_jump) ++jumps;
-    successor = &*backup;
-    for (std::size_t i = 0; i < left.size(); ++i) {
-      const auto rule = static_cast<KeepRule>(i);
-      const std::int64_t period = period_of(rule, backup->time);
-      const bool has_periods = rule != KeepRule::last,
-                 is_free = has_periods && precedes_jump && jumps <= free_jumps_max;
-      if (has_periods && !is_free && last_period[i] == period) continue;
-      last_period[i] = period;
-      if (!is_free) --left[i];
-      kept = kept || left[i] >= 0;
-    }
-    if (!kept) expired.push_back(*backup);
   }
-  std::ranges::reverse(expired);
+  std::vector<StoredBackup> expired = backups;
+  std::erase_if(expired, [&](const StoredBackup& one) { return !ids.contains(one.id); });
   return expired;
 }
 

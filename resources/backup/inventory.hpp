@@ -24,8 +24,9 @@ struct BackupLabel {
   std::string lineage{};  // It changes when the resource starts again with empty disks.
   // It orders the backups of one cluster, because `time` may be wrong.
   std::int64_t sequence = 0;
-  unsigned clock_epoch = 0;  // The times of two backups are comparable only if this is equal.
-  std::string origin{};      // The name of a host that made it, which tells clusters apart.
+  unsigned clock_epoch = 0;     // The times of two backups are comparable only if this is equal.
+  std::string origin{};         // The name of a host that made it, which tells clusters apart.
+  std::string only_instance{};  // Set for a partial backup, which was made of one instance.
 };
 
 // Names a cluster for an administrator: "3fa9c1d2 (host node1)".
@@ -77,6 +78,14 @@ struct BackupAlias {
 [[nodiscard]] std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots,
                                                      const std::vector<BackupAlias>& aliases = {});
 
+// True when the backup has the disks of the instance.
+[[nodiscard]] bool has_instance(const StoredBackup& backup, const std::string& instance);
+
+// Returns the backups that can be the newest one of the instance, or of the whole resource for an
+// empty name. A partial backup counts only for its own instance.
+[[nodiscard]] std::vector<StoredBackup> backups_of(std::vector<StoredBackup> backups,
+                                                   const std::string& instance);
+
 // Returns the candidates for a restore that names no backup: the newest complete one of `cluster`,
 // or else that of each other cluster. `backups` are those of one resource, the oldest first.
 [[nodiscard]] std::vector<StoredBackup> find_newest_backups(
@@ -94,7 +103,8 @@ struct PruneScope {
 // Returns the backups that `keep` does not keep, and old incomplete ones. `backups` are
 // those of one resource, the oldest first. The newest backup and the newest verified one are always
 // kept. Periods are in UTC, and weeks begin on Monday. A period that a jump of the clock has begun
-// is not counted.
+// is not counted. A partial backup is counted among the backups of its instance, and makes no
+// backup expire that has other instances.
 [[nodiscard]] std::vector<StoredBackup> find_expired_backups(
     const std::vector<StoredBackup>& backups, const KeepCounts& keep);
 

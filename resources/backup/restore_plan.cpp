@@ -75,11 +75,14 @@ RestorePlan find_misfit(const Instance& was, const Instance& now) {
 }
 
 std::vector<std::string> find_left_out(const DesiredResource& source, const DesiredResource& target,
-                                       const std::vector<InstanceName>& saved, bool is_new) {
+                                       const std::vector<InstanceName>& saved, bool is_new,
+                                       bool is_selection) {
   std::vector<std::string> left_out, unsaved;
   for (const Instance& now : target.instances) {
     const Instance* was = find_by(source.instances, &Instance::name, now.name);
-    if (std::ranges::count(saved, now.name) == 0) unsaved.push_back(now.name.value);
+    const bool is_saved = std::ranges::count(saved, now.name) > 0;
+    if (!is_saved && is_selection) continue;
+    if (!is_saved) unsaved.push_back(now.name.value);
     std::set<std::string> external;
     for (const Instance* one : {was ? was : &now, &now}) {
       for (const ExternalDisk& disk : one->external_disks) {
@@ -104,7 +107,7 @@ std::vector<std::string> find_left_out(const DesiredResource& source, const Desi
 }  // namespace
 
 RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& target,
-                         const std::vector<InstanceName>& saved, bool is_new) {
+                         const std::vector<InstanceName>& saved, bool is_new, bool is_selection) {
   const Resource& resource = *target.resource;
   if (resource.ensure == Ensure::absent)
     return {resource.name.value + " is being deleted", "wait until it is gone"};
@@ -112,7 +115,7 @@ RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& t
     return {resource.name.value + " has the type " + resource.type + ", and the backup " +
             source.resource->type};
   }
-  RestorePlan plan{.left_out = find_left_out(source, target, saved, is_new)};
+  RestorePlan plan{.left_out = find_left_out(source, target, saved, is_new, is_selection)};
   for (const InstanceName& name : saved) {
     const Instance* was = find_by(source.instances, &Instance::name, name);
     const Instance* now = find_by(target.instances, &Instance::name, name);

@@ -17,8 +17,10 @@ struct RestorePlan {
 };
 
 // `source` is the declaration in the backup and `saved` are the instances whose disks it has, both
-// under the names of `target`. `is_new` says that `target` has no disks yet.
+// under the names of `target`. `is_new` says that `target` has no disks yet. With
+// `is_selection`, the user has asked for `saved` alone, so `left_out` names no other instance.
 [[nodiscard]] RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& target,
-                                       const std::vector<InstanceName>& saved, bool is_new);
+                                       const std::vector<InstanceName>& saved, bool is_new,
+                                       bool is_selection = false);
 
 }  // namespace cierzo

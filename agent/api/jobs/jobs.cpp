@@ -36,6 +36,7 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_id(job.id());
   row.set_kind(kind_name(job.kind()));
   row.set_subject(job.image().empty() ? job.resource() : job.image());
+  if (!job.only_instance().empty()) row.set_subject(job.only_instance());
   if (job.has_scrub()) row.set_subject(job.scrub().instance());
   if (job.has_request()) row.set_subject(job.request().instance());
   if (job.scrub().has_result()) {

@@ -26,10 +26,11 @@ class SnapshotRows {
  public:
   explicit SnapshotRows(const Leader& leader) : cluster(leader.cluster()) {}
 
-  [[nodiscard]] RollbackPlan plan(const jobs::Snapshot& snapshot) const {
+  [[nodiscard]] RollbackPlan plan(const jobs::Snapshot& snapshot,
+                                  const std::string& only_instance) const {
     const DesiredResource* desired = find_declared(cluster, snapshot.resource());
     if (desired == nullptr) return {.problem = snapshot.resource() + " is being deleted"};
-    return plan_rollback_to(cluster, index_, *desired, snapshot);
+    return plan_rollback_to(cluster, index_, *desired, snapshot, only_instance);
   }
 
   [[nodiscard]] SnapshotRow describe(const jobs::Snapshot& snapshot) const {
@@ -43,7 +44,8 @@ class SnapshotRows {
     row.set_revision(snapshot.revision());
     row.set_frozen(!snapshot.unfrozen());
     *row.mutable_instances() = snapshot.instances();
-    const RollbackPlan rollback = plan(snapshot);
+    row.set_only_instance(snapshot.only_instance());
+    const RollbackPlan rollback = plan(snapshot, snapshot.only_instance());
     row.set_available(rollback.problem.empty());
     if (!row.available()) {
       row.add_notes("no rollback is possible: " + rollback.problem +
@@ -123,11 +125,16 @@ void submit_snapshot_job(const Call& call, const Leader& leader, const jobs::Job
 }
 
 // The job's ID becomes that of its snapshot, so it is random: a disk may still have any earlier
-// one. Answers the call and returns none if there is no such resource.
-std::optional<jobs::Job> make_snapshot_job(const Call& call, const Leader& leader,
-                                           jobs::Kind kind) {
+// one. Answers the call and returns none if there is no such resource or instance.
+std::optional<jobs::Job> make_snapshot_job(const Call& call, const Leader& leader, jobs::Kind kind,
+                                           const std::string& instance) {
   if (!is_snapshot_resource(call, leader)) return std::nullopt;
+  if (!instance.empty() && !find_instance(*leader.desired().find({call.target.name}), instance)) {
+    return call.finish(not_found(call.target.name + " has no instance " + instance,
+                                 "see: agentctl status " + call.target.name));
+  }
   jobs::Job job = make_user_job(call, leader, kind);
+  job.set_only_instance(instance);
   job.set_resource(call.target.name);
   job.set_cluster(leader.jobs().snapshots().cluster_id());
   return job;
@@ -170,7 +177,7 @@ void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
     return call.answer(usage("the description must be one line of at most " +
                              std::to_string(snapshot_description_bytes_max) + " bytes"));
   }
-  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT);
+  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT, request.instance());
   if (!job) return;
   if (const std::string problem = leader.jobs().snapshots().check_new(job->resource(), name);
       !problem.empty()) {
@@ -184,26 +191,32 @@ void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
 }
 
 void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
-  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_ROLLBACK);
+  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_ROLLBACK, request.instance());
   const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
   if (target == nullptr) return;
   const SnapshotRows rows(leader);
-  const RollbackPlan planned = rows.plan(*target);
+  // The snapshot of one instance gives no reason to stop the others.
+  if (job->only_instance().empty()) job->set_only_instance(target->only_instance());
+  const RollbackPlan planned = rows.plan(*target, job->only_instance());
   const std::string& resource = target->resource();
   if (!planned.problem.empty()) {
-    return call.answer(refused(
-        "cannot roll " + resource + " back to snapshot " + target->name() + ": " + planned.problem,
-        {}, planned.hint));
+    return call.answer(refused("cannot roll " + subject_of(*job) + " back to snapshot " +
+                                   target->name() + ": " + planned.problem,
+                               {}, planned.hint));
   }
   SnapshotAnswer answer = aim_at(rows, *target, *job);
   if (!request.no_undo())
     job->mutable_snapshot()->set_description("before the rollback to " + target->name());
   if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
-  const bool runs = find_declared(rows.cluster, resource)->resource->ensure == Ensure::running;
-  answer.set_message("the disks of " + counted(planned.instances.size(), "instance") + " of " +
-                     resource + " return to snapshot " + target->name() + " of " +
-                     answer.snapshot().created_at() +
-                     (runs ? ", and all of its VMs restart. " : ". ") +
+  const std::string& only = job->only_instance();
+  const bool runs =
+      rows.cluster.ensure_of(*find_declared(rows.cluster, resource), {only}) == Ensure::running;
+  const std::string whose =
+      only.empty() ? counted(planned.instances.size(), "instance") + " of " + resource : only;
+  const char* const restarts =
+      only.empty() ? ", and all of its VMs restart. " : ", and only that VM restarts. ";
+  answer.set_message("the disks of " + whose + " return to snapshot " + target->name() + " of " +
+                     answer.snapshot().created_at() + (runs ? restarts : ". ") +
                      (request.no_undo() ? "Everything that was written since is lost."
                                         : "A new snapshot keeps their present content."));
   for (const std::string& warning : abridge_warnings(planned.warnings))
@@ -212,9 +225,17 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
 }
 
 void delete_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
-  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_DELETE);
+  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_DELETE, request.instance());
   const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
   if (target == nullptr) return;
+  const auto is_other = [&](const std::string& one) { return !includes_instance(*job, one); };
+  if (std::ranges::any_of(target->instances(), is_other)) {
+    return call.answer(refused(
+        "snapshot " + target->name() + " has the data of other instances than " + subject_of(*job),
+        {},
+        "to delete it for all of them, run: agentctl snapshot delete " + target->resource() + " " +
+            target->name()));
+  }
   SnapshotAnswer answer = aim_at(SnapshotRows(leader), *target, *job);
   if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
   answer.set_message("snapshot " + target->name() + " of " + target->resource() + " from " +

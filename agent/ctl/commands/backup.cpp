@@ -24,7 +24,7 @@ constexpr Duration backup_query_limit = std::chrono::minutes(10);
 struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
   std::string resource, repository, id, name, first_address, url, password_file, rate, accept;
-  std::string source, destination, volume;
+  std::string instance, source, destination, volume;
   std::vector<std::string> addresses;
   std::uint32_t partition = 0;
   bool yes = false, dry_run = false, all_clusters = false, full = false;
@@ -45,6 +45,7 @@ api::BackupAnswer ask_until_answered(Context& context, const std::string& what,
 api::BackupRequest backup_request(const BackupOptions& options) {
   api::BackupRequest request;
   request.set_resource(options.resource);
+  request.set_instance(options.instance);
   request.set_repository(options.repository);
   request.set_id(options.id);
   request.set_request_id(random_id());
@@ -101,6 +102,7 @@ std::string show_backups(const api::BackupAnswer& answer) {
   std::vector<Row> rows;
   for (const api::BackupRow& backup : answer.backups()) {
     std::vector<std::string> notes;
+    if (!backup.only_instance().empty()) notes.push_back("only " + backup.only_instance());
     if (backup.manual()) notes.emplace_back("manual");
     if (!backup.frozen()) notes.emplace_back("not frozen");
     if (backup.predecessor()) notes.emplace_back("predecessor");
@@ -122,23 +124,24 @@ std::string show_backups(const api::BackupAnswer& answer) {
 
 // ---- Backups
 
-// A backup has all instances of its resource.
-BackupOptions with_whole_resource(const Context& context, BackupOptions options) {
-  options.resource = whole_resource(context, options.resource);
+// Splits the name of an instance into its resource and the instance.
+BackupOptions with_resolved_name(const Context& context, BackupOptions options) {
+  const Named named = look_up_name(context, options.resource);
+  options.resource = named.resource;
+  options.instance = named.part();
   return options;
 }
 
 int run_backup_create(Context& context, const BackupOptions& options) {
-  return run_job(context, with_whole_resource(context, options), "create");
+  return run_job(context, with_resolved_name(context, options), "create");
 }
 
 int run_backup_verify(Context& context, const BackupOptions& options) {
-  return run_job(context, with_whole_resource(context, options), "verify");
+  return run_job(context, with_resolved_name(context, options), "verify");
 }
 
 int run_backup_list(Context& context, const BackupOptions& options) {
-  api::BackupRequest request = backup_request(options);
-  request.set_resource(look_up_name(context, options.resource).resource);
+  const api::BackupRequest request = backup_request(with_resolved_name(context, options));
   const api::BackupAnswer answer = ask_until_answered(context, "list", request);
   print_warnings(context, answer.warnings());
   print(context, answer,
@@ -149,7 +152,7 @@ int run_backup_list(Context& context, const BackupOptions& options) {
 }
 
 int run_backup_restore(Context& context, const BackupOptions& options) {
-  api::BackupRequest request = backup_request(with_whole_resource(context, options));
+  api::BackupRequest request = backup_request(with_resolved_name(context, options));
   request.set_dry_run(true);
   const api::BackupAnswer preview = ask_until_answered(context, "restore", request);
   print_warnings(context, preview.warnings());
@@ -161,7 +164,7 @@ int run_backup_restore(Context& context, const BackupOptions& options) {
   api::BackupAnswer answer = ask_until_answered(context, "restore", request);
   finish_job(context, options, answer);
   if (options.no_wait) return print_message(context, answer);
-  await_health_after(context, options, answer.job().resource(), answer.message());
+  await_health_after(context, options, answer.job());
   return print_message(context, answer);
 }
 
@@ -197,7 +200,9 @@ int run_backup_extract(Context& context, const BackupOptions& options) {
   return print_answer(context, view, view.message() + "\n");
 }
 
-int run_backup_prune(Context& context, const BackupOptions& options) {
+int run_backup_prune(Context& context, const BackupOptions& given) {
+  BackupOptions options = given;
+  options.resource = whole_resource(context, given.resource);
   std::vector<std::string> confirmed;
   if (!options.yes || options.dry_run) {
     api::BackupRequest request = backup_request(options);
@@ -226,7 +231,7 @@ int run_backup_jobs(Context& context) {
   for (const api::JobRow& job : view.jobs()) {
     rows.push_back({{job.id()},
                     {job.kind()},
-                    {job.resource()},
+                    {job.subject()},
                     {job.created_at()},
                     {api::word(job.state())},
                     {job.user().empty() ? "schedule" : job.user()}});
@@ -363,7 +368,7 @@ Option repository_option(BackupOptions& options) {
 
 // Returns the options of a subcommand that creates a job, with `own` in their middle.
 std::vector<Option> job_options(BackupOptions& options, const std::vector<Option>& own) {
-  std::vector<Option> all{resource_argument(options.resource).require(),
+  std::vector<Option> all{resource_or_instance_argument(options.resource).require(),
                           repository_option(options)};
   all.insert(all.end(), own.begin(), own.end());
   all.push_back(Option("--no-wait", &options.no_wait, "Return once the job is created"));
@@ -381,7 +386,8 @@ std::vector<Option> declare_backup_create(BackupOptions& options) {
 }
 
 std::vector<Option> declare_backup_list(BackupOptions& options) {
-  return {resource_argument(options.resource, "Show only the backups of this resource"),
+  return {resource_or_instance_argument(options.resource,
+                                        "Show only the backups of this resource or instance"),
           Option("--repo NAME", &options.repository, "Show only this repository")};
 }
 
@@ -402,7 +408,7 @@ std::vector<Option> declare_backup_restore(BackupOptions& options) {
 }
 
 std::vector<Option> declare_backup_extract(BackupOptions& options) {
-  return {resource_argument(options.resource).require(),
+  return {resource_or_instance_argument(options.resource).require(),
           Option("SOURCE", &options.source, "/PATH or INSTANCE:/PATH in the guest").require(),
           Option("DESTINATION", &options.destination, "New local file, or a directory")
               .require()
@@ -448,16 +454,18 @@ const Registration backup_group({.name = "backup", .summary = "Back up, verify a
 const Registration backup_repo_group({.name = "backup repo",
                                       .summary = "Manage backup repositories"});
 
-const Registration backup_create_subcommand({.name = "backup create",
-                                             .summary = "Back up a resource now",
-                                             .description = R"(
+const Registration backup_create_subcommand(
+    {.name = "backup create",
+     .summary = "Back up a resource or an instance now",
+     .description = R"(
 Stores the disks of the stateful roles, or of the policy's `roles`, with the
 declaration, the type and the images. The VMs keep running. It reads only the
 blocks that have changed since the last backup, if they are known. Only
-`agentctl backup prune` removes a backup that was made by hand.
+`agentctl backup prune` removes a backup that was made by hand. The backup of
+one instance never takes the place of a backup of its resource.
 )",
-                                             .examples = {"agentctl backup create myweb"}},
-                                            declare_backup_create, run_backup_create);
+     .examples = {"agentctl backup create myweb", "agentctl backup create myweb-database-1"}},
+    declare_backup_create, run_backup_create);
 
 const Registration backup_list_subcommand({.name = "backup list",
                                            .summary = "List the backups in the repositories",
@@ -473,20 +481,23 @@ const Registration backup_verify_subcommand(
      .summary = "Boot a backup in isolation and run its health checks",
      .description = R"(
 Starts a test VM for each VM of the resource on one host, in a network that
-nothing else can reach. Then it records the result and removes them.
+nothing else can reach. Then it records the result and removes them. With an
+instance, it starts only that one and the roles that start before it.
 )",
      .examples = {"agentctl backup verify myweb"}},
     declare_backup_verify, run_backup_verify);
 
 const Registration backup_restore_subcommand(
     {.name = "backup restore",
-     .summary = "Restore a resource from a backup",
+     .summary = "Restore a resource or an instance from a backup",
      .description = R"(
 If the resource exists, its VMs restart on the backup's disks once those are
 fetched, and the replaced disks are retained. Otherwise the resource is declared
-as it was in the backup. Needs confirmation.
+as it was in the backup. With an instance, the other VMs keep running on their
+own disks. Needs confirmation.
 )",
      .examples = {"agentctl backup restore myweb --id 3fa9c1d2",
+                  "agentctl backup restore myweb-database-1",
                   "agentctl backup restore myweb --as copy --first-address 10.77.2.1"}},
     declare_backup_restore, run_backup_restore);
 

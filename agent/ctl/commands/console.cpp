@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/guests/vnc.hpp"
 #include "agent/ctl/subcommand.hpp"
 
@@ -101,7 +102,9 @@ std::optional<Refusal> relay_console(Context& context, const std::string& path,
   }
 }
 
-int run_console(Context& context, const ConsoleOptions& options) {
+int run_console(Context& context, const ConsoleOptions& given) {
+  ConsoleOptions options = given;
+  options.name = single_instance(context, given.name);
   if (!options.vnc.empty()) serve_vnc(context, options.name, options.vnc, options.force);
   if (!context.interactive || !context.live) {
     throw Refusal{exit_failed, "the console needs a terminal",

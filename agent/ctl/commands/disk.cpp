@@ -2,6 +2,7 @@
 // for confirmation. Without a terminal they refuse unless --yes is given.
 #include <algorithm>
 
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/format.hpp"
 
 #include "agent/ctl/wait.hpp"
@@ -16,15 +17,16 @@ struct DiskOptions : WaitOptions {
 };
 
 // Returns the retained disks that the command line selects, newest first.
-api::DisksView select_disks(const Context& context, const DiskOptions& options) {
+api::DisksView select_disks(const Context& context, const DiskOptions& options,
+                            std::set<std::string> instances = {}) {
+  if (!options.instance.empty()) instances.insert(options.instance);
+  const auto is_other = [&](const auto& row) {
+    return !instances.empty() && !instances.contains(row.instance());
+  };
   auto view = api_get<api::DisksView>(context, "/v1/disks");
   erase_rows(*view.mutable_disks(), [&](const api::DiskRow& disk) {
-    return (!options.instance.empty() && disk.instance() != options.instance) ||
-           (!options.id.empty() && disk.id() != options.id);
+    return is_other(disk) || (!options.id.empty() && disk.id() != options.id);
   });
-  const auto is_other = [&](const auto& row) {
-    return !options.instance.empty() && row.instance() != options.instance;
-  };
   erase_rows(*view.mutable_replicated(), is_other);
   erase_rows(*view.mutable_replicas(), is_other);
   return view;
@@ -203,8 +205,14 @@ void await_new_disk(Context& context, const DiskOptions& options) {
                 "see: agentctl describe " + options.instance};
 }
 
+DiskOptions for_single_instance(const Context& context, DiskOptions options) {
+  options.instance = single_instance(context, options.instance);
+  return options;
+}
+
 int run_disk_list(Context& context, const DiskOptions& options) {
-  const api::DisksView view = select_disks(context, options);
+  const api::DisksView view =
+      select_disks(context, options, look_up_instances(context, options.instance));
   print_warnings(context, view.warnings());
   const bool none = view.disks().empty() && view.replicated().empty() && view.replicas().empty();
   return print_answer(context, view, none ? nothing_found(options) : show_disks(view));
@@ -234,7 +242,8 @@ const api::DiskRow& choose_default_disk(Context& context, const api::DisksView& 
                 "choose a disk: agentctl disk restore " + newest.instance() + " --id ID", choices};
 }
 
-int run_disk_restore(Context& context, const DiskOptions& options) {
+int run_disk_restore(Context& context, const DiskOptions& given) {
+  const DiskOptions options = for_single_instance(context, given);
   const api::DisksView view = select_disks(context, options);
   if (view.disks().empty()) {
     throw Refusal{exit_failed,
@@ -306,7 +315,8 @@ int run_disk_purge(Context& context, const DiskOptions& options) {
   return print_effects(context, options, purge_answer(view, "was deleted"));
 }
 
-int run_disk_abandon(Context& context, const DiskOptions& options) {
+int run_disk_abandon(Context& context, const DiskOptions& given) {
+  const DiskOptions options = for_single_instance(context, given);
   const auto result = change(context, options, "abandon", options.instance, {},
                              "If the disk comes back, it is retained. Give up this data?");
   if (!options.no_wait && !options.dry_run && !changes_nothing(result.changes()))
@@ -314,7 +324,8 @@ int run_disk_abandon(Context& context, const DiskOptions& options) {
   return print_effects(context, options, result);
 }
 
-int run_disk_promote(Context& context, const DiskOptions& options) {
+int run_disk_promote(Context& context, const DiskOptions& given) {
+  const DiskOptions options = for_single_instance(context, given);
   const bool waits = !options.no_wait && !options.dry_run;
   const api::DisksView before =
       waits ? api_get<api::DisksView>(context, "/v1/disks") : api::DisksView{};
@@ -329,7 +340,8 @@ const Registration disk_group({.name = "disk",
                                .summary = "Manage replicated, retained and unavailable disks"});
 
 std::vector<Option> declare_disk_list(DiskOptions& options) {
-  return {Option("INSTANCE", &options.instance, "List only the disks of this instance")};
+  return {
+      Option("INSTANCE", &options.instance, "List only the disks of this instance or resource")};
 }
 
 const Registration disk_list_subcommand({.name = "disk list",

@@ -3,6 +3,7 @@
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
@@ -27,6 +28,7 @@ void print_part(Context& context, const api::LogPart& part, std::string& last) {
 }
 
 int run_logs(Context& context, const LogsOptions& options) {
+  const std::string instance = single_instance(context, options.name);
   api::LogsRequest request;
   request.set_role(options.role);
   request.set_lines(static_cast<std::int32_t>(
@@ -34,7 +36,7 @@ int run_logs(Context& context, const LogsOptions& options) {
   std::string last, last_warning;
   while (true) {
     auto answer = ask_view<api::LogsView>(
-        context, "POST", "/v1/instances/" + encode_path_segment(options.name) + "/logs",
+        context, "POST", "/v1/instances/" + encode_path_segment(instance) + "/logs",
         api::to_request_json(request));
     std::string warning;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {

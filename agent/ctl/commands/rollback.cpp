@@ -1,6 +1,7 @@
 // agentctl rollback NAME [--to N]: applies an earlier revision of a resource with its current
 // secrets.
 #include "agent/ctl/confirm.hpp"
+#include "agent/ctl/guests/names.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -12,7 +13,7 @@ struct RollbackOptions : ChangeOptions {
 
 int run_rollback(Context& context, const RollbackOptions& options) {
   Declarations request;
-  request.rollback[options.name] = options.revision;
+  request.rollback[whole_resource(context, options.name)] = options.revision;
   request.new_disks = options.new_disks;
   request.allow_restart = options.allow_restart;
   std::string command = "rollback --yes " + quote_argument(options.name);

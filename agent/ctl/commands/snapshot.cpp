@@ -1,5 +1,7 @@
-// agentctl snapshot: takes, lists, rolls back to and deletes the snapshots of a resource. The
-// changes are jobs of the cluster, so they continue when agentctl is interrupted.
+// agentctl snapshot: takes, lists, rolls back to and deletes the snapshots of a resource or of
+// one instance. The changes are jobs of the cluster, so they continue when agentctl is interrupted.
+#include <algorithm>
+
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/backup/snapshots.hpp"
 #include "agent/ctl/guests/names.hpp"
@@ -26,8 +28,10 @@ int print_snapshot_answer(Context& context, const api::SnapshotAnswer& answer) {
 // Shows what the request would do and asks, and then runs its job. A dry run only shows it.
 api::SnapshotAnswer confirm_and_run(Context& context, const SnapshotOptions& options,
                                     const std::string& verb, const std::string& question) {
-  const std::string path = snapshots_path(options.resource) + "/" + verb;
+  const Named named = look_up_name(context, options.resource);
+  const std::string path = snapshots_path(named.resource) + "/" + verb;
   api::SnapshotRequest request;
+  request.set_instance(named.part());
   request.set_name(options.name);
   request.set_no_undo(options.no_undo);
   if (options.dry_run || !options.yes) {
@@ -47,31 +51,29 @@ api::SnapshotAnswer confirm_and_run(Context& context, const SnapshotOptions& opt
   return run_snapshot_job(context, options, path, request);
 }
 
-// A snapshot has all instances of its resource.
-SnapshotOptions for_whole_resource(const Context& context, SnapshotOptions options) {
-  options.resource = whole_resource(context, options.resource);
-  return options;
-}
-
-int run_snapshot_create(Context& context, const SnapshotOptions& given) {
-  const SnapshotOptions options = for_whole_resource(context, given);
+int run_snapshot_create(Context& context, const SnapshotOptions& options) {
+  const Named named = look_up_name(context, options.resource);
   api::SnapshotRequest request;
+  request.set_instance(named.part());
   request.set_name(options.name);
   request.set_description(options.description);
   return print_snapshot_answer(
       context,
-      run_snapshot_job(context, options, snapshots_path(options.resource) + "/create", request));
+      run_snapshot_job(context, options, snapshots_path(named.resource) + "/create", request));
 }
 
 int run_snapshot_list(Context& context, const SnapshotOptions& options) {
-  const auto view = api_get<api::SnapshotsView>(
-      context, options.resource.empty()
-                   ? "/v1/snapshots"
-                   : snapshots_path(look_up_name(context, options.resource).resource));
+  const Named named = look_up_name(context, options.resource);
+  auto view = api_get<api::SnapshotsView>(
+      context, options.resource.empty() ? "/v1/snapshots" : snapshots_path(named.resource));
+  erase_rows(*view.mutable_snapshots(), [&](const api::SnapshotRow& one) {
+    return !named.instance.empty() && std::ranges::count(one.instances(), named.instance) == 0;
+  });
   std::vector<Row> rows;
   for (const api::SnapshotRow& one : view.snapshots()) {
     rows.push_back({{one.resource()},
                     {one.name()},
+                    {one.only_instance().empty() ? "all" : one.only_instance()},
                     {one.created_at()},
                     {std::to_string(one.revision())},
                     {one.frozen() ? "yes" : "no"},
@@ -86,6 +88,7 @@ int run_snapshot_list(Context& context, const SnapshotOptions& options) {
   return print_answer(context, view,
                       table({{"RESOURCE"},
                              {"NAME"},
+                             {"INSTANCES"},
                              {"CREATED"},
                              {"REVISION"},
                              {"FROZEN"},
@@ -94,22 +97,19 @@ int run_snapshot_list(Context& context, const SnapshotOptions& options) {
                             rows));
 }
 
-int run_snapshot_rollback(Context& context, const SnapshotOptions& given) {
-  const SnapshotOptions options = for_whole_resource(context, given);
+int run_snapshot_rollback(Context& context, const SnapshotOptions& options) {
   const api::SnapshotAnswer answer = confirm_and_run(context, options, "rollback", "Roll it back?");
-  if (!options.dry_run && !options.no_wait)
-    await_health_after(context, options, options.resource, answer.message());
+  if (!options.dry_run && !options.no_wait) await_health_after(context, options, answer.job());
   return print_snapshot_answer(context, answer);
 }
 
-int run_snapshot_delete(Context& context, const SnapshotOptions& given) {
-  const SnapshotOptions options = for_whole_resource(context, given);
+int run_snapshot_delete(Context& context, const SnapshotOptions& options) {
   return print_snapshot_answer(context, confirm_and_run(context, options, "delete", "Delete it?"));
 }
 
 // Returns the options of a subcommand that creates a job, with `own` in their middle.
 std::vector<Option> snapshot_job_options(SnapshotOptions& options, const std::vector<Option>& own) {
-  std::vector<Option> all{resource_argument(options.resource).require()};
+  std::vector<Option> all{resource_or_instance_argument(options.resource).require()};
   all.insert(all.end(), own.begin(), own.end());
   all.push_back(Option("--no-wait", &options.no_wait, "Return once the job is created"));
   all.push_back(timeout_option(options).show_default("0"));
@@ -123,7 +123,8 @@ std::vector<Option> declare_snapshot_create(SnapshotOptions& options) {
 }
 
 std::vector<Option> declare_snapshot_list(SnapshotOptions& options) {
-  return {resource_argument(options.resource, "Show only the snapshots of this resource")};
+  return {resource_or_instance_argument(options.resource,
+                                        "Show only the snapshots of this resource or instance")};
 }
 
 std::vector<Option> declare_snapshot_rollback(SnapshotOptions& options) {
@@ -144,14 +145,15 @@ const Registration snapshot_group({.name = "snapshot",
 
 const Registration snapshot_create_subcommand(
     {.name = "snapshot create",
-     .summary = "Take a snapshot of the disks of a resource",
+     .summary = "Take a snapshot of a resource or an instance",
      .description = R"(
-Covers the root disks and volumes of all instances, but not their memory. The
-VMs keep running, with the scripts and the freeze of a backup. A snapshot is
-stored in the disk itself, so it is not a backup. The command warns if it would
-not survive a failover or a live migration.
+Covers the root disks and volumes, but not the memory. The VMs keep running,
+with the scripts and the freeze of a backup. A snapshot is stored in the disk
+itself, so it is not a backup. The command warns if it would not survive a
+failover or a live migration.
 )",
-     .examples = {"agentctl snapshot create myweb before-upgrade"}},
+     .examples = {"agentctl snapshot create myweb before-upgrade",
+                  "agentctl snapshot create myweb-server-1 before-test"}},
     declare_snapshot_create, run_snapshot_create);
 
 const Registration snapshot_list_subcommand({.name = "snapshot list",
@@ -165,13 +167,15 @@ Notes say where any other is, and why a rollback is not possible.
 
 const Registration snapshot_rollback_subcommand(
     {.name = "snapshot rollback",
-     .summary = "Return the disks of a resource to a snapshot",
+     .summary = "Return a resource or an instance to a snapshot",
      .description = R"(
-Stops all VMs, takes the snapshot undo-N of their present disks, rolls the disks
-back, and starts the VMs again. All snapshots stay. The manifest is not changed;
+Stops the VMs, takes the snapshot undo-N of their present disks, rolls the disks
+back, and starts the VMs again. With an instance, or the snapshot of one, the
+other VMs keep running. All snapshots stay. The manifest is not changed;
 `agentctl rollback` does that. Needs confirmation.
 )",
-     .examples = {"agentctl snapshot rollback myweb before-upgrade"}},
+     .examples = {"agentctl snapshot rollback myweb before-upgrade",
+                  "agentctl snapshot rollback myweb-server-1 before-upgrade"}},
     declare_snapshot_rollback, run_snapshot_rollback);
 
 const Registration snapshot_delete_subcommand(

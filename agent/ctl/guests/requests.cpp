@@ -46,12 +46,7 @@ int run_instance_job(Context& context, const InstanceOptions& options, const std
 int run_instance_job(Context& context, const InstanceOptions& options, const std::string& verb) {
   // The local view has the names too, and the request then waits for a leader.
   const auto status = api_get<api::StatusView>(context, "/v1/status");
-  const std::vector<GuestTarget> all = select_targets(status, options.name).all;
-  if (all.size() == 1) return run_instance_job(context, options, verb, all.front().instance);
-  throw Refusal{exit_failed,
-                options.name + " has " + std::to_string(all.size()) + " instances, and " + verb +
-                    " takes one at a time",
-                "name one of: " + join(all, ", ", &GuestTarget::instance)};
+  return run_instance_job(context, options, verb, select_one_target(status, options.name, verb));
 }
 
 }  // namespace cierzo::ctl

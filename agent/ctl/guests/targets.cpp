@@ -91,6 +91,16 @@ GuestTargets select_targets(const api::StatusView& status, const std::string& na
   throw no_such_target("there is no instance or resource " + first, first, known);
 }
 
+std::string select_one_target(const api::StatusView& status, const std::string& name,
+                              const std::string& subcommand) {
+  const std::vector<GuestTarget> all = select_targets(status, name).all;
+  if (all.size() == 1) return all.front().instance;
+  throw Refusal{exit_failed,
+                name + " has " + std::to_string(all.size()) + " instances, and " + subcommand +
+                    " takes one at a time",
+                "name one of: " + join(all, ", ", &GuestTarget::instance)};
+}
+
 GuestTargets find_targets(const Context& context, const std::string& name) {
   const auto status = api_get<api::StatusView>(context, "/v1/status");
   if (status.local_view()) {

@@ -30,6 +30,9 @@ struct GuestTargets {
 [[nodiscard]] GuestTargets select_targets(const api::StatusView& status, const std::string& name);
 // The same with the current status.
 [[nodiscard]] GuestTargets find_targets(const Context& context, const std::string& name);
+// Returns the name of the only instance that select_targets() finds, or throws Refusal. Pure.
+[[nodiscard]] std::string select_one_target(const api::StatusView& status, const std::string& name,
+                                            const std::string& subcommand);
 
 // Returns a command that runs `command` as the user, in the user's home directory.
 [[nodiscard]] std::vector<std::string> as_user(const std::string& user,

@@ -70,17 +70,26 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
 }
 
 Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
-                         const DesiredResource& desired, bool is_manual) {
+                         const DesiredResource& desired, const jobs::Job& job) {
   std::vector<backup::Part> parts;
   const std::set<RoleName> roles = covered_roles(desired);
+  const bool is_manual = !job.user().empty();
+  const auto is_included = [&](const Instance& one) {
+    return job.only_instance().empty() ? is_backed_up(one, roles)
+                                       : one.name.value == job.only_instance();
+  };
   for (const Instance& instance : desired.instances) {
-    if (!is_backed_up(instance, roles)) continue;
+    if (!is_included(instance)) continue;
+    if (!job.only_instance().empty() && index.copies(instance).launch)
+      return give_up(instance.name.value + " runs in a cloud");
     Assignment located = locate_disks(cluster, index, desired, instance);
     if (!located.wait_reason.empty()) return located;
     backup::Part& part = parts.emplace_back(located.parts.front());
     part.set_instance(instance.name.value);
     if (index.host({part.host()})->images.contains(instance.image)) part.add_images(instance.image);
   }
+  if (parts.empty() && !job.only_instance().empty())
+    return give_up(job.only_instance() + " is no longer declared");
   if (parts.empty()) {
     return give_up(desired.resource->name.value +
                    " has no stateful instance; name the roles to back up under `backup.roles`");
@@ -88,7 +97,7 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
   Assignment assignment = add_other_images(cluster, index, desired, std::move(parts));
   for (const Instance& instance : desired.instances) {
     // For a schedule, `apply` has given this warning.
-    if (!is_manual || !is_backed_up(instance, roles)) continue;
+    if (!is_manual || !is_included(instance)) continue;
     for (const ExternalDisk& disk : instance.external_disks) {
       if (disk.source == pool_source || disk.source == instance.image) continue;
       assignment.warnings.push_back("the backup lacks the disk " + disk.source + " of " +
@@ -303,8 +312,7 @@ Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
                    : assign_pruning(cluster, index, nullptr, job);
   }
   if (desired == nullptr) return give_up(job.resource() + " was deleted");
-  if (job.kind() == jobs::BACKUP)
-    return assign_backup(cluster, index, *desired, !job.user().empty());
+  if (job.kind() == jobs::BACKUP) return assign_backup(cluster, index, *desired, job);
   if (job.kind() == jobs::RESTORE) return assign_restore(cluster, index, *desired, job);
   return assign_pruning(cluster, index, desired, job);
 }

@@ -47,11 +47,11 @@ std::string describe_job(const jobs::Job& job) {
   const std::string which = job.backup().empty() ? "" : "backup " + job.backup() + " of ";
   switch (job.kind()) {
     case jobs::BACKUP:
-      return which + job.resource();
+      return which + subject_of(job);
     case jobs::VERIFY:
-      return "verification of " + which + job.resource();
+      return "verification of " + which + subject_of(job);
     case jobs::RESTORE:
-      return "restore of " + job.resource() + " from backup " + job.backup();
+      return "restore of " + subject_of(job) + " from backup " + job.backup();
     case jobs::EXTRACT:
       return "extraction from " + which + job.resource();
     default:
@@ -103,6 +103,12 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
                  const std::string& cluster_id, backup::History& history) {
   const bool ok = job.state() == jobs::SUCCEEDED, scheduled = job.user().empty();
   const std::string error = ok ? "" : job.message();
+  const backup::Listed none, &listed = result.backups().empty() ? none : result.backups(0);
+  const bool is_bad = job.kind() == jobs::VERIFY && listed.verification_failed();
+  if (is_bad) history.set_distrusted(true);
+  // The status is about the whole resource. One instance shows only that a backup is bad.
+  const bool is_partial = job.kind() == jobs::VERIFY && !listed.only_instance().empty();
+  if (is_partial || (!job.only_instance().empty() && !is_bad)) return;
   if (job.kind() == jobs::BACKUP) {
     history.set_backup_error(error);
     if (ok || scheduled) history.set_backup_failures(ok ? 0 : history.backup_failures() + 1);
@@ -120,8 +126,6 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
     const bool is_old = !scheduled && !job.backup().empty() && job.backup() != history.last_id();
     const bool refutes = !ok && !job.backup().empty() && job.backup() == history.verified_id();
     if (!is_old || refutes) history.set_verify_error(error);
-    const bool is_bad = !result.backups().empty() && result.backups(0).verification_failed();
-    if (is_bad) history.set_distrusted(true);
     if (refutes && is_bad) {
       history.clear_verified_at();
       history.clear_verified_id();
@@ -225,6 +229,7 @@ jobs::Task BackupCoordinator::task_of(Round& round, const jobs::Job& job, int pa
   task.set_cluster(deps_.cluster_id);
   task.set_resource(job.kind() == jobs::RESTORE ? job.source() : job.resource());
   set_former_names(task, round.records);
+  task.set_only_instance(job.only_instance());
   task.set_backup(job.backup());
   task.set_time(job.started_at());
   task.set_sequence(job.sequence());
@@ -510,8 +515,10 @@ void BackupCoordinator::finish(Round& round, jobs::Job job, const std::string& e
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
   if (desired != nullptr && job.kind() == jobs::RESTORE && error.empty()) {
     std::vector<std::string> untouched;
-    for (const Instance& instance : desired->instances)
-      std::ranges::move(describe_unrestored_disks(instance), std::back_inserter(untouched));
+    for (const Instance& instance : desired->instances) {
+      if (includes_instance(job, instance.name.value))
+        std::ranges::move(describe_unrestored_disks(instance), std::back_inserter(untouched));
+    }
     if (!untouched.empty()) {
       job.set_message(job.message() + ", but " + untouched.front() +
                       (untouched.size() == 1 ? "" : "; so do further external disks"));

@@ -33,14 +33,14 @@ bool works_on_disks(const jobs::Job& job) {
 std::string describe_snapshot_job(const jobs::Job& job) {
   const std::string& name = job.snapshot().name();
   if (job.kind() == jobs::SNAPSHOT)
-    return "snapshot " + (name.empty() ? "" : name + " ") + "of " + job.resource();
+    return "snapshot " + (name.empty() ? "" : name + " ") + "of " + subject_of(job);
   if (job.kind() == jobs::SNAPSHOT_DELETE)
     return "deletion of snapshot " + job.target().name() + " of " + job.resource();
-  return "rollback of " + job.resource() + " to snapshot " + job.target().name();
+  return "rollback of " + subject_of(job) + " to snapshot " + job.target().name();
 }
 
 std::string rollback_command(const jobs::Job& job, const jobs::Snapshot& to) {
-  return "agentctl snapshot rollback " + job.resource() + " " + to.name();
+  return "agentctl snapshot rollback " + subject_of(job) + " " + to.name();
 }
 
 void add_job_warnings(jobs::Job& job, const std::vector<std::string>& warnings) {
@@ -54,15 +54,17 @@ std::set<InstanceName> instances_of_parts(const jobs::Job& job) {
 }
 
 Rollback rollback_of(const jobs::Job& job) {
-  Rollback rollback{job.id(), job.target().id(), job.target().name()};
+  Rollback rollback{job.id(), job.target().id(), job.target().name(), {}, {job.only_instance()}};
   if (job.state() == jobs::SWITCHING) rollback.instances = instances_of_parts(job);
   return rollback;
 }
 
-// Returns an instance that has or may have a VM, or null.
-const Instance* find_unstopped(const ClusterState& cluster, const DesiredResource& desired) {
+// Returns an instance of the job that has or may have a VM, or null.
+const Instance* find_unstopped(const ClusterState& cluster, const DesiredResource& desired,
+                               const jobs::Job& job) {
   const StateIndex index(cluster);
   for (const Instance& instance : desired.instances) {
+    if (!includes_instance(job, instance.name.value)) continue;
     const Copies copies = index.copies(instance);
     if (!copies.live.empty() || !copies.arrivals.empty() || !copies.unknown.empty() ||
         index.in_flight(instance.name)) {
@@ -85,10 +87,12 @@ bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
 }
 
 RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
-                              const DesiredResource& desired, const jobs::Snapshot& snapshot) {
+                              const DesiredResource& desired, const jobs::Snapshot& snapshot,
+                              const std::string& only_instance) {
   std::set<InstanceName> covered;
   for (const std::string& name : snapshot.instances()) covered.insert({name});
-  RollbackPlan planned = plan_rollback(cluster, index, desired, snapshot.id(), covered);
+  RollbackPlan planned =
+      plan_rollback(cluster, index, desired, snapshot.id(), covered, {only_instance});
   if (planned.needs_earlier_manifest) {
     planned.hint = "return to the image and the volumes of that time first: agentctl rollback " +
                    snapshot.resource() + " --to " + std::to_string(snapshot.revision());
@@ -234,20 +238,27 @@ void SnapshotCoordinator::begin_job(Step& step) {
     const std::string problem = check_new(job.resource(), job.snapshot().name());
     if (!problem.empty()) return fail(step.round, job, problem);
     std::set<InstanceName> all;
-    for (const Instance& instance : step.desired.instances) all.insert(instance.name);
+    for (const Instance& instance : step.desired.instances) {
+      if (includes_instance(job, instance.name.value)) all.insert(instance.name);
+    }
     const bool stopped = step.desired.resource->ensure == Ensure::stopped;
     const Assignment assignment = assign_snapshot(cluster, step.desired, all, stopped);
     job.set_hint("see: agentctl status. A stopped resource can get a snapshot too");
     if (waits(step, assignment, snapshot_begin_limit)) return;
     job.clear_hint();
     begin_tasks(step, assignment);
-    if (job.parts().empty()) return fail(step.round, job, "no instance has a disk for it");
+    if (job.parts().empty()) {
+      const bool has_cause = all.size() == 1 && !assignment.warnings.empty();
+      return fail(step.round, job,
+                  has_cause ? assignment.warnings.front() : "no instance has a disk for it");
+    }
   } else if (!records_.contains(job.target().id())) {
     return fail(step.round, job, "the snapshot was deleted");
   } else if (job.kind() == jobs::SNAPSHOT_DELETE) {
     step.round.changes[snapshot_key(job.target().id())] = std::nullopt;
-  } else if (const RollbackPlan planned = plan_rollback_to(
-                 cluster, StateIndex(cluster), step.desired, records_.at(job.target().id()));
+  } else if (const RollbackPlan planned =
+                 plan_rollback_to(cluster, StateIndex(cluster), step.desired,
+                                  records_.at(job.target().id()), job.only_instance());
              !planned.problem.empty()) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
@@ -327,6 +338,7 @@ void SnapshotCoordinator::store_snapshot(Step& step) const {
   snapshot.set_id(job.id());
   snapshot.set_resource(job.resource());
   snapshot.set_user(job.user());
+  snapshot.set_only_instance(job.only_instance());
   for (const InstanceName& name : instances_of_parts(job)) snapshot.add_instances(name.value);
   for (const auto& [id, other] : records_)
     snapshot.set_number(std::max(snapshot.number(), other.number() + 1));
@@ -339,14 +351,15 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
   if (!job.parts().empty() && !follow_tasks(step)) return;
-  if (const Instance* unstopped = find_unstopped(cluster, step.desired)) {
+  if (const Instance* unstopped = find_unstopped(cluster, step.desired, job)) {
     (void)waits(step, {.wait_reason = unstopped->name.value + " has not stopped"},
                 rollback_stop_limit);
     return;
   }
   if (!records_.contains(job.target().id())) return fail(step.round, job, "the snapshot is gone");
   const RollbackPlan planned =
-      plan_rollback_to(cluster, StateIndex(cluster), step.desired, records_.at(job.target().id()));
+      plan_rollback_to(cluster, StateIndex(cluster), step.desired, records_.at(job.target().id()),
+                       job.only_instance());
   if (!planned.problem.empty()) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
@@ -428,7 +441,9 @@ void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const st
   };
   if (std::ranges::any_of(round.changes, is_revision)) return;
   Resource resource = *find_declared(round.cluster(), job.resource())->resource;
-  if (std::exchange(resource.ensure, Ensure::stopped) != Ensure::stopped) {
+  if (!job.only_instance().empty()) {
+    round.changes[instance_stop_key({job.only_instance()})] = job.user();
+  } else if (std::exchange(resource.ensure, Ensure::stopped) != Ensure::stopped) {
     const Revision revision{0,
                             wall_clock(),
                             job.user(),
@@ -441,9 +456,9 @@ void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const st
   job.set_hint(
       "repeat the rollback" +
       (job.has_snapshot() ? ", or undo it: " + rollback_command(job, job.snapshot()) : "") +
-      "; then run: agentctl start " + job.resource());
+      "; then run: agentctl start " + subject_of(job));
   fail(round, job,
-       error + ". " + job.resource() + " is stopped, because its disks may be partly rolled back");
+       error + ". " + subject_of(job) + " is stopped, because its disks may be partly rolled back");
 }
 
 }  // namespace cierzo

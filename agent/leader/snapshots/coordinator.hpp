@@ -22,7 +22,8 @@ inline constexpr std::size_t snapshots_max = 32;
 // plan_rollback(), with the hint that a change of the manifest calls for.
 [[nodiscard]] RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
                                             const DesiredResource& desired,
-                                            const jobs::Snapshot& snapshot);
+                                            const jobs::Snapshot& snapshot,
+                                            const std::string& only_instance);
 
 // Returns the first few warnings, and counts the rest. A lab has one for each seat.
 [[nodiscard]] std::vector<std::string> abridge_warnings(std::vector<std::string> warnings);

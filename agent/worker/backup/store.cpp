@@ -20,9 +20,9 @@ class PartWriter {
       : context_(context),
         task_(context.task),
         desired_(read_desired(task_.declaration())),
-        label_{task_.backup(),   task_.resource(),    task_.cluster(),
-               task_.time(),     !task_.scheduled(),  task_.lineage(),
-               task_.sequence(), task_.clock_epoch(), task_.origin()},
+        label_{task_.backup(),     task_.resource(),     task_.cluster(),  task_.time(),
+               !task_.scheduled(), task_.lineage(),      task_.sequence(), task_.clock_epoch(),
+               task_.origin(),     task_.only_instance()},
         part_{task_.part_index(), task_.part_count(), task_.part().instance()},
         // restic skips unchanged images only if a snapshot has the paths of an earlier one.
         directory_(context.driver, task_.resource() + "." + std::to_string(part_.index)) {}

@@ -30,8 +30,10 @@ std::vector<StoredBackup> list_stored(const TaskContext& context) {
 }
 
 void list_complete(const TaskContext& context) {
+  const std::string& instance = context.task.only_instance();
   for (const StoredBackup& one : list_stored(context)) {
-    if (one.complete) *context.result.add_backups() = to_listed(one);
+    if (one.complete && (instance.empty() || has_instance(one, instance)))
+      *context.result.add_backups() = to_listed(one);
   }
 }
 
@@ -84,11 +86,36 @@ void prune_backups(const TaskContext& context) {
   context.repository.remove(snapshots);
 }
 
+// Names the partial backups that a restore of the whole resource passes over.
+void warn_of_partial_backups(const std::vector<StoredBackup>& backups, const StoredBackup& chosen,
+                             const TaskContext& context) {
+  std::map<std::string, std::string> newer;  // By instance.
+  for (const StoredBackup& one : backups) {
+    if (one.complete && !one.only_instance.empty() && one.cluster == chosen.cluster &&
+        one.sequence > chosen.sequence) {
+      newer[one.only_instance] = one.id;
+    }
+  }
+  for (const auto& [instance, id] : newer) {
+    context.control.warn(instance + " has the newer backup " + id +
+                         " of its own; to use it afterward, run: agentctl backup restore " +
+                         instance + " --id " + id);
+  }
+}
+
 // Another cluster may have an unrelated resource of the same name, so the choice between two other
 // clusters is the administrator's. The result has no ID if there is no backup.
 StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskContext& context) {
   const jobs::Task& task = context.task;
-  const std::vector<StoredBackup> newest = find_newest_backups(backups, task.cluster());
+  std::vector<StoredBackup> newest =
+      find_newest_backups(backups_of(backups, task.only_instance()), task.cluster());
+  // The instance may have had another name. If not, the caller says what the backup has.
+  if (newest.empty()) newest = find_newest_backups(backups_of(backups, {}), task.cluster());
+  if (newest.empty() && std::ranges::any_of(backups, &StoredBackup::complete)) {
+    refuse(FailureKind::not_found,
+           task.resource() + " has only backups of single instances; name one of those " +
+               "instances, or a backup with --id; see: agentctl backup list " + task.resource());
+  }
   if (newest.empty()) return {};
   if (newest.size() > 1) {
     refuse("several other clusters have backups of " + task.resource() +
@@ -98,7 +125,7 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
            }));
   }
   std::string earlier;  // The newest backup of another lineage.
-  for (const StoredBackup& one : backups) {
+  for (const StoredBackup& one : backups_of(backups, task.only_instance())) {
     if (one.complete && one.cluster == newest[0].cluster && one.lineage != newest[0].lineage)
       earlier = one.id;
   }
@@ -106,6 +133,8 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
     context.control.warn(task.resource() + " was deleted or lost a disk after backup " + earlier +
                          "; for the data from before that, use --id " + earlier);
   }
+  if (task.kind() == jobs::INSPECT && task.only_instance().empty())
+    warn_of_partial_backups(backups, newest[0], context);
   return newest[0];
 }
 
@@ -192,8 +221,7 @@ const backup::Manifest& OpenBackup::manifest(unsigned part) {
 }
 
 bool OpenBackup::has_disks(const std::string& instance) const {
-  return std::ranges::any_of(stored_.parts,
-                             [&](const auto& part) { return part.second.instance == instance; });
+  return has_instance(stored_, instance);
 }
 
 unsigned OpenBackup::part_of(const std::string& instance) const {
@@ -289,6 +317,7 @@ backup::Listed to_listed(const StoredBackup& stored) {
   listed.set_lineage(stored.lineage);
   listed.set_sequence(stored.sequence);
   listed.set_origin(stored.origin);
+  listed.set_only_instance(stored.only_instance);
   listed.set_frozen(true);
   for (const auto& [index, part] : stored.parts) {
     if (!part.instance.empty()) listed.add_instances(part.instance);

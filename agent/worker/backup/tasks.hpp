@@ -49,8 +49,8 @@ class WorkDirectory {
 // One complete backup in the repository.
 class OpenBackup {
  public:
-  // Finds the task's backup, or else the newest one of its resource. Those of other clusters count
-  // only if this cluster has none, and if they all come from one cluster.
+  // Finds the task's backup, or else the newest one of its resource or instance. Those of other
+  // clusters count only if this cluster has none, and if they all come from one cluster.
   explicit OpenBackup(const TaskContext& context);
 
   [[nodiscard]] const StoredBackup& stored() const { return stored_; }

@@ -34,14 +34,19 @@ constexpr int start_passes_max =
 // Runs the test VMs of a resource as the planner would run the VMs, but repairs nothing.
 class Verifier {
  public:
-  Verifier(const DesiredResource& desired, Sandbox& sandbox, TaskControl& control)
+  // The instances that are not `booted` look like members that are down.
+  Verifier(const DesiredResource& desired, const std::set<InstanceName>& booted, Sandbox& sandbox,
+           TaskControl& control)
       : desired_(make_desired(desired.resource, desired.type)),
+        booted_(booted),
         sandbox_(sandbox),
         control_(control) {}
 
   // Returns the number of health checks that passed.
   int run() {
-    for (const Instance& instance : desired_.instances) configure(instance);
+    for (const Instance& instance : desired_.instances) {
+      if (booted_.contains(instance.name)) configure(instance);
+    }
     std::vector<RoleName> order;
     for (const RoleType& role : desired_.type->roles) add_in_order(role, order);
     for (int pass = 0; pass < start_passes_max; ++pass) {
@@ -49,6 +54,7 @@ class Verifier {
     }
     int passed = 0;
     for (std::size_t which = 0; which < desired_.instances.size(); ++which) {
+      if (!booted_.contains(desired_.instances[which].name)) continue;
       for (const RoleName& role : desired_.instances[which].roles) passed += check(which, role);
     }
     return passed;
@@ -150,7 +156,7 @@ class Verifier {
     for (std::size_t which = 0; which < desired_.instances.size(); ++which) {
       const Instance instance = desired_.instances[which];  // `desired_` changes below.
       const auto at = std::ranges::find(instance.roles, role.name);
-      if (at == instance.roles.end()) continue;
+      if (at == instance.roles.end() || !booted_.contains(instance.name)) continue;
       const std::string inputs =
           desired_.wanted[which]
               .start_digests[static_cast<std::size_t>(at - instance.roles.begin())];
@@ -217,16 +223,17 @@ class Verifier {
   }
 
   DesiredResource desired_;
+  const std::set<InstanceName>& booted_;
   Sandbox& sandbox_;
   TaskControl& control_;
   Clock clock_;
   std::map<RoleKey, std::string> inputs_;  // The digest with which each role was started.
 };
 
-void require_memory(const DesiredResource& desired, const TaskContext& context,
+void require_memory(const std::vector<Instance>& instances, const TaskContext& context,
                     Duration timeout = {}) {
   std::uint64_t needed = 0;
-  for (const Instance& instance : desired.instances) needed += instance.memory_kib;
+  for (const Instance& instance : instances) needed += instance.memory_kib;
   for (; needed > context.free_memory_kib && timeout > Duration{}; timeout -= test_vm_ping_interval)
     context.control.pause(test_vm_ping_interval);
   const std::uint64_t free_kib = context.free_memory_kib;
@@ -254,46 +261,63 @@ Instance with_safe_template(Instance instance, const TaskContext& context) {
 // `has_booted` is set once the hypervisor runs all test VMs of the group. The groups share
 // `images`.
 int check_group(const TaskContext& context, OpenBackup& opened, const DesiredResource& desired,
-                const std::string& image_directory, std::map<std::string, Image>& images,
-                bool& has_booted) {
+                const std::set<InstanceName>& booted, const std::string& image_directory,
+                std::map<std::string, Image>& images, bool& has_booted) {
   has_booted = false;
   const Duration memory_timeout = images.empty() ? Duration{} : test_vm_release_limit;
-  require_memory(desired, context, memory_timeout);
+  std::vector<Instance> instances = desired.instances;
+  std::erase_if(instances, [&](const Instance& one) { return !booted.contains(one.name); });
+  require_memory(instances, context, memory_timeout);
   const WorkDirectory directory(context.driver, context.task.id() + ".vms");
   std::map<InstanceName, FetchedDisks> disks;
-  for (const Instance& instance : desired.instances) {
+  for (const Instance& instance : instances) {
     const std::string& name = instance.name.value;
     const std::string prefix = "/" + name + ".";
     if (opened.has_disks(name)) {
       disks[instance.name] = opened.fetch_disks(name, directory.path + prefix);
     } else if (!storage_traits(instance.disk).managed) {
       refuse(name + " has a shared disk that is not in the backup; add its role to `backup.roles`");
+    } else if (instance.stateful && !opened.stored().only_instance.empty()) {
+      context.control.warn(name + " is not in the backup, so its test VM has empty disks");
     }
     std::uint32_t mode = 0;
     if (!images.contains(instance.image))
       images[instance.image] = opened.fetch_image(instance.image, image_directory + prefix, mode);
   }
-  require_memory(desired, context, memory_timeout);  // The fetch may have taken hours.
+  require_memory(instances, context, memory_timeout);  // The fetch may have taken hours.
   const auto sandbox = context.driver.make_sandbox(directory.path, context.control);
-  for (const Instance& instance : desired.instances) {
+  for (const Instance& instance : instances) {
     context.control.begin_step("booting the test VM of " + instance.name.value);
     sandbox->start(with_safe_template(instance, context), images.at(instance.image),
                    disks[instance.name]);
   }
   has_booted = true;
-  return Verifier(desired, *sandbox, context.control).run();
+  return Verifier(desired, booted, *sandbox, context.control).run();
 }
 
+// `is_whole` is cleared if the result will say nothing about some of the backup's disks.
 int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::string& directory,
-                   bool& has_booted) {
+                   bool& has_booted, bool& is_whole) {
   std::map<std::string, Image> images;
   int passed = 0;
   const DesiredResource desired = read_desired(opened.declaration());
   std::set<std::string> left_out;
-  for (const Instance& instance : desired.instances) left_out.insert(instance.name.value);
+  const StoredBackup& stored = opened.stored();
+  const std::string& asked = context.task.only_instance();
+  const InstanceName only{asked.empty() ? stored.only_instance : asked};
+  if (!only.value.empty() && !opened.has_disks(only.value))
+    refuse("backup " + stored.id + " has no disks of " + only.value);
+  for (const Instance& instance : desired.instances) {
+    if (only.value.empty() || instance.name == only) left_out.insert(instance.name.value);
+  }
   for (const DesiredResource& group : verification_groups(desired)) {
-    passed += check_group(context, opened, group, directory, images, has_booted);
-    for (const Instance& instance : group.instances) left_out.erase(instance.name.value);
+    const std::set<InstanceName> booted = find_booted_instances(group, only);
+    if (booted.empty()) continue;
+    is_whole = only.value.empty() || std::ranges::all_of(stored.parts, [&](const auto& part) {
+                 return part.second.instance.empty() || booted.contains({part.second.instance});
+               });
+    passed += check_group(context, opened, group, booted, directory, images, has_booted);
+    for (const InstanceName& name : booted) left_out.erase(name.value);
   }
   if (!left_out.empty()) {
     context.control.warn(
@@ -320,14 +344,20 @@ void verify_backup(const TaskContext& context) {
   OpenBackup opened(context);
   *context.result.add_backups() = to_listed(opened.stored());
   int checks = 0;
-  bool has_booted = false;
-  const Outcome outcome =
-      guarded([&] { checks = boot_and_check(context, opened, directory.path, has_booted); });
+  bool has_booted = false, is_whole = true;
+  const Outcome outcome = guarded(
+      [&] { checks = boot_and_check(context, opened, directory.path, has_booted, is_whole); });
   context.control.check();
   // A failure of the host or of the repository's server says nothing about the backup.
   const bool is_damaged = outcome.kind == FailureKind::damaged;
   if (outcome.kind == FailureKind::no_capacity || !(has_booted || is_damaged))
     throw Refused{outcome};
+  // Retention keeps the newest verified backup, which must not be one that is verified in part.
+  if (!is_whole && !is_damaged) {
+    if (!outcome.ok()) throw Refused{outcome};
+    return context.control.warn(
+        "the backup has further instances, so it does not count as verified");
+  }
   context.result.mutable_backups(0)->set_verification_failed(!outcome.ok());
   const Outcome recorded =
       guarded([&] { record_result(context, opened.stored(), outcome, directory.path); });

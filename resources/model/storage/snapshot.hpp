@@ -32,13 +32,18 @@ struct SnapshotHolder {
   bool operator==(const SnapshotHolder&) const = default;
 };
 
-// A rollback in progress. No VM of its resource runs meanwhile.
+// A rollback in progress. No VM that it covers runs meanwhile.
 struct Rollback {
   std::string id;              // That of its job.
   std::string snapshot, name;  // The ID and the name of the snapshot.
   // The instances whose disks are to be rolled back. It is empty until all VMs have stopped, and
   // the snapshot that undoes the rollback exists.
   std::set<InstanceName> instances{};
+  InstanceName only{};  // If it is set, the other VMs of the resource keep running.
+
+  [[nodiscard]] bool covers(const InstanceName& instance) const {
+    return only.value.empty() || only == instance;
+  }
 };
 
 // What the catalog says about snapshots.

@@ -17,14 +17,6 @@ namespace {
 
 using RequestKind = InstanceRequest::Kind;
 
-Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool force) {
-  const Observed& vm = *s.vm;
-  if (!force && vm.run == RunState::stopping)
-    return ctx.wait(s.name, ReasonCode::action_in_progress, "shutting down");
-  if (!force && vm.run == RunState::running) return take_down(ctx, s, why);
-  return ctx.emit(s.name, vm.host, StopVm{vm.incarnation}, why);
-}
-
 // Returns none if the VM is being migrated or waits for that, and otherwise why it cannot be.
 std::optional<std::string> try_migration(Context& ctx, LiveMigration& migrations, const Subject& s,
                                          Decision& decision) {

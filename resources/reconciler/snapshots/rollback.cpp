@@ -140,12 +140,16 @@ class InstanceRollback {
 
 RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
                            const DesiredResource& desired, const std::string& id,
-                           const std::set<InstanceName>& covered) {
+                           const std::set<InstanceName>& covered, const InstanceName& only) {
+  const Rollback scope{.id = {}, .snapshot = {}, .name = {}, .only = only};
+  if (!only.value.empty() && !covered.contains(only))
+    return impossible(only.value + " is not in the snapshot");
   const DiskRecords records(cluster, index);
   RollbackPlan all;
   std::optional<RollbackPlan> first_refusal;
   for (const Instance& instance : desired.instances) {
     const std::string& name = instance.name.value;
+    if (!scope.covers(instance.name)) continue;
     if (!covered.contains(instance.name)) {
       all.warnings.push_back(name + " keeps its data: it is not in the snapshot");
       continue;
@@ -166,12 +170,13 @@ RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
     if (all.wait_reason.empty()) all.wait_reason = one.wait_reason;
   }
   for (const InstanceName& name : covered) {
-    if (!find_by(desired.instances, &Instance::name, name))
+    if (scope.covers(name) && !find_by(desired.instances, &Instance::name, name))
       all.warnings.push_back(name.value + " is not rolled back: it is scaled in or was removed");
   }
   if (!all.instances.empty()) return all;
   return first_refusal.value_or(
-      impossible("none of the snapshot's instances is declared any more"));
+      impossible(only.value.empty() ? "none of the snapshot's instances is declared any more"
+                                    : only.value + " is scaled in or was removed"));
 }
 
 RollbackProgress check_rollback(const ClusterState& cluster, const StateIndex& index,

@@ -12,7 +12,7 @@ namespace cierzo {
 struct RollbackPlan {
   std::set<InstanceName> instances{};  // The others keep their disks, and have a warning.
   // These put a replica or a retained disk into use, because the instance's own disk lacks the
-  // snapshot. They may be stored only while no VM of the resource exists.
+  // snapshot. They may be stored only while none of `instances` has a VM.
   std::vector<DiskRecord> records{};
   std::vector<std::string> warnings{};
   std::string wait_reason{};  // The records are not complete yet. That ends during the rollback.
@@ -22,10 +22,12 @@ struct RollbackPlan {
 };
 
 // `covered` are the instances that the snapshot was taken of. A stateful one that cannot be rolled
-// back is a problem, and a stateless one keeps its disk.
+// back is a problem, and a stateless one keeps its disk. With `only`, no other instance is looked
+// at.
 [[nodiscard]] RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
                                          const DesiredResource& desired, const std::string& id,
-                                         const std::set<InstanceName>& covered);
+                                         const std::set<InstanceName>& covered,
+                                         const InstanceName& only);
 
 struct RollbackProgress {
   enum class State { due, waiting, finished, failed };

@@ -78,8 +78,13 @@ Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s) 
   const Resource& resource = *s.desired.resource;
   const Rollback* rollback =
       ctx.cluster.snapshots ? find_value(ctx.cluster.snapshots->rollbacks, resource.name) : nullptr;
-  if (rollback == nullptr || resource.ensure == Ensure::absent) return Decision::pass();
-  const std::string why = "its resource is being rolled back to snapshot " + rollback->name;
+  if (rollback == nullptr || !rollback->covers(s.name) || resource.ensure == Ensure::absent)
+    return Decision::pass();
+  const bool is_alone = !rollback->only.value.empty();
+  const std::string why = std::string(is_alone ? "it" : "its resource") +
+                          " is being rolled back to snapshot " + rollback->name;
+  // The order of a resource's shutdown would wait for dependent VMs, which keep running.
+  if (is_alone && s.vm) return power_off(ctx, s, why, false);
   if (const Decision decision = shutdown.stop(s, why)) return decision;
   if (const Decision decision = retain_older_disk(ctx, s)) return decision;
   if (rollback->instances.contains(s.name)) {

@@ -6,7 +6,7 @@
 
 namespace cierzo::reconciler {
 
-// Stops the instance while its resource is rolled back, and rolls its disk back once the catalog
+// Stops the instance while a rollback covers it, and rolls its disk back once the catalog
 // says so. It passes only if there is no such rollback.
 Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s);
 

@@ -100,6 +100,14 @@ Decision take_down(Context& ctx, const Subject& s, const std::string& why) {
   return ctx.emit(s.name, s.vm->host, make_stop(s.instance, *s.vm), why);
 }
 
+Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool force) {
+  const Observed& vm = *s.vm;
+  if (!force && vm.run == RunState::stopping)
+    return ctx.wait(s.name, ReasonCode::action_in_progress, "shutting down");
+  if (!force && vm.run == RunState::running) return take_down(ctx, s, why);
+  return ctx.emit(s.name, vm.host, StopVm{vm.incarnation}, why);
+}
+
 Decision Shutdown::stop(const Subject& s) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
   return stop(s, absent ? "its resource is being deleted" : "its resource is stopped");

@@ -29,6 +29,10 @@ Decision stop_roles(Context& ctx, const DesiredResource& desired, const Instance
 // Drains and stops the roles of a running VM, then shuts it down and keeps its disk. Never passes.
 Decision take_down(Context& ctx, const Subject& s, const std::string& why);
 
+// Ends the instance's VM in any state, regardless of the roles that depend on it. With `force`, the
+// guest does not get to shut down. Never passes.
+Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool force);
+
 // Stops one resource, dependent roles first, and removes its disks if it is to be absent.
 //
 // There are two orders. A `stop` script waits for the scripts of deeper roles, and for VMs that

@@ -120,7 +120,7 @@ TEST_F(CtlChanging, RollbackNeedsConfirmation) {
   EXPECT_EQ(run({"rollback", "mine", "--to", "3"}), exit_failed);
   EXPECT_NE(err_.find(" rollback --yes mine --to 3\n"), std::string::npos) << err_;
   EXPECT_EQ(run({"rollback", "mine"}, "n\n", true), exit_failed);
-  EXPECT_EQ(requests(), "POST /v1/plan\n");
+  EXPECT_EQ(requests(), "GET /v1/status\nGET /v1/status\nPOST /v1/plan\n");
   EXPECT_EQ(run({"rollback", "mine", "--to", "3", "--no-wait"}, "y\n", true), exit_done);
   EXPECT_EQ(sent().rollback, (std::map<std::string, std::uint32_t>{{"mine", 3}}));
 }

@@ -51,9 +51,13 @@ TEST_F(Ctl, AnInstanceNeverStandsForItsSiblings) {
   EXPECT_EQ(run({"stop", "web-a-2", "--no-wait"}), exit_done) << err_;
   EXPECT_EQ(run({"reset", "web"}), exit_failed);
   EXPECT_NE(err_.find("name one of: web-a-1, web-a-2"), std::string::npos) << err_;
-  EXPECT_EQ(run({"snapshot", "rollback", "web-a-1", "a", "--yes"}), exit_failed);
+  EXPECT_EQ(run({"rollback", "web-a-1", "--yes"}), exit_failed);
   EXPECT_NE(err_.find("one of the 2 instances of web"), std::string::npos) << err_;
   EXPECT_EQ(requests().find("/v1/resources/"), std::string::npos);
+  (void)run({"snapshot", "rollback", "web-a-1", "a", "--yes"});
+  EXPECT_NE(last_request().body.find("web-a-1"), std::string::npos);
+  (void)run({"backup", "restore", "web-a-1", "--yes"});
+  EXPECT_NE(last_request().body.find("web-a-1"), std::string::npos);
 }
 
 TEST_F(Ctl, SubcommandsForResourcesTakeAnInstance) {
@@ -65,6 +69,10 @@ TEST_F(Ctl, SubcommandsForResourcesTakeAnInstance) {
   EXPECT_EQ(last_request().target, "/v1/resources/web/history");
   (void)run({"snapshot", "create", "db-vm-1"});
   EXPECT_EQ(last_request().target, "/v1/resources/db/snapshots/create");
+  (void)run({"logs", "db"});
+  EXPECT_EQ(last_request().target, "/v1/instances/db-vm-1/logs");
+  (void)run({"disk", "abandon", "db", "--dry-run"});
+  EXPECT_NE(last_request().body.find("db-vm-1"), std::string::npos);
   (void)run({"retry", "web-a-2"});
   EXPECT_NE(last_request().body.find("web-a-2"), std::string::npos);
 }

@@ -185,6 +185,27 @@ TEST_F(BackupJobs, LeaderChangesNeitherSkipNorDoubleARun) {
   EXPECT_TRUE(hooks_.empty());
 }
 
+TEST_F(BackupJobs, TheBackupOfOneInstanceIsNotTheLastBackupOfItsResource) {
+  resource_.roles[{"db"}].slots.push_back({"10.0.0.2", "a.qcow2", 2});
+  add_vm("shop-db-2");
+  declare();
+  run_for(2min);
+  const std::string whole = history().last_id();
+  ASSERT_NE(whole, "");
+  started_.clear();
+  vms_.front().run = RunState::paused;  // It does not hold the other one up.
+  jobs::Job job = leader_->backups().make_job("partial", jobs::BACKUP, "shop", "nas");
+  job.set_user("alice");
+  job.set_only_instance("shop-db-2");
+  commit({{job_key(job.id()), job.SerializeAsString()}});
+  run_for(1min, true);
+  EXPECT_EQ(leader_->records().at(job.id()).state(), jobs::SUCCEEDED);
+  ASSERT_EQ(started_.size(), 1U);
+  EXPECT_EQ(started_.front().part().instance(), "shop-db-2");
+  EXPECT_EQ(started_.front().only_instance(), "shop-db-2");
+  EXPECT_EQ(history().last_id(), whole);
+}
+
 TEST_F(BackupJobs, RunsThatWereMissedWithoutALeaderAreMadeUpOnce) {
   run_for(1min);
   executor_.run_for(5h);

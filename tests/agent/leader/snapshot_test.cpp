@@ -103,6 +103,10 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
     for (const DiskRecord& record : planned.disk_records) commit({store_disk_record(record)});
     if (!planned.disk_records.empty()) return;
     for (const Action& action : planned.actions) {
+      if (!only_instance_.empty() && action.instance != name_) {
+        EXPECT_FALSE(std::holds_alternative<StopVm>(action.work)) << action.reason;
+        continue;
+      }
       actions_.push_back(action_name(action.work));
       if (std::holds_alternative<StopVm>(action.work)) {
         vm_.presence = Presence::absent;
@@ -133,6 +137,7 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
   std::string submit(jobs::Kind kind, const std::string& name) {
     jobs::Job job = leader_->make_job("0000000" + std::to_string(++ids_), kind);
     job.set_resource("shop");
+    job.set_only_instance(only_instance_);
     job.set_user("alice");
     job.set_cluster("cluster");
     if (kind != jobs::SNAPSHOT) *job.mutable_target() = *leader_->snapshots().find("shop", name);
@@ -172,6 +177,7 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
   std::map<ActionKey, Failure> failures_;
   std::optional<JobCoordinator> leader_;
   std::vector<std::string> actions_;
+  std::string only_instance_;
   bool replica_fails_ = false, rollback_fails_ = false;
 
  private:
@@ -296,6 +302,24 @@ TEST_F(SnapshotJobs, ARollbackThatFailsLeavesTheResourceStopped) {
   settle();
   EXPECT_EQ(desired_.resources().at({"shop"}).resource->ensure, Ensure::stopped);
   EXPECT_FALSE(has_sent("start"));
+}
+
+TEST_F(SnapshotJobs, TheRollbackOfOneInstanceStopsNoOtherEvenIfItFails) {
+  run(jobs::SNAPSHOT, "a");
+  resource_.roles[{"web"}].slots = {{"10.0.0.2", "a.qcow2", 1}};
+  declare();
+  Observed& web = others_.emplace_back(vm_);
+  web.name = {"shop-web-1"};
+  web.spec = find_instance(desired_.list().at(0), web.name.value)->spec;
+  only_instance_ = name_.value;
+  EXPECT_EQ(run(jobs::SNAPSHOT_ROLLBACK, "a").message(),
+            "rollback of shop-db-1 to snapshot a is complete; to undo it, run: agentctl snapshot "
+            "rollback shop-db-1 undo-1");
+  EXPECT_EQ(leader_->snapshots().find("shop", "undo-1")->only_instance(), name_.value);
+  rollback_fails_ = true;
+  EXPECT_EQ(run(jobs::SNAPSHOT_ROLLBACK, "a").state(), jobs::FAILED);
+  EXPECT_EQ(desired_.resources().at({"shop"}).resource->ensure, Ensure::running);
+  EXPECT_TRUE(desired_.stopped_instances().contains(name_));
 }
 
 TEST_F(SnapshotJobs, AStatelessDiskThatIsHalfRolledBackFailsTheRollback) {

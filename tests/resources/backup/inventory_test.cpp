@@ -13,7 +13,7 @@ class Inventory : public ::testing::Test {
  protected:
   // The backups are made in the order of their IDs.
   BackupLabel label(const std::string& id, std::int64_t time) const {
-    return {id, "shop", cluster_, time, false, {}, id.front(), clock_epoch_};
+    return {id, "shop", cluster_, time, false, {}, id.front(), clock_epoch_, {}, only_};
   }
   void add_disk(const std::string& id, std::int64_t time, const std::string& disk) {
     snapshots_.push_back({disk + "0000", disk_tags(label(id, time), "db"), {}});
@@ -21,9 +21,11 @@ class Inventory : public ::testing::Test {
   void add_part(const std::string& id, std::int64_t time, unsigned index = 0, unsigned count = 1) {
     const std::string disk = id + "-disk" + std::to_string(index);
     add_disk(id, time, disk);
-    snapshots_.push_back({id + "-part" + std::to_string(index),
-                          part_tags(label(id, time), {index, count, "db", 1, true, {disk}}),
-                          {}});
+    snapshots_.push_back(
+        {id + "-part" + std::to_string(index),
+         part_tags(label(id, time),
+                   {index, count, only_.empty() ? member_ : only_, 1, true, {disk}}),
+         {}});
   }
   void verify(const std::string& id, bool passed, std::int64_t at) {
     snapshots_.push_back({id + "-result", verification_tags(label(id, 0), passed, at), {}});
@@ -47,10 +49,41 @@ class Inventory : public ::testing::Test {
     return ids;
   }
 
-  std::string cluster_ = "cluster";
+  std::string cluster_ = "cluster", only_, member_ = "db";
   unsigned clock_epoch_ = 0;
   std::vector<StoredSnapshot> snapshots_{{"foreign", {"backup=z"}, {"/home"}}};
 };
+
+TEST_F(Inventory, APartialBackupDisplacesNoBackupOfAnotherInstance) {
+  add_part("a", day);
+  add_part("b", 2 * day);
+  verify("a", true, 1);
+  only_ = "cache";
+  add_part("c", 3 * day);
+  only_ = "db";
+  add_part("d", 4 * day);
+  add_part("e", 5 * day);
+  verify("e", true, 2);
+  EXPECT_EQ(expired({1}), "d");
+  const auto newest = [this](const std::string& instance) {
+    return find_newest_backups(backups_of(find_backups(snapshots_), instance), cluster_).at(0).id;
+  };
+  EXPECT_EQ(newest("") + newest("cache") + newest("db"), "bce");
+  only_.clear();
+  add_part("f", 6 * day);
+  verify("f", true, 3);
+  EXPECT_EQ(expired({1}), "abde") << "no other backup has the cache";
+}
+
+TEST_F(Inventory, APartialBackupDoesNotExpireInFavorOfABackupThatExpires) {
+  only_ = "db";
+  add_part("a", day);
+  only_.clear();
+  add_part("b", 2 * day);
+  member_ = "successor";
+  add_part("c", 3 * day);
+  EXPECT_EQ(expired({1}), "b");
+}
 
 TEST_F(Inventory, BackupsFollowARenamedResource) {
   for (const char* id : {"a", "b", "c", "d"}) add_part(id, day);

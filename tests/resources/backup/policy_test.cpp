@@ -176,6 +176,11 @@ TEST(VerificationGroups, AreTheSeatsOfALabWithUnchangedInputs) {
   EXPECT_EQ(groups[2].instances.back(), lab.instances.back());
   EXPECT_EQ(groups[2].wanted.back().start_digests, lab.wanted.back().start_digests);
   EXPECT_EQ(verification_groups(desired_web("")).at(0).instances.size(), 4U);
+  for (const Instance& one : groups[2].instances) {
+    const bool has_dependency = one.roles.front().value == "desk";
+    EXPECT_EQ(find_booted_instances(groups[2], one.name).size(), has_dependency ? 2U : 1U);
+    EXPECT_TRUE(find_booted_instances(groups[0], one.name).empty());
+  }
 }
 
 TEST(BackupPolicy, CoversSharedDisksWhichNoImageCanReplace) {
