@@ -24,6 +24,7 @@ bool looks_like_yaml(std::string_view text) {
   text = skip_comments(text);
   if (text.empty() || std::string_view("\"'-{[%").find(text[0]) != std::string_view::npos)
     return true;
+  if (text.starts_with("x-")) return true;  // The key of shared settings; no type has a hyphen.
   const std::size_t colon = text.substr(0, text.find('\n')).find(':');
   if (colon == std::string_view::npos || !is_type_name(text.substr(0, colon))) return false;
   return colon + 1 == text.size() ||
