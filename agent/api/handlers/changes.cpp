@@ -1,5 +1,6 @@
 #include "agent/api/handlers/changes.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/cluster/revisions.hpp"
@@ -60,6 +61,10 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
   std::size_t bytes = call.cluster.catalog_bytes();
   for (const election::CatalogChange& change : changes) {
     bytes += change.key.size() + change.value.value_or("").size();
+    // drop_history() counts the revisions that are deleted.
+    const std::string* replaced = find_value(call.cluster.committed().entries, change.key);
+    if (replaced && !change.key.starts_with(history_prefix))
+      bytes -= std::min(bytes, change.key.size() + replaced->size());
   }
   if (bytes > catalog_bytes_max) bytes -= drop_history(call.cluster.committed(), changes);
   if (bytes > catalog_bytes_max) {

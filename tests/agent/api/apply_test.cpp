@@ -324,7 +324,7 @@ TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
 // Resources take priority over their history.
 TEST_F(ChangeTest, DropsHistoryWhenTheCatalogIsFull) {
   apply(plain("shop", "10.0.0.11"));
-  catalog_bytes_ = catalog_bytes_max;
+  catalog_bytes_ = catalog_bytes_max + 1024;
   EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 409) << "too little is freed";
   catalog_.entries[std::string(history_prefix) + "gone/1"] = std::string(4096, 'x');
   EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 200);
