@@ -38,10 +38,23 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
     const std::string_view key = part.substr(0, equals);
     const std::string_view text = part.substr(std::min(equals + 1, part.size()));
     const bool of_events = target.route->query == Query::events;
-    const bool known = (key == "wait" && (of_events || target.route->query == Query::wait)) ||
-                       (key == "after" && (of_events || target.route->query == Query::after)) ||
-                       (of_events && (key == "since" || key == "subject"));
-    if (!known) return usage("unknown parameter '" + std::string(key) + "'");
+    const std::vector<QueryParameter> accepted = query_parameters(target.route->query);
+    const auto known = std::ranges::find(accepted, key, &QueryParameter::name);
+    if (known == accepted.end()) return usage("unknown parameter '" + std::string(key) + "'");
+    if (known->type == "boolean") {
+      if (text != "true" && text != "false")
+        return usage("parameter '" + std::string(key) + "': must be true or false");
+      if (key == "new_disks") target.new_disks = text == "true";
+      if (key == "keep_disks") target.keep_disks = text == "true";
+      if (key == "allow_restart") target.allow_restart = text == "true";
+      continue;
+    }
+    if (key == "planned") {
+      if (!text.empty() && !manifests::parse_number<std::uint32_t>(text))
+        return usage("parameter 'planned': must be a revision, or empty for a new resource");
+      target.planned = std::string(text);
+      continue;
+    }
     if (key == "subject") {
       const auto about = decode_percent(text);
       if (!about) return usage("parameter 'subject': invalid percent-encoding");
@@ -77,6 +90,35 @@ const char* missing_name(std::string_view parameter) {
 
 }  // namespace
 
+std::vector<QueryParameter> query_parameters(Query query) {
+  constexpr QueryParameter wait{"wait", "integer", "The time to wait, in seconds."},
+      after{"after", "integer", "The number of the last item that the client has."},
+      planned{"planned", "string",
+              "Refuse the change unless the resource has this revision. Empty means that the "
+              "resource must not exist."};
+  switch (query) {
+    case Query::none:
+      break;
+    case Query::wait:
+      return {wait};
+    case Query::after:
+      return {after};
+    case Query::events:
+      return {after,
+              wait,
+              {"since", "integer", "The earliest time, in seconds since 1970."},
+              {"subject", "string", "The name of a resource, an instance or a host."}};
+    case Query::planned:
+      return {planned};
+    case Query::manifest:
+      return {planned,
+              {"keep_disks", "boolean", "Refuse to discard a disk of a stateful VM."},
+              {"new_disks", "boolean", "Allow a new image to replace the disk of a stateful VM."},
+              {"allow_restart", "boolean", "Allow a change of size that restarts VMs."}};
+  }
+  return {};
+}
+
 std::variant<Target, ApiResponse> match_route(std::span<const Route> routes,
                                               const std::string& method,
                                               const std::string& target) {
@@ -97,7 +139,7 @@ std::variant<Target, ApiResponse> match_route(std::span<const Route> routes,
       if (pattern.suffix.empty()) continue;
       other_suffixes.append(other_suffixes.empty() ? "" : ", ").append(pattern.suffix.substr(1));
     } else if (route.method != method) {
-      allowed_method = route.method;
+      allowed_method.append(allowed_method.empty() ? "" : " or ").append(route.method);
     } else {
       const auto query = std::string_view(target).substr(std::min(path.size() + 1, target.size()));
       if (auto error = read_query(query, found)) return *error;

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "agent/proto/request.hpp"
 #include "resources/common/ids.hpp"
@@ -35,10 +36,19 @@ enum class Mutates : bool { no, yes };
 // The query parameters that a route accepts.
 enum class Query {
   none,
-  wait,    // wait=SECONDS, at most exec_wait_max
-  after,   // after=N
-  events,  // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
+  wait,      // wait=SECONDS, at most exec_wait_max
+  after,     // after=N
+  events,    // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
+  planned,   // planned=REVISION
+  manifest,  // planned=REVISION, and new_disks, keep_disks and allow_restart, each true or false
 };
+
+struct QueryParameter {
+  std::string_view name;
+  std::string_view type;  // "integer", "boolean" or "string", as in JSON Schema.
+  std::string_view summary;
+};
+[[nodiscard]] std::vector<QueryParameter> query_parameters(Query query);
 
 struct Route {
   std::string_view method;
@@ -66,6 +76,8 @@ struct Target {
   std::uint64_t after = 0;
   Duration since{};  // Since 1970.
   std::string subject{};
+  std::optional<std::string> planned{};  // As in Declarations::planned.
+  bool new_disks = false, keep_disks = false, allow_restart = false;
 };
 
 // Returns the matching route, or the response that refuses the request: 404 for an unknown path,

@@ -1,6 +1,7 @@
 // All routes of the API, and their handlers. To add a route, add its messages to api.proto, define
-// its handler in handlers/, and declare it and add its row here. route.hpp explains the columns,
-// and call.hpp has the forms of a handler. docs/reference/http-api.md is generated from the rows.
+// its handler in handlers/, declare it and add its row here, and name its messages in
+// openapi/operations.cpp. route.hpp explains the columns, and call.hpp has the forms of a handler.
+// docs/reference/http-api.md is generated from the rows.
 #pragma once
 
 #include "agent/api/call.hpp"
@@ -8,11 +9,15 @@
 
 namespace cierzo::api {
 
+struct ManifestSource;
+
 // ---- The handlers, by their file in handlers/
 
 // status.cpp
 void get_status(const Call&);
 void get_hosts(const Call&);
+// Calls `then` with the view of get_status(), or else answers the call with an error.
+void collect_status(const Call&, Leader&, std::function<void(const StatusView&)> then);
 
 // events.cpp
 void get_events(const Call&);
@@ -40,7 +45,21 @@ void plan_manifests(const Call&, Leader*);
 void apply_manifests(const Call&, Leader*);
 // The same for declarations that another handler has made.
 void admit_declarations(const Call&, Leader&, Declarations, bool dry_run);
+// The same for one resource from manifest text, which is stored with it.
+void admit_manifest(const Call&, Leader&, Declarations, ManifestSource, bool dry_run, Time give_up);
 void export_catalog(const Call&, Leader&);
+
+// ../manifests/handlers.cpp
+void list_manifests(const Call&, Leader&);
+void get_manifest(const Call&, Leader&);
+void delete_manifest(const Call&, Leader&);
+// The body of these two is parsed in another process.
+void put_manifest(const Call&, Leader*);
+void plan_manifest(const Call&, Leader*);
+
+// ../openapi/document.cpp
+void get_openapi(const Call&);
+void get_manifest_schema(const Call&);
 
 // resources.cpp
 void get_resource(const Call&, Leader&);
@@ -152,6 +171,12 @@ void list_tokens(const Call&, Leader&);
 void create_token(const Call&, Leader&, const ApiTokenRequest&);
 void revoke_token(const Call&, Leader&);
 
+// ../notify/targets.cpp
+void list_notify_targets(const Call&, Leader&);
+void add_notify_target(const Call&, Leader&, const NotifyTargetRequest&);
+void remove_notify_target(const Call&, Leader&);
+void test_notify_target(const Call&);
+
 // ../access/audit.cpp
 void list_audit_entries(const Call&);
 
@@ -193,6 +218,20 @@ inline constexpr Route route_table[] = {
      adapt<get_page>},
     {"GET", live_path, "Stream status and events (TCP only).", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<refuse_live_view>},
+    {"GET", "/v1/openapi.json", "Return the OpenAPI 3.1 description of this API.", Role::reader,
+     ServedBy::any_host, Mutates::no, adapt<get_openapi>},
+    {"GET", "/v1/manifest.schema.json", "Return the JSON Schema of manifests.", Role::reader,
+     ServedBy::any_host, Mutates::no, adapt<get_manifest_schema>},
+    {"GET", "/v1/manifests", "List the resources and their revisions.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<list_manifests>},
+    {"GET", "/v1/manifests/{resource}", "Return the manifest of a resource.", Role::operating,
+     ServedBy::leader, Mutates::no, adapt<get_manifest>},
+    {"PUT", "/v1/manifests/{resource}", "Create or change a resource from a manifest.",
+     Role::operating, ServedBy::leader, Mutates::yes, put_manifest, Query::manifest},
+    {"DELETE", "/v1/manifests/{resource}", "Delete a resource and its manifest.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<delete_manifest>, Query::planned},
+    {"POST", "/v1/plan/manifest", "Preview the effects of a manifest.", Role::reader,
+     ServedBy::leader, Mutates::no, plan_manifest, Query::manifest},
     {"POST", "/v1/plan", "Preview the effects of an apply.", Role::reader, ServedBy::leader,
      Mutates::no, plan_manifests},
     {"POST", "/v1/plan/host-loss", "Preview the effects of losing hosts.", Role::reader,
@@ -332,6 +371,15 @@ inline constexpr Route route_table[] = {
      adapt<create_token>},
     {"DELETE", "/v1/tokens/{name}", "Revoke an API token.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<revoke_token>},
+    {"GET", "/v1/notifications", "List the notification targets, without secrets.", Role::operating,
+     ServedBy::leader, Mutates::no, adapt<list_notify_targets>},
+    // A target makes root connect to any address, and receives the problems of all resources.
+    {"POST", "/v1/notifications", "Add or change a notification target.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<add_notify_target>},
+    {"DELETE", "/v1/notifications/{target}", "Remove a notification target.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<remove_notify_target>},
+    {"POST", "/v1/notifications/{target}/test", "Send a test message from this host.", Role::admin,
+     ServedBy::any_host, Mutates::no, adapt<test_notify_target>},
     {"GET", "/v1/audit", "List the audit log.", Role::admin, ServedBy::leader_or_local, Mutates::no,
      adapt<list_audit_entries>},
     {"POST", "/v1/cluster/recover", "Recover the cluster after quorum loss.", Role::admin,

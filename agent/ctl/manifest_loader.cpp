@@ -63,20 +63,10 @@ struct Compared {
 void read_declaration(const Declaration& declaration, const TypesRead& types,
                       const FileReader& reader, LoadedManifests& out,
                       std::vector<Compared>& compared) {
-  const auto type = types.types.find(declaration.type);
-  if (type == types.types.end()) {
-    if (types.unusable.contains(declaration.type)) {
-      out.add({manifests::error_at(declaration.at, declaration.type,
-                                   "the type definition has errors")});
-      return;
-    }
-    std::vector<std::string> known;
-    for (const auto& [name, value] : types.types) known.push_back(name);
-    out.add({manifests::unknown_name(declaration.type_at, declaration.type, declaration.type,
-                                     std::move(known), "unknown type")});
-    return;
-  }
-  ResourceRead read = read_resource(declaration, type->second, reader);
+  std::vector<Diagnostic> unknown;
+  const Type* type = find_declared_type(declaration, types, unknown);
+  if (type == nullptr) return out.add(unknown);
+  ResourceRead read = read_resource(declaration, *type, reader);
   manifests::sort_and_truncate(read.diagnostics);
   out.add(read.diagnostics);
   if (read.draft.ensure != Ensure::absent) {
@@ -86,13 +76,13 @@ void read_declaration(const Declaration& declaration, const TypesRead& types,
   if (read.resource->ensure != Ensure::absent) {
     compared.back().expanded =
         make_desired(std::make_shared<const Resource>(*read.resource),
-                     std::make_shared<const Type>(read.own_type ? *read.own_type : type->second));
+                     std::make_shared<const Type>(read.own_type ? *read.own_type : *type));
   }
   out.request.places[read.resource->name.value] = std::move(read.places);
   if (read.own_type) {
     out.request.types[declaration.type + " " + declaration.title] = read.own_type->files;
   } else {
-    out.request.types[declaration.type] = type->second.files;
+    out.request.types[declaration.type] = type->files;
   }
   out.request.resources.push_back(std::move(*read.resource));
 }

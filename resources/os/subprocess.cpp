@@ -1,17 +1,25 @@
 #include "resources/os/subprocess.hpp"
 
+#include <fcntl.h>
 #include <poll.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
+#include <fstream>
 
 #include "resources/common/text.hpp"
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -23,6 +31,52 @@ Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 bool is_canceled(int cancel_fd) {
   pollfd asked{cancel_fd, POLLIN, 0};
   return poll(&asked, 1, 0) > 0;
+}
+
+// The forked side of compute_in_child(). _exit() skips the parent's destructors and buffers.
+[[noreturn]] void compute_and_exit(const std::function<std::string()>& compute,
+                                   std::size_t memory_bytes, int output) {
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  // It must not keep the parent's sockets and locks alive.
+  if (output > 0) ::close_range(0, static_cast<unsigned>(output) - 1, 0);
+  ::close_range(static_cast<unsigned>(output) + 1, ~0U, 0);
+  try {
+    std::size_t pages = 0;
+    std::ifstream("/proc/self/statm") >> pages;
+    const rlim_t most = pages * static_cast<std::size_t>(::getpagesize()) + memory_bytes;
+    const rlimit memory{most, most}, no_core{0, 0};
+    ::setrlimit(RLIMIT_AS, &memory);  // It fails only if a lower limit is in force.
+    ::setrlimit(RLIMIT_CORE, &no_core);
+    ::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + 5);
+    const std::string result = compute();
+    for (std::string_view rest = result; !rest.empty();) {
+      const ssize_t count = ::write(output, rest.data(), rest.size());
+      if (count < 0 && errno != EINTR) ::_exit(1);
+      rest.remove_prefix(static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+    }
+    ::_exit(0);
+  } catch (...) {
+    ::_exit(1);
+  }
+}
+
+// Reads until the end of the file, the limit or the time `until`.
+ChildResult read_child_result(int pipe, std::size_t bytes_max, Time until) {
+  ChildResult result{ChildResult::End::timed_out};
+  std::array<char, 16 * 1024> buffer{};
+  for (Duration left; (left = until - now()) > Duration::zero();) {
+    pollfd readable{pipe, POLLIN, 0};
+    const auto milliseconds = std::chrono::ceil<std::chrono::milliseconds>(left).count();
+    if (::poll(&readable, 1, static_cast<int>(milliseconds)) <= 0) continue;
+    const ssize_t count = ::read(pipe, buffer.data(), buffer.size());
+    if (count < 0) continue;
+    result.output.append(buffer.data(), static_cast<std::size_t>(count));
+    if (result.output.size() > bytes_max) return {ChildResult::End::failed};
+    if (count > 0) continue;
+    result.end = ChildResult::End::done;
+    break;
+  }
+  return result;
 }
 
 // Collects the output until the program has ended. Returns none on a timeout or cancellation.
@@ -69,6 +123,24 @@ void run_checked(const std::vector<std::string>& words, Duration limit, const st
   if (ended.ok) return;
   refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
          failure + ": " + ended.output);
+}
+
+ChildResult compute_in_child(const std::function<std::string()>& compute,
+                             const ChildLimits& limits) {
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return {};
+  const UniqueFd input(ends[0]);
+  const pid_t child = ::fork();
+  if (child == 0) compute_and_exit(compute, limits.memory_bytes, ends[1]);
+  ::close(ends[1]);
+  if (child < 0) return {};
+  ChildResult result = read_child_result(input.get(), limits.output_bytes, now() + limits.time);
+  if (result.end != ChildResult::End::done) ::kill(child, SIGKILL);
+  int status = -1;
+  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+  }
+  if (result.end == ChildResult::End::done && status != 0) result.end = ChildResult::End::failed;
+  return result;
 }
 
 std::vector<std::string> own_scope_prefix(const std::string& description) {

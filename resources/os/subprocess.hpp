@@ -50,6 +50,25 @@ void run_checked(const std::vector<std::string>& words, Duration limit, const st
 void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
                 const std::string& directory = {});
 
+struct ChildLimits {
+  Duration time{};
+  std::size_t memory_bytes = 0;  // In addition to what this process has mapped.
+  std::size_t output_bytes = 0;
+};
+
+struct ChildResult {
+  // `failed`: it crashed, threw an exception, or exceeded the limit of memory or output.
+  enum class End { done, failed, timed_out, not_started };
+  End end = End::not_started;
+  std::string output{};
+};
+
+// Calls `compute` in a fork of this process, with a low priority and without its descriptors, and
+// returns the result. Use it for pure work whose cost an untrusted input decides. The fork has only
+// the calling thread, so `compute` must not log, or wait for another thread.
+[[nodiscard]] ChildResult compute_in_child(const std::function<std::string()>& compute,
+                                           const ChildLimits& limits);
+
 // Returns the words to put before a daemon's command, so that systemd does not kill it together
 // with the agent's unit. At a shutdown, it lasts until the VMs have been handed over or have ended.
 [[nodiscard]] std::vector<std::string> own_scope_prefix(const std::string& description);

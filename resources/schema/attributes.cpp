@@ -114,7 +114,7 @@ bool is_time_zone(const std::string& name, const FileReader& read_file) {
   if (name == "UTC") return true;
   if (name.empty() || !manifests::is_upper(name[0]) || name.find('.') != name.npos) return false;
   std::string ignored;
-  return read_file("/usr/share/zoneinfo/" + name, ignored).value_or("").starts_with("TZif");
+  return read_file(time_zone_directory + name, ignored).value_or("").starts_with(time_zone_magic);
 }
 
 }  // namespace cierzo

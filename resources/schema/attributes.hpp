@@ -25,6 +25,8 @@ namespace cierzo {
 [[nodiscard]] std::string invalid_value(const manifests::Value& value,
                                         const AttributeType& attribute);
 
+inline constexpr const char* time_zone_directory = "/usr/share/zoneinfo/";
+inline constexpr std::string_view time_zone_magic = "TZif";  // Each zone's file starts with it.
 // True for "UTC" and for the name of a zone in /usr/share/zoneinfo.
 [[nodiscard]] bool is_time_zone(const std::string& name, const FileReader& read_file);
 inline constexpr const char* expected_time_zone =

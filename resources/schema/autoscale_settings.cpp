@@ -8,6 +8,7 @@
 #include "manifests/number.hpp"
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/export/field_names.hpp"
 #include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
@@ -53,9 +54,7 @@ class AutoscaleReader : FieldReport {
       return std::nullopt;
     }
     entries_ = with_defaults(*given, role_.autoscale);
-    check_keys(entries_,
-               {"min", "max", "metric", "queue", "program", "target", "headroom", "running",
-                "high_water", "low_water", "scale_in_delay", "time_windows", "warm"});
+    check_keys(entries_, autoscale_fields);
     read_limits();
     read_kind();
     read_delay();

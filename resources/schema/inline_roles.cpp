@@ -308,6 +308,12 @@ class InlineRoleReader {
 
 }  // namespace
 
+std::vector<std::string> inline_role_fields() {
+  std::vector<std::string> names;
+  for (const auto& [name, kind] : role_fields()) names.push_back(name);
+  return names;
+}
+
 InlineRoles extract_inline_roles(const manifests::Declaration& declaration, const Type& type) {
   return InlineRoleReader(declaration, type).extract();
 }

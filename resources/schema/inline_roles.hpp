@@ -19,6 +19,9 @@ struct InlineRoles {
   std::vector<manifests::Diagnostic> diagnostics;  // With positions in the manifest.
 };
 
+// The names of all fields of such a role.
+[[nodiscard]] std::vector<std::string> inline_role_fields();
+
 // Moves the role definitions from a declaration into a type. Every array or hash is a role, unless
 // it is a common attribute or an attribute of the type. A role has the fields of type.yaml, with
 // shell text in place of script names, and read_type() validates them. Precondition:

@@ -235,10 +235,7 @@ class Reader : FieldReport {
 
   // The fields of the role, except for its overrides of VM attributes.
   [[nodiscard]] std::vector<std::string> own_fields() const {
-    std::vector<std::string> names = {"ip", "ips", "image", "images", "count", stateful_field};
-    names.emplace_back("interfaces");
-    names.insert(names.end(), rule_fields.begin(), rule_fields.end());
-    names.insert(names.end(), {"autoscale", "overflow", "name", "names", "renamed_from"});
+    std::vector<std::string> names = common_role_fields();
     for (const auto& [name, attribute] : role_.attributes) names.push_back(name);
     return names;
   }
@@ -392,6 +389,14 @@ class Reader : FieldReport {
 };
 
 }  // namespace
+
+std::vector<std::string> common_role_fields() {
+  std::vector<std::string> names = {"ip", "ips", "image", "images", "count", stateful_field};
+  names.emplace_back("interfaces");
+  names.insert(names.end(), rule_fields.begin(), rule_fields.end());
+  names.insert(names.end(), {"autoscale", "overflow", "name", "names", "renamed_from"});
+  return names;
+}
 
 RoleValues read_role_values(const Value& value, const RoleType& role, const FileReader& read_file,
                             const FieldReport& report) {

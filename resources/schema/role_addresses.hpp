@@ -24,6 +24,9 @@ struct RoleValues {
   RoleName renamed_from;
 };
 
+// The fields that the hash of every role accepts, besides the VM attributes.
+[[nodiscard]] std::vector<std::string> common_role_fields();
+
 // Accepts these forms:
 // - [ip or range, image]
 // - [file of ips, file of images]: absolute paths. Lines are matched by position. Blank lines and

@@ -78,4 +78,17 @@ TypesRead load_types(const std::vector<std::string>& roots) {
   return read;
 }
 
+const Type* find_declared_type(const manifests::Declaration& declaration, const TypesRead& types,
+                               std::vector<manifests::Diagnostic>& diagnostics) {
+  if (const Type* type = find_value(types.types, declaration.type)) return type;
+  std::vector<std::string> known;
+  for (const auto& [name, type] : types.types) known.push_back(name);
+  diagnostics.push_back(
+      types.unusable.contains(declaration.type)
+          ? manifests::error_at(declaration.at, declaration.type, "the type definition has errors")
+          : manifests::unknown_name(declaration.type_at, declaration.type, declaration.type,
+                                    std::move(known), "unknown type"));
+  return nullptr;
+}
+
 }  // namespace cierzo

@@ -30,4 +30,9 @@ struct TypesRead {
 // name, so an administrator can override a built-in type. Missing roots are ignored.
 [[nodiscard]] TypesRead load_types(const std::vector<std::string>& roots);
 
+// Returns the type of a declaration, or null after adding an error.
+[[nodiscard]] const Type* find_declared_type(const manifests::Declaration& declaration,
+                                             const TypesRead& types,
+                                             std::vector<manifests::Diagnostic>& diagnostics);
+
 }  // namespace cierzo

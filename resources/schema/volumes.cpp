@@ -17,6 +17,7 @@
 #include "resources/domain_xml/domain.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/export/field_names.hpp"
 
 namespace cierzo {
 namespace {
@@ -98,7 +99,7 @@ Volume read_volume(const manifests::Entry& entry, const FieldReport& report) {
     return volume;
   }
   const std::size_t before = report.reported();
-  report.check_keys(*fields, {"size", "mount", "thin", "target", "bus", "serial"});
+  report.check_keys(*fields, volume_fields);
   const auto read = [&](const std::string& key, const auto& parse) {
     const manifests::Value* value = manifests::find(*fields, key);
     const ValueError expected = value ? parse(scalar_text(*value).value_or("")) : ValueError{};

@@ -21,6 +21,7 @@ constexpr unsigned audited_refusals_max = 10;  // Per client and audit_repeat_wi
 constexpr std::string_view other_audited_routes[] = {"/v1/host/cancel-migrations",
                                                      "/v1/catalog",
                                                      "/v1/cloud-check",
+                                                     "/v1/notifications/{target}/test",
                                                      "/v1/instances/{instance}/logs",
                                                      "/v1/resources/{resource}/outputs",
                                                      "/v1/resources/{resource}/seats"};
@@ -38,12 +39,16 @@ std::string audited_text(const std::string& text) {
   return line;
 }
 
+bool takes_declarations(const Route& route) {
+  return route.path == "/v1/apply" || route.query == Query::manifest;
+}
+
 // A manifest is too large to be parsed here, so the response of an apply names its resources.
 std::string describe_result(const Route& route, const ApiResponse& response) {
   if (response.status == status_outcome_unknown) return "outcome unknown";
   if (response.status != 200) return "refused with status " + std::to_string(response.status);
   ApplyAnswer answer;
-  if (route.path != "/v1/apply" || parse_json(response.body, answer)) return "done";
+  if (!takes_declarations(route) || parse_json(response.body, answer)) return "done";
   return manifests::join(answer.changes(), ", ", [](const ChangeRow& row) {
     const bool is_deleted = row.ensure() == DesiredState::absent;
     return row.name() + " " + (is_deleted ? "deleted" : word(row.change()));
@@ -63,7 +68,9 @@ Answer Auditor::record(const Call& call) {
   std::string action = request.method + " " + request.target.substr(0, request.target.find('?'));
   // The path of a request to a guest names its target, and its input can be a file.
   const bool is_upload = route.path.ends_with("/exec") && request.body.size() > audited_body_max;
-  if (route.path != "/v1/apply" && !is_upload)
+  if (call.target.new_disks) action += " new_disks=true";
+  if (call.target.allow_restart) action += " allow_restart=true";
+  if (!takes_declarations(route) && !is_upload)
     action += select_fields(request.body, audited_fields);
   action = audited_text(action);
   const Client client{request.identity.user, request.identity.source};

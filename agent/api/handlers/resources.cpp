@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
@@ -104,6 +105,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return write_changes(call, std::move(changes),
                          accepted_answer(name.value, ChangeKind::changed));
   resource.ensure = wanted;
+  if (wanted == Ensure::absent && call.cluster.committed().entries.contains(manifest_key(name)))
+    changes.push_back({manifest_key(name), std::nullopt});
   if (!resource.imported_from.empty()) {
     const std::string why =
         reconciler::find_unchecked_original(*found->resource, resource, leader.cluster());

@@ -7,7 +7,7 @@
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "manifests/print.hpp"
-#include "resources/common/json.hpp"
+#include "resources/common/json_value.hpp"
 #include "resources/schema/export/declaration.hpp"
 
 namespace cierzo::ctl {
@@ -35,8 +35,7 @@ std::string print_json_manifest(const std::vector<manifests::Declaration>& decla
   }
   manifests::Hash all;
   for (const auto& [type, resources] : by_type) all.push_back({type, {resources}});
-  const auto quote = [](const std::string& text) { return json_string(text); };
-  return to_line(manifests::Value{all}, {"null", ": ", quote, quote}) + "\n";
+  return print_json(manifests::Value{all}) + "\n";
 }
 
 // The user may have chosen such a value, and must know that a copy of the resource lacks it.

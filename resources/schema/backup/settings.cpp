@@ -7,6 +7,7 @@
 #include "resources/backup/policy.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/export/field_names.hpp"
 #include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
@@ -39,7 +40,7 @@ class BackupReader : FieldReport {
       return {};
     }
     policy_.every = default_backup_interval;
-    check_keys(*entries, {"to", "every", "at", "time_zone", "keep", "verify", "roles"});
+    check_keys(*entries, backup_fields);
     const std::size_t reported_before = reported();
     for (const manifests::Entry& entry : *entries) read_entry(entry);
     if (reported() == reported_before) complete_schedule(*entries);

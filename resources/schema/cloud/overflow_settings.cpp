@@ -6,6 +6,7 @@
 #include "resources/cloud/user_data.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/export/field_names.hpp"
 #include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
@@ -23,7 +24,7 @@ class OverflowReader : FieldReport {
       : FieldReport(report), value_(value) {}
 
   Overflow read(const manifests::Hash& hash) {
-    check_keys(hash, {"cloud", "max", "image", "types", "spot", "only"});
+    check_keys(hash, overflow_fields);
     Overflow made;
     if (const auto* cloud = require(hash, "cloud", "the name from `agentctl cloud add`")) {
       made.cloud = word(*cloud, "cloud", "the name of a cloud");

@@ -11,6 +11,7 @@
 #include "resources/common/text.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
+#include "resources/schema/export/field_names.hpp"
 
 namespace cierzo {
 namespace {
@@ -39,7 +40,7 @@ class InterfaceReader : FieldReport {
       reject(value, "must be a mapping such as {ip: 10.0.0.5} or {network: NAME, ip: dhcp}");
       return {};
     }
-    check_keys(*hash, {"ip", "ips", "ipv6", "network", "vlan", "mac", "macs"});
+    check_keys(*hash, interface_fields);
     InterfaceColumn column;
     read_addressing(*hash, value.at, column);
     if (const manifests::Entry* entry = given(*hash, "network")) {

@@ -7,6 +7,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "tests/support/source_path.hpp"
+
 namespace cierzo::api {
 namespace {
 
@@ -30,8 +32,10 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
   for (const Route& route : route_table) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;
     EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" ||
-                route.path == "/v1/backups/list" || route.path == "/v1/cloud-check" ||
-                route.path == "/v1/host/cancel-migrations" ||  // It is idempotent.
+                route.path == "/v1/plan/manifest" || route.path == "/v1/backups/list" ||
+                route.path == "/v1/cloud-check" ||
+                route.path == "/v1/host/cancel-migrations" ||       // It is idempotent.
+                route.path == "/v1/notifications/{target}/test" ||  // It is never forwarded.
                 route.path.ends_with("/logs") || route.path.ends_with("/input"))
         << route.path;
   }
@@ -57,7 +61,7 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
 }
 
 TEST(RouteTable, MatchesTheReferencePage) {
-  const std::string path = CIERZO_SOURCE_DIR "/docs/reference/http-api.md";
+  const std::string path = source_path("docs/reference/http-api.md");
   std::ostringstream table, file;
   table << "| request | role | purpose |\n|---|---|---|\n";
   for (const Route& route : route_table) {

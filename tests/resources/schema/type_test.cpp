@@ -165,5 +165,19 @@ TEST(Digest, IsSha256) {
   EXPECT_NE(sha256_of({"ab", "c"}), sha256_of({"a", "bc"}));
 }
 
+TEST(TypeLoader, ExplainsWhyADeclarationHasNoType) {
+  TypesRead types;
+  types.types["web"] = {};
+  types.unusable["broken"] = {};
+  std::vector<manifests::Diagnostic> errors;
+  EXPECT_NE(find_declared_type({"web", "a"}, types, errors), nullptr);
+  EXPECT_EQ(find_declared_type({"wep", "a"}, types, errors), nullptr);
+  EXPECT_EQ(find_declared_type({"broken", "a"}, types, errors), nullptr);
+  ASSERT_EQ(errors.size(), 2U);
+  EXPECT_EQ(errors[0].expected, "unknown type");
+  EXPECT_EQ(errors[0].nearest, "web");
+  EXPECT_EQ(errors[1].expected, "the type definition has errors");
+}
+
 }  // namespace
 }  // namespace cierzo::test

@@ -1,0 +1,134 @@
+// Generates and serves the descriptions of the API and of manifests.
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "agent/api/openapi/operations.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/proto/json_schema.hpp"
+#include "manifests/ascii.hpp"
+#include "resources/common/json_value.hpp"
+#include "resources/schema/export/json_schema.hpp"
+#include "resources/schema/type_loader.hpp"
+
+namespace cierzo::api {
+namespace openapi {
+namespace {
+
+using manifests::Value;
+
+Value content(std::string_view body, MessageSchemas& schemas) {
+  if (body.find('/') != body.npos) return json_object({{body, json_object({})}});
+  return json_object(
+      {{"application/json", json_object({{"schema", add_message_schema(body, schemas)}})}});
+}
+
+Value parameters(const Route& route) {
+  manifests::Array all;
+  if (const std::size_t open = route.path.find('{'); open != route.path.npos) {
+    all.push_back(
+        json_object({{"name", route.path.substr(open + 1, route.path.find('}') - open - 1)},
+                     {"in", "path"},
+                     {"required", true},
+                     {"schema", json_object({{"type", "string"}})}}));
+  }
+  for (const QueryParameter& one : query_parameters(route.query)) {
+    all.push_back(json_object({{"name", one.name},
+                               {"in", "query"},
+                               {"description", one.summary},
+                               {"schema", json_object({{"type", one.type}})}}));
+  }
+  return {std::move(all)};
+}
+
+// "POST /v1/resources/{resource}/stop" becomes "post_v1_resources_resource_stop".
+std::string operation_id(const std::string& method, std::string_view path) {
+  std::string id = method;
+  for (const char c : path) {
+    if (c != '{' && c != '}') id += manifests::is_lower(c) || manifests::is_digit(c) ? c : '_';
+  }
+  return id;
+}
+
+Value operation(const Route& route, const std::string& method, const RouteBodies& bodies,
+                MessageSchemas& schemas) {
+  const bool takes_manifest = bodies.request == "ManifestRequest";
+  const auto response = [&](const char* description, std::string_view body) {
+    return json_object({{"description", description}, {"content", content(body, schemas)}});
+  };
+  Value made = json_object(
+      {{"operationId", operation_id(method, route.path)},
+       {"summary", route.summary},
+       {"description", "Requires the role " + role_name(route.role) + "."},
+       {"parameters", parameters(route)},
+       {"responses",
+        json_object({{"200", response("Success.", bodies.response)},
+                     {"default", response("An error.",
+                                          takes_manifest ? "ManifestErrorView" : "ErrorView")}})}});
+  if (bodies.request.empty()) return made;
+  Value accepted = content(bodies.request, schemas);
+  if (takes_manifest)
+    set_member(accepted, "text/plain",
+               json_object({{"schema", json_object({{"type", "string"}})}}));
+  set_member(made, "requestBody", json_object({{"content", std::move(accepted)}}));
+  return made;
+}
+
+manifests::Hash to_members(std::map<std::string, Value> values) {
+  manifests::Hash members;
+  for (auto& [name, value] : values) members.push_back({name, std::move(value)});
+  return members;
+}
+
+}  // namespace
+}  // namespace openapi
+
+std::string openapi_document() {
+  MessageSchemas schemas;
+  std::map<std::string, manifests::Value> paths;
+  const auto all = route_bodies();
+  for (const Route& route : route_table) {
+    std::string method(route.method);
+    const std::string path(route.path), key = method + " " + path;
+    const auto bodies = std::ranges::find(all, std::string_view(key), &RouteBodies::route);
+    if (bodies == all.end()) continue;
+    for (char& c : method) c = static_cast<char>(c - 'A' + 'a');
+    set_member(paths.try_emplace(path, json_object({})).first->second, method,
+               openapi::operation(route, method, *bodies, schemas));
+  }
+  const auto bearer = json_object({{"type", "http"}, {"scheme", "bearer"}});
+  return print_json(json_object(
+      {{"openapi", "3.1.0"},
+       {"info", json_object({{"title", "Cierzo"},
+                             {"version", CIERZO_VERSION},
+                             {"description",
+                              "A request with an unknown field is refused. Later versions may add "
+                              "fields and values to a response."}})},
+       {"security", json_array({json_object({{"token", manifests::Array{}}}), json_object({})})},
+       {"paths", openapi::to_members(std::move(paths))},
+       {"components", json_object({{"schemas", openapi::to_members(std::move(schemas))},
+                                   {"securitySchemes", json_object({{"token", bearer}})}})}}));
+}
+
+namespace {
+
+// Either document takes tens of milliseconds. A host without a leader serves them too.
+void reply_with_document(const Call& call, std::function<std::string()> make) {
+  offload<std::string>(call.executor, plan_strand, planning_limit, std::move(make),
+                       [answer = call.answer](std::optional<std::string> text) {
+                         answer(text ? ApiResponse{200, std::move(*text)}
+                                     : failure(429, "the agent is busy with plans", "try again"));
+                       });
+}
+
+}  // namespace
+
+void get_openapi(const Call& call) { reply_with_document(call, openapi_document); }
+
+void get_manifest_schema(const Call& call) {
+  reply_with_document(call, [roots = call.host.config().types] {
+    return print_json(manifest_schema(load_types(roots).types));
+  });
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,313 @@
+// The requests that take and return manifest text, and the tables behind the OpenAPI document.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "agent/api/manifests/record.hpp"
+#include "agent/api/openapi/operations.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/cluster/shared_state.hpp"
+#include "agent/net/transport.hpp"
+#include "resources/os/subprocess.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+#include "tests/support/source_path.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using api::ManifestOrigin;
+using api::Role;
+
+const std::string shop = R"(# The shop.
+generic:
+  shop:
+    ensure: running
+    app: {ips: 10.0.0.11-13, image: app.qcow2, count: 2}
+)";
+const std::string shop_path = "/v1/manifests/shop";
+const api::Identity alice{Role::operating, "alice"}, bob{Role::operating, "bob"},
+    root{Role::admin, "root"};
+
+std::string replaced(std::string text, const std::string& old, const std::string& by) {
+  return text.replace(text.find(old), old.size(), by);
+}
+
+std::string with_files(const std::string& text, const std::map<std::string, std::string>& files) {
+  api::ManifestRequest request;
+  request.set_manifest(text);
+  request.mutable_files()->insert(files.begin(), files.end());
+  return api::to_json(request);
+}
+
+class ManifestTest : public test::RouterTest {
+ protected:
+  ManifestTest() { config_.types = {source_path("resources/types")}; }
+
+  // Sends a request, and commits its writes to the catalog.
+  api::ApiResponse send_as(const api::Identity& who, const std::string& method,
+                           const std::string& target, const std::string& body = "") {
+    std::optional<api::ApiResponse> answer;
+    router_.handle({method, target, body, {}, who},
+                   [&answer](const api::ApiResponse& response) { answer = response; });
+    executor_.run_until([&answer] { return answer.has_value(); }, 10s);
+    writes_ = written_.size();
+    for (const auto& changes : std::exchange(written_, {})) {
+      for (const election::CatalogChange& one : changes) {
+        catalog_.entries.erase(one.key);
+        if (one.value) catalog_.entries[one.key] = *one.value;
+      }
+    }
+    leader_->catalog_changed(catalog_);
+    return answer.value_or(api::ApiResponse{0, "no answer"});
+  }
+  template <class View>
+  static View read(const api::ApiResponse& response, int status = 200) {
+    EXPECT_EQ(response.status, status) << response.body;
+    View view;
+    EXPECT_FALSE(api::parse_json(response.body, view, api::UnknownFields::refuse)) << response.body;
+    return view;
+  }
+  std::string put(const std::string& body, const std::string& target = shop_path) {
+    const auto answer = read<api::ApplyAnswer>(send_as(alice, "PUT", target, body));
+    return answer.changes().empty() ? "" : api::word(answer.changes(0).change());
+  }
+  api::ManifestView get(const api::Identity& who = alice, const std::string& target = shop_path) {
+    return read<api::ManifestView>(send_as(who, "GET", target));
+  }
+  // Returns the diagnostics of a refused PUT, as lines "FILE|LINE|COLUMN|MESSAGE".
+  std::string refusal(int status, const std::string& body, const std::string& query = "") {
+    const auto view =
+        read<api::ManifestErrorView>(send_as(alice, "PUT", shop_path + query, body), status);
+    EXPECT_EQ(writes_, 0U);
+    std::string text = view.diagnostics().empty() ? view.error() : "";
+    for (const api::DiagnosticRow& row : view.diagnostics()) {
+      text += row.file() + "|" + std::to_string(row.line()) + "|" + std::to_string(row.column()) +
+              "|" + row.message() + "\n";
+    }
+    return text;
+  }
+  [[nodiscard]] bool has_text(const std::string& name = "shop") const {
+    return catalog_.entries.contains(api::manifest_key({name}));
+  }
+
+  std::size_t writes_ = 0;  // Those of the last request.
+};
+
+void expect_part(const std::string& text, const std::string& part) {
+  EXPECT_NE(text.find(part), text.npos) << text << "\nlacks: " << part;
+}
+
+TEST_F(ManifestTest, GetReturnsWhatPutStored) {
+  EXPECT_EQ(send_as(alice, "GET", shop_path).status, 404);
+  EXPECT_EQ(put(shop), "created");
+  EXPECT_EQ(get(bob).manifest(), shop);
+  EXPECT_EQ(put(shop), "unchanged");
+  EXPECT_EQ(writes_, 0U);
+  EXPECT_EQ(put(shop + "# A comment.\n"), "unchanged");
+  EXPECT_EQ(get().manifest(), shop + "# A comment.\n");
+  EXPECT_EQ(get().revision(), 1U);
+  const std::string puppet =
+      "generic { 'shop': ensure => running, app => ['10.0.0.11', 'a.qcow2'] }\n";
+  EXPECT_EQ(put(with_files(puppet, {})), "changed");
+  EXPECT_EQ(get().manifest(), puppet);
+  EXPECT_EQ(send_as(alice, "GET", "/v1/manifests").body,
+            R"({"manifests":[{"name":"shop","type":"generic","revision":2,"ensure":"running"}]})");
+}
+
+// A request has no file name whose extension could select the syntax.
+TEST_F(ManifestTest, YamlMayBeginWithSharedSettings) {
+  EXPECT_EQ(put("x-common: &common {priority: 1}\n" + shop + "    <<: *common\n"), "created");
+}
+
+TEST_F(ManifestTest, PlanChangesNothing) {
+  const auto plan = read<api::PlanView>(send_as({Role::reader}, "POST", "/v1/plan/manifest", shop));
+  ASSERT_EQ(plan.changes_size(), 1);
+  EXPECT_EQ(plan.changes(0).change(), api::ChangeKind::created);
+  EXPECT_EQ(writes_, 0U);
+}
+
+TEST_F(ManifestTest, ScalingIsNoDriftButStoppingIs) {
+  put(shop);
+  read<api::ApplyAnswer>(
+      send_as(bob, "POST", "/v1/resources/shop/scale", R"({"roles":{"app":3}})"));
+  EXPECT_EQ(get().manifest(), shop);
+  EXPECT_EQ(put(shop), "unchanged");
+  send_as(bob, "POST", "/v1/resources/shop/stop");
+  EXPECT_EQ(get().origin(), ManifestOrigin::generated);
+  expect_part(get().manifest(), "ensure: stopped");
+  send_as(bob, "POST", "/v1/resources/shop/start");
+  EXPECT_EQ(get().manifest(), shop);
+}
+
+TEST_F(ManifestTest, AnotherApplyReplacesTheTextOnlyIfItChangesTheResource) {
+  put(shop);
+  auto request = read<api::ApplyRequest>(send_as(bob, "GET", "/v1/resources/shop"));
+  read<api::ApplyAnswer>(send_as(bob, "POST", "/v1/apply", api::to_request_json(request)));
+  EXPECT_EQ(get().manifest(), shop);
+  request.mutable_resources(0)->set_priority(7);
+  read<api::ApplyAnswer>(send_as(bob, "POST", "/v1/apply", api::to_request_json(request)));
+  EXPECT_FALSE(has_text());
+  expect_part(get().manifest(), "priority: 7");
+  EXPECT_EQ(put(get().manifest()), "unchanged");
+  EXPECT_EQ(put(shop), "changed");
+}
+
+TEST_F(ManifestTest, DeleteAndRenameLeaveNoText) {
+  put(shop);
+  const std::string store = replaced(shop, "  shop:", "  store:") + "    renamed_from: shop\n";
+  EXPECT_EQ(put(store, "/v1/manifests/store"), "changed");
+  EXPECT_FALSE(has_text());
+  EXPECT_EQ(get(alice, "/v1/manifests/store").manifest(), store);
+  EXPECT_EQ(put(store, "/v1/manifests/store"), "unchanged");
+  EXPECT_EQ(get(alice, "/v1/manifests/store").manifest(), store);
+  read<api::ApplyAnswer>(send_as(alice, "DELETE", "/v1/manifests/store"));
+  EXPECT_FALSE(has_text("store"));
+  EXPECT_EQ(send_as(alice, "GET", "/v1/manifests/store").status, 404);
+  EXPECT_EQ(send_as(alice, "GET", "/v1/manifests").body, R"({"manifests":[]})");
+}
+
+TEST_F(ManifestTest, OutdatedRevisionIsRefused) {
+  EXPECT_EQ(put(shop, shop_path + "?planned="), "created");
+  expect_part(refusal(409, shop, "?planned="), "has changed since");
+  EXPECT_EQ(put(shop + "    priority: 1\n", shop_path + "?planned=1"), "changed");
+  expect_part(refusal(409, shop, "?planned=1"), "has changed since");
+  EXPECT_EQ(send_as(alice, "DELETE", shop_path + "?planned=1").status, 409);
+  EXPECT_EQ(send_as(alice, "DELETE", shop_path + "?planned=2").status, 200);
+  // While its VMs are being removed, it does not exist for any method.
+  EXPECT_EQ(send_as(alice, "DELETE", shop_path).status, 404);
+  put(shop, shop_path + "?planned=");
+  EXPECT_EQ(get().manifest(), shop);
+}
+
+TEST_F(ManifestTest, FullCatalogAcceptsWhatFreesSpace) {
+  put(shop + "#" + std::string(20'000, 'x') + "\n");
+  catalog_bytes_ = catalog_bytes_max;
+  expect_part(refusal(409, shop + "#" + std::string(40'000, 'x') + "\n"), "size limit");
+  EXPECT_EQ(put(shop + "#" + std::string(19'000, 'x') + "\n"), "unchanged");
+  EXPECT_EQ(send_as(alice, "DELETE", shop_path).status, 200);
+}
+
+TEST_F(ManifestTest, ErrorsHaveLineAndColumn) {
+  expect_part(refusal(400, shop + "    vm_ncpu: many\n"), "manifest|6|14|generic.shop.vm_ncpu: ");
+  expect_part(refusal(400, replaced(shop, "generic", "generik")), "manifest|2|1|generik: unknown");
+  expect_part(refusal(400, replaced(shop, "running", "absent")), "manifest|4|13|");
+  expect_part(refusal(400, replaced(shop, "  shop:", "  shed:")), "but the URL names shop");
+  expect_part(refusal(400, shop + "  shed: {ensure: running}\n"), "manifest|6|3|");
+  expect_part(refusal(400, ""), "manifest|1|1|no resource is declared");
+  expect_part(refusal(400, R"({"text": ""})"), "invalid request body");
+  expect_part(refusal(400, shop, "?dry_run=true"), "unknown parameter");
+  // The leader's own checks have positions too.
+  put(replaced(shop, "  shop:", "  shed:"), "/v1/manifests/shed");
+  expect_part(refusal(409, shop), "manifest|5|16|");
+}
+
+TEST_F(ManifestTest, FilesComeFromTheRequestAndNeverFromTheHost) {
+  const std::string path = ::testing::TempDir() + "cierzo-addresses-" + std::to_string(getpid());
+  std::ofstream(path) << "10.0.0.21\n";
+  for (const std::string& name : {path, "/usr/share/zoneinfo/../../.." + path}) {
+    expect_part(refusal(400, replaced(shop, "10.0.0.11-13", name)),
+                name + ": is not in the request");
+  }
+  std::filesystem::remove(path);
+  const std::string text = replaced(shop, "10.0.0.11-13", "/ips");
+  expect_part(refusal(400, with_files(text, {{"/ips", "10.0.0.21\nnone\n"}})), "/ips|2|1|");
+  const std::string good = "10.0.0.21\n10.0.0.22\n";
+  expect_part(refusal(400, with_files(text, {{"/ips", good}, {"/more", ""}})), "does not name");
+  EXPECT_EQ(put(with_files(text, {{"/ips", good}})), "created");
+  EXPECT_EQ(get().files().at("/ips"), good);
+}
+
+TEST_F(ManifestTest, TimeZonesAreKnown) {
+  const std::string text = shop + "    backup: {to: a, at: '02:00', time_zone: ZONE, roles: app}\n";
+  expect_part(refusal(400, replaced(text, "ZONE", "Europe/Atlantis")), "time_zone");
+  EXPECT_EQ(put(replaced(text, "ZONE", "Europe/Madrid")), "created");
+}
+
+TEST_F(ManifestTest, OnlyItsAuthorAndAdminsSeeTheSecretsOfAManifest) {
+  const std::string text = shop + "    network: cloud-init\n    user_data: /init\n";
+  put(with_files(text, {{"/init", "#cloud-config\nhunter2: 1\n"}}));
+  EXPECT_EQ(get(alice).files().size(), 1U);
+  EXPECT_EQ(get(root).files().size(), 1U);
+  const api::ManifestView seen = get(bob);
+  EXPECT_EQ(seen.origin(), ManifestOrigin::redacted);
+  EXPECT_EQ(api::to_json(seen).find("hunter2"), std::string::npos);
+  // Whoever stores the redacted text keeps the secret, and still does not learn it.
+  const auto answer = read<api::ApplyAnswer>(send_as(bob, "PUT", shop_path, seen.manifest()));
+  EXPECT_EQ(answer.changes(0).change(), api::ChangeKind::unchanged);
+  EXPECT_EQ(api::to_json(get(bob)).find("hunter2"), std::string::npos);
+  put(shop + "# The PASSWORD is hunter2.\n");
+  EXPECT_EQ(api::to_json(get(bob)).find("hunter2"), std::string::npos);
+}
+
+TEST_F(ManifestTest, HasTheChecksOfApply) {
+  expect_part(refusal(403, replaced(shop, "app.qcow2", "/etc/shadow")), "only an admin");
+  expect_part(send_as(root, "PUT", shop_path, shop + "    imported_from: /vm.ova\n").body,
+              "an import copies disks");
+  const std::string stateful = replaced(shop, "count: 2", "stateful: true, disk: local");
+  put(stateful);
+  const std::string fewer = replaced(stateful, "11-13", "11-12");
+  expect_part(refusal(409, fewer, "?keep_disks=true"), "shop-app-3");
+  expect_part(refusal(400, fewer, "?keep_disks=true&new_disks=true"), "exclude");
+  EXPECT_EQ(put(fewer), "changed");
+}
+
+TEST_F(ManifestTest, LimitedTokenReachesOnlyItsResources) {
+  put(shop);
+  catalog_.entries[std::string(api_token_prefix) + "ci"] =
+      encode_api_token({"ci", "operator", "digest", {"shed"}});
+  leader_->catalog_changed(catalog_);
+  const api::Identity token{Role::operating, "token ci", {}, "digest", {"shed"}};
+  for (const char* method : {"GET", "DELETE"})
+    EXPECT_EQ(send_as(token, method, shop_path).status, 403);
+  EXPECT_EQ(send_as(token, "PUT", shop_path, shop).status, 403);
+  const std::string shed = replaced(replaced(shop, "  shop:", "  shed:"), "11-13", "21-23");
+  EXPECT_EQ(send_as(token, "PUT", "/v1/manifests/shed", shed + "    renamed_from: shop\n").status,
+            403);
+  EXPECT_EQ(send_as(token, "GET", "/v1/manifests").body, R"({"manifests":[]})");
+  EXPECT_EQ(send_as(token, "PUT", "/v1/manifests/shed", shed).status, 200);
+}
+
+TEST(ComputeInChild, EndsAChildThatExceedsALimit) {
+  using End = ChildResult::End;
+  const ChildLimits limits{60s, 64 << 20, 100'000};
+  const auto text = [](std::size_t size) { return [size] { return std::string(size, 'x'); }; };
+  EXPECT_EQ(compute_in_child(text(100'000), limits).output.size(), 100'000U);
+  EXPECT_EQ(compute_in_child(text(100'001), limits).end, End::failed);
+  const auto hungry = [] { return std::string(std::size_t{1} << 29, 'x').substr(12345, 1); };
+  EXPECT_EQ(compute_in_child(hungry, limits).end, End::failed);
+  const auto endless = []() -> std::string {
+    for (;;) pause();
+  };
+  EXPECT_EQ(compute_in_child(endless, {50ms, 64 << 20, 1}).end, End::timed_out);
+}
+
+const google::protobuf::Descriptor* message_named(std::string_view name) {
+  return api::ErrorView::descriptor()->file()->FindMessageTypeByName(std::string(name));
+}
+
+// A body with all fields of the message and an unknown one must be refused for that one alone.
+TEST_F(ManifestTest, OpenApiNamesTheRequestThatEachHandlerReads) {
+  const auto all = api::route_bodies();
+  EXPECT_EQ(all.size(), std::size(api::route_table));
+  for (const api::Route& route : api::route_table) {
+    const std::string method(route.method), path(route.path), key = method + " " + path;
+    SCOPED_TRACE(key);
+    const auto* bodies = find_by(all, &api::RouteBodies::route, std::string_view(key));
+    ASSERT_NE(bodies, nullptr) << "add a row to agent/api/openapi/operations.cpp";
+    for (const std::string_view body : {bodies->request, bodies->response})
+      EXPECT_TRUE(body.empty() || body.find('/') != body.npos || message_named(body)) << body;
+    if (bodies->request.find('/') != std::string_view::npos) continue;
+    if (route.served_by == api::ServedBy::instance_host) continue;  // It needs a running VM.
+    std::string fields;
+    const auto* message = message_named(bodies->request);
+    for (int i = 0; message && i < message->field_count(); ++i)
+      fields += '"' + message->field(i)->name() + "\": null, ";
+    for (const std::string& body : {"{" + fields + "\"zzz\": 1}", "{\"zzz\": 1, " + fields + "}"})
+      expect_part(send_as(root, method, path, body).body, "zzz");
+  }
+}
+
+}  // namespace
+}  // namespace cierzo
