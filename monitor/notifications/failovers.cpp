@@ -1,0 +1,96 @@
+#include "monitor/notifications/failovers.hpp"
+
+#include <set>
+
+#include "manifests/join.hpp"
+
+namespace cierzo::notify {
+namespace {
+
+bool has_failed(const HostView& host) {
+  return host.state == HostState::lost && !host.vacated && !host.added;
+}
+
+bool is_stuck(ReasonCode code) {
+  return code == ReasonCode::disk_unavailable ||
+         (code >= ReasonCode::no_eligible_host && code <= ReasonCode::unknown_pool_host);
+}
+
+}  // namespace
+
+void FailoverDetector::update_homes(const ClusterState& cluster) {
+  std::map<InstanceName, HostId> homes;
+  std::set<InstanceName> wanted;
+  for (const DesiredResource& desired : cluster.desired) {
+    for (const Instance& instance : desired.instances) {
+      if (cluster.ensure_of(desired, instance.name) != Ensure::running) continue;
+      wanted.insert(instance.name);
+      const HostId* home = find_value(homes_, instance.name);
+      if (home == nullptr && (!is_first_ || cluster.cloud.launches.contains(instance.name)))
+        continue;
+      homes[instance.name] = home ? *home : HostId{};
+    }
+  }
+  for (const Observed& seen : cluster.observed) {
+    const HostView* host = find_by(cluster.hosts, &HostView::id, seen.host);
+    if (!host || host->state != HostState::online || !wanted.contains(seen.name)) continue;
+    const auto home = homes.find(seen.name);
+    const bool is_unknown = home != homes.end() && home->second == HostId{};
+    const bool runs = seen.presence == Presence::present && seen.arrival == Arrival::no;
+    if (runs || (is_unknown && seen.overlay)) homes[seen.name] = seen.host;
+  }
+  homes_ = std::move(homes);
+  is_first_ = false;
+}
+
+Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) {
+  update_homes(cluster);
+  std::map<InstanceName, HostId> moves;  // With the destination, which is zero for a cloud.
+  std::set<InstanceName> promoted;
+  for (const Action& action : plan.actions) {
+    if (std::holds_alternative<StartVm>(action.work)) moves[action.instance] = action.on;
+  }
+  for (const LaunchOrder& order : plan.cloud.launches) moves[order.instance.name] = {};
+  for (const DiskRedundancy& disk : plan.redundancy) {
+    if (disk.state != ReplicationState::promoting) continue;
+    moves[disk.instance] = disk.replica;
+    promoted.insert(disk.instance);
+  }
+  std::vector<std::string> failed;
+  for (const HostView& host : cluster.hosts) {
+    if (has_failed(host)) failed.push_back(host.name);
+  }
+  // An instance that cannot start is a problem, and no failover until it starts.
+  std::set<InstanceName> stuck;
+  for (const Blocked& blocked : plan.blocked) {
+    if (!is_stuck(blocked.reason.code) || moves.contains(blocked.instance)) continue;
+    stuck.insert(blocked.instance);
+    // It may have waited since long before this leader, or never have run.
+    if (value_or(homes_, blocked.instance) == HostId{}) homes_.erase(blocked.instance);
+  }
+  Failovers found;
+  for (const auto& [name, to] : moves) {
+    if (!homes_.contains(name)) continue;
+    const HostId home = homes_.at(name);
+    const HostView* host = find_by(cluster.hosts, &HostView::id, home);
+    if (host ? has_failed(*host) : !failed.empty()) {
+      const std::string from = host ? host->name : manifests::join(failed, " or ");
+      std::erase_if(homes_, [&](const auto& entry) {
+        if (entry.second != home || stuck.contains(entry.first)) return false;
+        found[entry.first.value] = from;
+        return true;
+      });
+      continue;
+    }
+    if (host == nullptr || to == home) continue;
+    const bool is_planned = host->drain != HostDrain::no || host->vacated ||
+                            cluster.requests.contains(name) ||
+                            (cluster.move && cluster.move->instance == name);
+    if (is_planned || (!promoted.contains(name) && !cluster.cut_from_ceph.contains(home))) continue;
+    found[name.value] = host->name;
+    homes_.erase(name);
+  }
+  return found;
+}
+
+}  // namespace cierzo::notify

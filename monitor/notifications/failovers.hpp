@@ -1,0 +1,27 @@
+// Recognizes failovers in the leader's plans. Pure.
+#pragma once
+#include <map>
+
+#include "monitor/notifications/tracker.hpp"
+#include "resources/reconciler/plan.hpp"
+
+namespace cierzo::notify {
+
+// An instance fails over if it is started or promoted elsewhere, because its host is lost or its
+// storage has failed there. A drain, a shutdown and a move on request are not failovers.
+class FailoverDetector {
+ public:
+  // Takes every plan of a term from some point on, and returns each failover once. The first one
+  // from a lost host comes with all instances of that host, also those that must wait.
+  [[nodiscard]] Failovers take(const ClusterState& cluster, const Plan& plan);
+
+ private:
+  void update_homes(const ClusterState& cluster);
+
+  // The host on which each instance last ran. Zero means that it has not run under this leader, so
+  // it was on a host that has not reported, such as that of the last leader.
+  std::map<InstanceName, HostId> homes_;
+  bool is_first_ = true;
+};
+
+}  // namespace cierzo::notify

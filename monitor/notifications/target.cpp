@@ -1,0 +1,117 @@
+#include "monitor/notifications/target.hpp"
+
+#include <algorithm>
+#include <string_view>
+
+#include "resources/common/text.hpp"
+
+namespace cierzo::notify {
+namespace {
+
+constexpr std::size_t url_bytes_max = 2048, credential_bytes_max = 2048, ca_bytes_max = 64 * 1024;
+constexpr std::size_t address_bytes_max = 254, recipients_max = 16;
+constexpr Duration after_max = std::chrono::hours(24);
+
+struct UrlParts {
+  std::string scheme, authority, rest;  // `rest` is the path and the query.
+};
+
+UrlParts split_url(const std::string& url) {
+  const std::size_t colon = url.find("://");
+  if (colon == url.npos) return {};
+  const std::size_t end = std::min(url.find_first_of("/?#", colon + 3), url.size());
+  return {url.substr(0, colon), url.substr(colon + 3, end - colon - 3), url.substr(end)};
+}
+
+bool is_visible_ascii(std::string_view text) {
+  return std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f; });
+}
+
+// An address goes into SMTP commands and into headers as it is.
+bool is_mail_address(const std::string& text) {
+  return text.size() <= address_bytes_max && is_visible_ascii(text) &&
+         text.find_first_of("<>()[],;:\\\"") == text.npos && std::ranges::count(text, '@') == 1 &&
+         !text.starts_with('@') && !text.ends_with('@');
+}
+
+bool is_credential(const std::string& text) {
+  return text.size() <= credential_bytes_max &&
+         std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
+}
+
+void add_mail_errors(const Target& target, std::vector<std::string>& errors) {
+  if (split_url(target.url).rest.size() > 1)
+    errors.emplace_back("the URL of a mail server has no path");
+  if (target.to.empty() || target.to.size() > recipients_max)
+    errors.emplace_back("mail needs from 1 to 16 recipients (--to)");
+  std::vector<std::string> addresses = target.to;
+  if (target.from.empty()) {
+    errors.emplace_back("mail needs a sender (--from)");
+  } else {
+    addresses.push_back(target.from);
+  }
+  for (const std::string& address : addresses) {
+    if (is_mail_address(address)) continue;
+    errors.push_back("'" + brief(strip_control_characters(address)) +
+                     "' is not a mail address such as ops@example.org");
+  }
+  if (target.user.empty() && !target.password.empty())
+    errors.emplace_back("a mail server needs a user (--user) with the password");
+  if (target.no_tls && !target.password.empty())
+    errors.emplace_back("the password would be sent unencrypted; leave out --no-tls");
+}
+
+}  // namespace
+
+std::vector<std::string> find_target_errors(const Target& target) {
+  const UrlParts url = split_url(target.url);
+  const bool is_known = url.scheme == "smtp" || url.scheme == "smtps" || url.scheme == "http" ||
+                        url.scheme == "https";
+  if (!is_known || url.authority.empty() || !is_visible_ascii(target.url) ||
+      target.url.size() > url_bytes_max) {
+    return {"the URL must be like smtp://HOST:587, smtps://HOST or https://HOST/PATH"};
+  }
+  // A password with a slash would otherwise end up in the part that is shown.
+  const bool has_login = url.authority.find('@') != url.authority.npos;
+  const std::size_t port =
+      url.authority.ends_with(']') ? url.authority.npos : url.authority.rfind(':');
+  if (has_login ||
+      (port != url.authority.npos &&
+       url.authority.find_first_not_of("0123456789", port + 1) != url.authority.npos)) {
+    return {
+        "the URL must name only a host and a port; for a login, use --user and --password-file"};
+  }
+  std::vector<std::string> errors;
+  if (target.is_mail()) {
+    add_mail_errors(target, errors);
+  } else if (!target.from.empty() || !target.to.empty()) {
+    errors.emplace_back("--from and --to are only for mail");
+  }
+  if (target.no_tls && url.scheme.ends_with('s'))
+    errors.emplace_back("--no-tls is only for smtp:// and http://");
+  if (url.scheme == "http" && !target.password.empty() && !target.no_tls)
+    errors.emplace_back("the password would be sent unencrypted; use https://, or add --no-tls");
+  if (!target.user.empty() && target.password.empty())
+    errors.emplace_back("the user needs a password (--password-file)");
+  if (!is_credential(target.user) || !is_credential(target.password))
+    errors.emplace_back("the user and the password must each be one line of at most 2048 bytes");
+  if (!target.ca.empty() && (target.ca.size() > ca_bytes_max ||
+                             target.ca.find("-----BEGIN CERTIFICATE-----") == target.ca.npos)) {
+    errors.emplace_back("the CA file must contain certificates in PEM, and have at most 64 KiB");
+  }
+  if (target.after < Duration::zero() || target.after > after_max)
+    errors.emplace_back("--after must be from 0 to 24 h");
+  return errors;
+}
+
+std::string public_url(const Target& target) {
+  const UrlParts url = split_url(target.url);
+  return url.scheme + "://" + url.authority + (url.rest.size() > 1 ? "/..." : "");
+}
+
+std::string without_secrets(std::string text, const Target& target) {
+  const std::string rest = split_url(target.url).rest;
+  return redact(redact(std::move(text), rest.size() > 1 ? rest : ""), target.password);
+}
+
+}  // namespace cierzo::notify

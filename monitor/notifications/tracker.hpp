@@ -1,0 +1,101 @@
+// Decides what one target is told, and when. docs/design/NOTIFICATIONS.md has the rules. Pure.
+//
+// There is no queue of messages. A message is the difference between what has happened and what the
+// target has received, so a target that was down gets one message with all that it has missed.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "monitor/notifications/message.hpp"
+#include "monitor/notifications/problem.hpp"
+
+namespace cierzo::notify {
+
+// The host that each instance has failed over from, by the instance's name.
+using Failovers = std::map<std::string, std::string>;
+
+// What the next leader must know about a target. Times are seconds since 1970.
+struct Ledger {
+  enum class Phase {
+    pending,  // It has not lasted long enough yet.
+    due,      // It will be sent, even if it ends first.
+    sent,     // Its end will be sent.
+  };
+  struct Entry {
+    std::string title{};
+    std::int64_t began = 0;
+    Phase phase = Phase::pending;
+    bool is_outage = false;
+    std::int64_t ended = 0;  // When it was last seen, if it has ended.
+  };
+
+  std::map<std::string, Entry> entries{};  // By Subject::key.
+  Failovers failovers{};                   // Those that were not sent yet.
+  std::int64_t last_sent = 0;
+};
+
+// A reading of both clocks. Only the age of a problem that is handed over depends on `wall`.
+struct Moment {
+  Time now{};
+  std::int64_t wall = 0;  // Seconds since 1970.
+};
+
+class Tracker {
+ public:
+  // Continues where the ledger's writer has stopped.
+  Tracker(const Ledger& ledger, Moment start);
+
+  // Takes the state of the cluster, every few seconds. `after` is Target::after. Returns the
+  // message that is due. It is returned again, brought up to date, until delivered() is called.
+  [[nodiscard]] std::optional<Message> observe(const Observation& observation, Duration after,
+                                               Moment moment);
+  void add_failovers(const Failovers& failovers, Time now);
+  // Notes that the target has accepted a message. observe() may have been called meanwhile.
+  void delivered(const Message& message, Moment moment);
+
+  // Returns at most 400 problems, those of hosts first, and 400 failovers. The catalog is small.
+  [[nodiscard]] Ledger ledger() const;
+  [[nodiscard]] std::int64_t last_sent() const { return last_sent_; }
+  // Increases whenever ledger() is worth storing again. A passing problem does not change it.
+  [[nodiscard]] std::uint64_t revision() const { return revision_; }
+
+ private:
+  struct Track : Ledger::Entry {
+    Time since{}, last_seen{};
+    Duration lasted{};        // Without the gaps, and without the time in which it was excused.
+    Time excused_until{};     // A host failure may explain it until then.
+    bool is_present = false;  // In the last observation.
+    bool is_stored = false;   // It belongs in the ledger.
+    int relapses = 0;         // How often it has come back soon after its end was sent.
+    std::optional<Time> ended_at{};  // Set once it has stayed away for long enough.
+  };
+
+  struct Resolved {
+    Time at{};
+    int relapses = 0;
+  };
+
+  void note_presence(const Observation& observation, Moment moment);
+  void note_ages(const Observation& observation, Duration after, Time now);
+  void note_ends(Duration after, Moment moment);
+  [[nodiscard]] bool is_failing_over(const Observation& observation) const;
+  [[nodiscard]] Message compose(const Observation& observation, Time now) const;
+  void set_phase(Track& track, Ledger::Phase phase);
+
+  std::map<std::string, Track> tracks_;
+  Failovers failovers_;
+  std::int64_t last_sent_ = 0;
+  std::uint64_t revision_ = 0;
+  Time observed_at_{};
+  Time ends_from_{};     // A new leader does not know all problems at once.
+  Time next_message_{};  // The earliest time for a message without a failover.
+  // Of the last host failure: its begin, until when its message may wait for the failover, and
+  // until when it may explain failing health checks.
+  Time outage_since_{}, hold_until_{}, aftermath_until_{};
+  Time busy_until_{};                         // The failover is not known to be over before this.
+  std::map<std::string, Resolved> resolved_;  // When the end of each problem was sent, for a while.
+};
+
+}  // namespace cierzo::notify
