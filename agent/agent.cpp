@@ -8,6 +8,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
+#include "agent/problem_observer.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 
@@ -57,6 +58,9 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
               [this] { return deps_.process.random_id(); }),
       guard_(deps_.executor, deps_.guard, election_, worker_, telemetry_),
       reports_(deps_.executor, election_, worker_, deps_.network, deps_.autoscale.wall_seconds),
+      notifier_({deps_.executor, events_, config_.name, deps_.send_notification,
+                 deps_.autoscale.wall_seconds, [this] { return deps_.process.random_id(); }},
+                [this] { return api_backend_.explain_no_leader(); }),
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
                   {deps_.executor,
                    config_,
@@ -66,13 +70,18 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                    boot_,
                    process_,
                    {deps_.clouds, [this] { return deps_.process.random_id(); },
-                    deps_.autoscale.wall_seconds}},
+                    deps_.autoscale.wall_seconds},
+                   {&notifier_.outlet(),
+                    [this](const auto& done) {
+                      observe_problems(
+                          {deps_.executor, api_backend_, catalog_, api_backend_, events_}, done);
+                    }}},
                   deps_.run_fence_agent, deps_.autoscale, election::disabled_clause(mutations_)),
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
                     address_tester_}),
       router_({deps_.executor, api_backend_, catalog_, api_backend_, events_,
-               deps_.audit_archive != nullptr ? &audit_ : nullptr},
+               deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_},
               deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
@@ -135,7 +144,9 @@ void Agent::start() {
   });
   deps_.network.set_members(node_.members());
   shared_.tokens = api_tokens(node_.local_view());  // Until a leader sends them.
-  if (!shared_.tokens.empty()) worker_.set_shared_digest("unconfirmed");
+  shared_.notify_targets = notify_target_records(node_.local_view());
+  if (!shared_.tokens.empty() || !shared_.notify_targets.empty())
+    worker_.set_shared_digest("unconfirmed");
   use_shared_state();
   worker_.start();
   leaderless_since_ = now();
@@ -160,6 +171,8 @@ void Agent::tick() {
     leader->tick();
   }
   links_.tick();
+  // A host that was removed has no leader for good.
+  notifier_.tick(node_.members().is_member(config_.self) ? leaderless_since_ : std::nullopt);
   deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
   // The local catalog may be outdated. The leader checks each invitation again.
   std::set<std::string> open = invitations(node_.local_view(), wall_seconds()).open;
@@ -237,6 +250,7 @@ void Agent::take_shared_state(const std::string& text) {
 void Agent::use_shared_state() {
   deps_.drivers.compute.protect_hosts(protected_hosts(node_.members(), shared_));
   if (deps_.tokens != nullptr) deps_.tokens->replace(shared_.tokens);
+  notifier_.set_targets(shared_.notify_targets);
 }
 
 void Agent::handle(const election::MembersChanged& fact) {

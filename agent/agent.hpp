@@ -27,6 +27,7 @@
 #include "agent/leader/leadership.hpp"
 #include "agent/links/address_tester.hpp"
 #include "agent/links/link_monitor.hpp"
+#include "agent/notify/host_notifier.hpp"
 #include "agent/proto/request.hpp"
 #include "agent/report_publisher.hpp"
 #include "agent/telemetry/collector.hpp"
@@ -131,6 +132,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   GuestSessions guests_;
   GuardSupervisor guard_;
   ReportPublisher reports_;
+  notify::HostNotifier notifier_;
   Leadership leadership_;
   ApiBackend api_backend_;
   api::Router router_;

@@ -16,6 +16,7 @@
 #include "agent/guard/client/client.hpp"
 #include "agent/images/tasks.hpp"
 #include "agent/net/transport.hpp"
+#include "agent/notify/curl_sender.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/runtime/asio.hpp"
@@ -199,6 +200,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
     made.tasks = &tasks_;
+    made.send_notification = notification_sender_.function();
     return made;
   }
 
@@ -288,6 +290,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   SocketProbe check_probe_;
   AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;
+  notify::CurlSender notification_sender_;
   Agent agent_;  // May precede the transport, since it sends nothing before start().
   TransportConfig transport_config_;
   std::optional<Transport> transport_;  // Empty only after use_secret_key() has thrown.

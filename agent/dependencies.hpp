@@ -8,6 +8,7 @@
 #include "agent/leader/controllers/autoscale_host.hpp"
 #include "agent/leader/controllers/fence_agent.hpp"
 #include "agent/links/link_network.hpp"
+#include "agent/notify/sender.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/migration_tunnel.hpp"
@@ -59,11 +60,12 @@ struct AgentDependencies {
   EventHooks* hooks = nullptr;            // Without it no hooks run.
   FenceRun run_fence_agent{};             // Without it no host is fenced.
   AutoscaleHost autoscale{};
-  CloudDrivers clouds{};             // Without them no cloud can be added.
-  GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
+  CloudDrivers clouds{};                  // Without them no cloud can be added.
+  GatewayDriver* gateway = nullptr;       // Without it this host cannot be the cloud gateway.
   EventArchive* audit_archive = nullptr;  // Without it there is no audit log.
   api::TokenTable* tokens = nullptr;      // Without it no token is valid on this host.
   TaskRunner* tasks = nullptr;            // Without it this host runs no task of a job.
+  notify::Send send_notification{};       // Without it every notification fails.
 };
 
 }  // namespace cierzo

@@ -23,6 +23,10 @@
 #include "resources/common/outcome.hpp"
 #include "resources/model/network/network.hpp"
 
+namespace cierzo::notify {
+class HostNotifier;
+}
+
 namespace cierzo::api {
 
 class ConsoleRequest;
@@ -136,6 +140,7 @@ struct Dependencies {
   LocalHost& host;
   EventLog& events;
   EventLog* audit = nullptr;  // See access/audit.hpp. Without it nothing is recorded.
+  const notify::HostNotifier* notifier = nullptr;  // Without it no target can be tested.
 };
 
 }  // namespace cierzo::api

@@ -46,6 +46,13 @@ std::vector<ApiToken> api_tokens(const election::Catalog& catalog) {
   return tokens;
 }
 
+std::vector<std::string> notify_target_records(const election::Catalog& catalog) {
+  std::vector<std::string> records;
+  for (const CatalogEntry& entry : entries_under(catalog, notify_target_prefix))
+    records.push_back(entry.value);
+  return records;
+}
+
 std::string encode_shared_state(const SharedState& state) {
   api::SharedState message;
   for (const auto& [id, addresses] : state.addresses) {
@@ -54,6 +61,7 @@ std::string encode_shared_state(const SharedState& state) {
     api::append(*host.mutable_addresses(), addresses);
   }
   for (const ApiToken& token : state.tokens) *message.add_tokens() = token_record(token);
+  for (const std::string& target : state.notify_targets) message.add_notify_targets(target);
   return message.SerializeAsString();
 }
 
@@ -65,6 +73,7 @@ SharedState decode_shared_state(const std::string& text) {
     state.addresses[{host.id()}].assign(host.addresses().begin(), host.addresses().end());
   for (const api::TokenRecord& record : message.tokens())
     state.tokens.push_back(token_of_record(record));
+  state.notify_targets.assign(message.notify_targets().begin(), message.notify_targets().end());
   return state;
 }
 

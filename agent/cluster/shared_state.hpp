@@ -1,6 +1,6 @@
 // What every host must know although only voters have the catalog: the addresses of all hosts, for
-// its packet filter, and the API tokens. The leader sends it with each ReportRequest, and repeats
-// that until the host's report has its digest. Pure.
+// its packet filter, the API tokens, and the notification targets. The leader sends it with each
+// ReportRequest, and repeats that until the host's report has its digest. Pure.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -34,9 +34,15 @@ struct ApiToken {
 // Returns the catalog's tokens by name. An unreadable one is left out, and so is invalid.
 [[nodiscard]] std::vector<ApiToken> api_tokens(const election::Catalog& catalog);
 
+inline constexpr const char* notify_target_prefix = "notify/";
+// Returns the encoded notification targets in the order of their names; see
+// agent/notify/records.hpp.
+[[nodiscard]] std::vector<std::string> notify_target_records(const election::Catalog& catalog);
+
 struct SharedState {
   std::map<HostId, std::vector<std::string>> addresses{};  // HostAddresses::reported
   std::vector<ApiToken> tokens{};
+  std::vector<std::string> notify_targets{};  // They contain secrets.
 };
 
 // Equal states have equal texts. The text and the digest of an empty state are empty.

@@ -74,6 +74,10 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
     shared_.tokens = std::move(tokens);
     publish_shared_state();
   }
+  if (auto targets = notify_target_records(catalog); targets != shared_.notify_targets) {
+    shared_.notify_targets = std::move(targets);
+    publish_shared_state();
+  }
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   for (const HostFacts& host : deps_.election.usable_hosts()) {
     names_[host.id] = host.name;

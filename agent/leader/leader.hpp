@@ -22,6 +22,7 @@
 #include "monitor/autoscale/role_status.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
 #include "monitor/inventory/inventory.hpp"
+#include "monitor/notifications/target.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -129,6 +130,8 @@ class Leader {
   // Returns the state of the autoscaled roles. Only their controller changes it.
   [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
+  // Returns the state of each notification target, by name. Only their controller changes it.
+  [[nodiscard]] std::map<std::string, notify::DeliveryStatus>& deliveries() { return deliveries_; }
   [[nodiscard]] JobCoordinator& jobs() const { return *jobs_; }
   [[nodiscard]] BackupCoordinator& backups() const;
 
@@ -163,6 +166,7 @@ class Leader {
   ClusterState cluster_;                     // The input of the last plan.
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
+  std::map<std::string, notify::DeliveryStatus> deliveries_;
   std::vector<std::unique_ptr<Controller>> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;

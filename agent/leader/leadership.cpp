@@ -31,6 +31,8 @@ void Leadership::begin(Term term) {
   leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
   leader_->add(make_cloud_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
+  if (context_.notify.outlet != nullptr)
+    leader_->add(make_notification_controller(context_, *leader_));
   leader_->start(context_.node.committed());
 }
 

@@ -19,7 +19,7 @@ namespace cierzo {
 // each for hashing, writing and reading.
 inline constexpr unsigned pool_threads = 8, guest_threads = 8, fence_threads = 2, hook_threads = 2,
                           image_threads = 3, storage_threads = 4, cloud_threads = 8,
-                          planning_threads = 3, snapshot_threads = 4;
+                          planning_threads = 3, snapshot_threads = 4, notify_threads = 10;
 
 class AsioExecutor : public Executor {
  public:

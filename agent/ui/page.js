@@ -143,6 +143,8 @@ function summarize(status, self) {
       place?.vms.push({name: vm.name, short, of: resource.name, tone, word, roles: vm.roles.join(", ")});
     }
   }
+  for (const target of status.failing_notify_targets || [])
+    problems.push({key: "notify " + target.name, tone: "warn", title: `Notification target ${target.name} fails`, text: target.error});
   if (status.clock_problem) problems.push({key: "clocks", tone: "warn", title: "A clock is wrong", text: status.clock_problem});
   problems.sort((a, b) => (a.tone === "bad" ? 0 : 1) - (b.tone === "bad" ? 0 : 1));
   return {hosts: [...hosts.values(), ...(nowhere.vms.length ? [nowhere] : [])], problems, vms, busy, local};

@@ -14,8 +14,11 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
+#include "monitor/notifications/target.hpp"
+#include "resources/common/base64.hpp"
 #include "resources/schema/type_fields.hpp"
 #include "tests/support/drivers/replication.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -59,7 +62,7 @@ unsigned number(const test::Command& command, const std::string& name,
 }
 
 std::string file(const std::string& name) {
-  std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/manifests/" + name);
+  std::ifstream in(source_path("tests/scenarios/manifests/") + name);
   if (!in) throw std::runtime_error("cannot read tests/scenarios/manifests/" + name);
   std::ostringstream text;
   text << in.rdbuf();
@@ -163,6 +166,10 @@ std::string Scenario::do_command(const test::Command& command) {
   if (command.keyword == "script") return script(command);
   if (command.keyword == "metrics") return metrics(command);
   if (command.keyword == "cloud") return take_log() + disturb_cloud(cluster_->cloud(), command);
+  if (command.keyword == "mail-server") {
+    mail_servers_[command.words.at(0)] = command.words.at(1);
+    return take_log();
+  }
   if (command.keyword == "program-prints") {
     program_prints_ = command.words.at(0);
     return take_log();
@@ -273,6 +280,7 @@ std::string Scenario::begin(const test::Command& command) {
     const auto count = small_number(program_prints_);
     return ProgramCount{count, count ? "" : "the program printed " + program_prints_};
   };
+  options.receive_notification = std::bind_front(&Scenario::receive_notification, this);
   only_ = command.option("events");
   cluster_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
@@ -747,6 +755,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     }
     return take_log() + "  no job is open\n";
   }
+  if (subcommand == "notify") return notify_command(command);
   if (subcommand == "host") return host_change(command);
   if (subcommand == "disk") return disk(command);
   if (subcommand == "timing") {
@@ -818,6 +827,46 @@ std::string Scenario::shut_down(const test::Command& command) {
     }
   }
   return take_log();
+}
+
+// agentctl notify add NAME [after=1min], or notify remove NAME
+std::string Scenario::notify_command(const test::Command& command) {
+  const HostId at = target_host(command);
+  const std::string& name = command.words.at(2);
+  if (command.words.at(1) == "remove")
+    return await_response(cluster_->request(at, "DELETE", "/v1/notifications/" + name), "notify");
+  api::NotifyTargetRequest body;
+  body.set_name(name);
+  body.set_url("smtp://mail.example.org");
+  body.set_user("cierzo");
+  body.set_password("mail-password");
+  body.set_from("ha@example.org");
+  body.add_to("ops@example.org");
+  body.set_after_s(
+      static_cast<std::uint32_t>(parse_duration(command.option("after", "1min")) / 1s));
+  return await_response(cluster_->request(at, "POST", "/v1/notifications", api::to_json(body)),
+                        "notify");
+}
+
+// Prints the subject and the text of a mail among the events.
+Outcome Scenario::receive_notification(HostId from, const notify::Target& target,
+                                       const std::string& mail) {
+  const std::string state = mail_servers_[target.name];
+  if (state == "down") return {FailureKind::other, "login with " + target.password + " denied"};
+  const std::size_t subject = mail.find("Subject: ") + 9;
+  std::string body = mail.substr(mail.find("\r\n\r\n"));
+  std::erase_if(body, [](char c) { return c == '\r' || c == '\n'; });
+  body = decode_base64(body).value();
+  std::erase(body, '\r');
+  char prefix[64];
+  std::snprintf(prefix, sizeof prefix, "%7.1f s  node%u  mail to ",
+                std::chrono::duration<double>(cluster_->now() - began_).count(), from.value);
+  const std::string text = prefix + target.name + ": " +
+                           mail.substr(subject, mail.find('\r', subject) - subject) + "\n" +
+                           indented(indented(indented(body.substr(0, body.rfind("Sent by")))));
+  log_ += text;
+  all_output_ += text;
+  return {};
 }
 
 // agentctl host set|remove HOST [voter=yes|no] [witness=yes]

@@ -36,6 +36,8 @@ class Scenario {
   void expect_starts(const std::map<InstanceName, VmSpec>& before);
   std::string agentctl(const test::Command& command);
   std::string shut_down(const test::Command& command);
+  std::string notify_command(const test::Command& command);
+  Outcome receive_notification(HostId from, const notify::Target& target, const std::string& mail);
   std::string host_change(const test::Command& command);
   [[nodiscard]] std::string manifest(const std::string& name) const;
   std::string disk(const test::Command& command);
@@ -54,6 +56,7 @@ class Scenario {
   Time began_{};
   std::map<HostId, std::int64_t> clock_errors_;  // In seconds.
   std::string only_;  // The kinds of events to print, with commas. Empty prints all.
+  std::map<std::string, std::string> mail_servers_;  // The state of each, by its target's name.
   std::string program_prints_ = "0", program_input_;
   std::string log_;         // The events that are not printed yet.
   std::string all_output_;  // All events and responses so far.

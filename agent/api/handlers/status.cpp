@@ -15,7 +15,7 @@ namespace cierzo::api {
 namespace {
 
 // Without a leader the view shows what this host knows, and says so. (rule 21)
-StatusView status_without_resources(const Call& call, const Leader* leader) {
+StatusView status_without_resources(const Call& call, Leader* leader) {
   StatusView view;
   append(*view.mutable_hosts(), call.cluster.host_rows());
   if (leader != nullptr) {
@@ -28,6 +28,12 @@ StatusView status_without_resources(const Call& call, const Leader* leader) {
         leader->clock().describe_disagreement(call.cluster.hosts(), call.executor.now()));
     if (leader->desired().maintenance().maintenance.contains(HostId{})) {
       view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
+    }
+    for (const auto& [name, delivery] : leader->deliveries()) {
+      if (delivery.failures == 0) continue;
+      NotifyFailureRow& row = *view.add_failing_notify_targets();
+      row.set_name(name);
+      row.set_error(delivery.error);
     }
     if (leader->desired().maintenance().cluster_shutdown) {
       view.set_shutdown(
@@ -50,26 +56,16 @@ void keep_scope(const Identity& identity, StatusView& view) {
                      [&](const ResourceRow& row) { return !is_in_scope(identity, row.name()); }),
       rows.end());
   view.clear_clouds();
+  view.clear_failing_notify_targets();
   view.clear_failover_capacity();
   for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
 }
 
-}  // namespace
-
-void get_hosts(const Call& call) {
-  call.reply(status_without_resources(call, call.cluster.active_leader()));
-}
-
-void get_status(const Call& call) {
-  Leader* leader = call.cluster.active_leader();
-  const auto view = std::make_shared<StatusView>(status_without_resources(call, leader));
-  if (leader == nullptr) {
-    append(*view->mutable_resources(),
-           resource_rows(call.cluster.local_status(), call.cluster.hosts()));
-    keep_scope(call.request.identity, *view);
-    return call.reply(*view);
-  }
-  const auto now = std::make_shared<ClusterState>(leader->cluster());
+// Makes the leader's view. `then` also gets the leader, and the strand and time for further work.
+template <class Then>
+void complete_status(const Call& call, Leader& leader, Then then) {
+  const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
+  const auto now = std::make_shared<ClusterState>(leader.cluster());
   const char* strand = is_large_cluster(*now) ? status_strand : nullptr;
   const Time give_up = call.executor.now() + planning_limit;
   const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
@@ -80,12 +76,38 @@ void get_status(const Call& call) {
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));
   };
-  compute_aside(call, *leader, strand, give_up, add_plan, [=](Leader& still) {
+  compute_aside(call, leader, strand, give_up, add_plan, [=](Leader& still) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
     add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
-    keep_scope(call.request.identity, *view);
-    reply_aside(call, still, strand, give_up, [view] { return to_json(*view); });
+    then(view, still, strand, give_up);
   });
+}
+
+}  // namespace
+
+void get_hosts(const Call& call) {
+  call.reply(status_without_resources(call, call.cluster.active_leader()));
+}
+
+void collect_status(const Call& call, Leader& leader, std::function<void(const StatusView&)> then) {
+  complete_status(call, leader,
+                  [then = std::move(then)](const auto& view, auto&&...) { then(*view); });
+}
+
+void get_status(const Call& call) {
+  Leader* leader = call.cluster.active_leader();
+  if (leader == nullptr) {
+    StatusView view = status_without_resources(call, nullptr);
+    append(*view.mutable_resources(),
+           resource_rows(call.cluster.local_status(), call.cluster.hosts()));
+    keep_scope(call.request.identity, view);
+    return call.reply(view);
+  }
+  complete_status(call, *leader,
+                  [call](const auto& view, Leader& still, const char* strand, Time give_up) {
+                    keep_scope(call.request.identity, *view);
+                    reply_aside(call, still, strand, give_up, [view] { return to_json(*view); });
+                  });
 }
 
 }  // namespace cierzo::api

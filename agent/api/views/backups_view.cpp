@@ -58,21 +58,27 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
     summary.set_verified_at(format_wall_time(history.verified_at()));
     summary.set_verified_age_s(age(history.verified_at()));
   }
-  for (const std::string& problem :
-       {missing_repository(leader, *desired.resource), history.backup_error(),
-        history.verify_error(), history.prune_error()}) {
-    if (!problem.empty()) summary.add_problems(problem);
-  }
+  const auto add_problem = [&summary](const char* kind, const std::string& text) {
+    if (text.empty()) return;
+    summary.add_problems(text);
+    summary.add_problem_kinds(kind);
+  };
+  add_problem("repository", missing_repository(leader, *desired.resource));
+  add_problem("backup", history.backup_error());
+  add_problem("verify", history.verify_error());
+  add_problem("prune", history.prune_error());
   if (const auto& policy = desired.resource->backup;
       policy && !policy->at.empty() && !minute_of_week(policy->time_zone, now)) {
-    summary.add_problems("the leader lacks the time zone " + policy->time_zone + ", so " + name +
-                         " is backed up by UTC; install the package tzdata on every voter");
+    add_problem("time-zone", "the leader lacks the time zone " + policy->time_zone + ", so " +
+                                 name +
+                                 " is backed up by UTC; install the package tzdata on every voter");
   }
   if (history.latest_time() > now + clock_tolerance) {
-    summary.add_problems(name + " has a backup that is dated in the future (" +
-                         format_wall_time(history.latest_time()) +
-                         "); check the hosts' clocks. Retention and restore use the order in which "
-                         "the backups were made");
+    add_problem("clock",
+                name + " has a backup that is dated in the future (" +
+                    format_wall_time(history.latest_time()) +
+                    "); check the hosts' clocks. Retention and restore use the order in which "
+                    "the backups were made");
   }
   for (const auto& [id, job] : leader.jobs().records()) {
     if (!uses_repository(job) || job.resource() != name || has_ended(job.state())) continue;

@@ -138,6 +138,7 @@ void add_reason(api::HostRow& row, api::HostReason::Value code, const std::strin
   using Code = api::HostReason;
   if (text.empty()) return;
   if (row.reason().empty() || code < row.reason_code()) row.set_reason_code(code);
+  if (std::ranges::count(row.reason_codes(), code) == 0) row.add_reason_codes(code);
   row.mutable_reason()->append(row.reason().empty() ? text : "; " + text);
   const bool advises = code == Code::rival_cluster || code == Code::not_joined ||
                        code == Code::undeclared_vms || code == Code::sole_voter ||
@@ -148,6 +149,7 @@ void add_reason(api::HostRow& row, api::HostReason::Value code, const std::strin
 void clear_reason(api::HostRow& row) {
   row.clear_reason();
   row.clear_reason_code();
+  row.clear_reason_codes();
   row.clear_reason_has_advice();
 }
 

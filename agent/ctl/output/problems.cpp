@@ -22,6 +22,11 @@ std::string abbreviated_list(const std::vector<Element>& all, ToText name = {}) 
          std::to_string(all.size() - named_max) + " more";
 }
 
+// Returns the problem "TITLE: DETAIL" of one object, without advice.
+Problem titled(const std::string& key, const std::string& title, const std::string& detail) {
+  return {title + ": " + detail, {}, {{key, title}}};
+}
+
 std::string host_advice(const api::HostRow& host) {
   if (host.reason_has_advice()) return {};
   // A host that leads a rival cluster sends no heartbeats but still runs its VMs. Confirming it
@@ -40,25 +45,56 @@ std::string host_advice(const api::HostRow& host) {
   return "check the host; if it is powered off, run: agentctl confirm-lost " + host.name();
 }
 
+// Each fault is a subject of its own, so that a lasting one does not hide the next.
+std::vector<notify::Subject> host_subjects(const api::HostRow& host) {
+  using Code = api::HostReason;
+  std::vector<notify::Subject> subjects;
+  for (const int value : host.reason_codes()) {
+    const auto code = static_cast<Code::Value>(value);
+    if (code == Code::maintenance || code == Code::drained || code == Code::shutdown ||
+        code == Code::image_copy || code == Code::link_missing) {
+      continue;
+    }
+    std::string words = api::word(code);
+    std::ranges::replace(words, '_', ' ');
+    subjects.push_back({"host/" + host.name() + "/" + api::word(code), host.name() + ": " + words});
+  }
+  if (subjects.empty()) return {{"host/" + host.name() + "/other", host.name() + " is unhealthy"}};
+  return subjects;
+}
+
+// An instance that fails for good is news also to those who know that it was unhealthy.
+std::string instance_key(const api::InstanceRow& instance, bool has_failed) {
+  return (has_failed ? "failed/" : "instance/") + instance.name();
+}
+std::string instance_key(const api::InstanceRow& instance) {
+  return instance_key(instance, instance.state() == api::InstanceState::failed);
+}
+
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   std::map<std::string, std::vector<const api::HostRow*>> offline;
   for (const api::HostRow& host : view.hosts()) {
     if (host.state() != api::HostState::online) {
       offline[api::word(host.state())].push_back(&host);
     } else if (!host.reason().empty() && !host.healthy()) {
-      found.push_back({host.name() + ": " + host.reason(), {}});
+      found.push_back({host.name() + ": " + host.reason(), {}, host_subjects(host)});
     }
   }
   for (const auto& [state, hosts] : offline) {
+    std::vector<notify::Subject> subjects;
+    for (const api::HostRow* host : hosts)
+      subjects.push_back({"offline/" + host->name(), host->name() + " is " + state});
     if (hosts.size() > listed_hosts_max) {
       found.push_back({counted(hosts.size(), "host") + " are " + state + ": " +
                            abbreviated_list(hosts, &api::HostRow::name),
-                       "see: agentctl hosts"});
+                       "see: agentctl hosts", subjects, true});
       continue;
     }
-    for (const api::HostRow* host : hosts) {
-      found.push_back(
-          {host->name() + " is " + state + prefixed(": ", host->reason()), host_advice(*host)});
+    for (std::size_t i = 0; i < hosts.size(); ++i) {
+      found.push_back({subjects[i].title + prefixed(": ", hosts[i]->reason()),
+                       host_advice(*hosts[i]),
+                       {subjects[i]},
+                       true});
     }
   }
 }
@@ -97,6 +133,12 @@ Problem instance_problem(const std::string& resource,
   const api::InstanceRow& first = *instances.front();
   const std::string reason = prefixed(": ", first.reason());
   Problem problem;
+  for (const api::InstanceRow* instance : instances) {
+    const bool only_runs = state_of(first) == api::word(api::InstanceState::running);
+    problem.subjects.push_back(
+        {instance_key(*instance),
+         instance->name() + (only_runs ? " has a problem" : state_phrase(first, false))});
+  }
   if (instances.size() == 1) {
     problem.text =
         first.name() + state_phrase(first, false) + prefixed(" on ", first.host()) + reason;
@@ -127,10 +169,14 @@ void add_degraded_disks(const api::StatusView& view, std::vector<Problem>& found
     }
   }
   for (const auto& [reason, names] : by_reason) {
+    std::vector<notify::Subject> subjects;
+    for (const std::string& name : names)
+      subjects.push_back({"replica/" + name, name + " has no replica"});
     found.push_back({abbreviated_list(names) + (names.size() == 1 ? " has" : " have") +
                          " no replica and cannot fail over: " + reason,
                      "a replica is made as soon as that is resolved; to do without one, set disk: "
-                     "local in the manifest"});
+                     "local in the manifest",
+                     subjects});
   }
 }
 
@@ -141,7 +187,9 @@ void add_differing_disks(const api::StatusView& view, std::vector<Problem>& foun
       if (scrub.unresolved_blocks() == 0) continue;
       found.push_back({instance.name() + ": a scrub found that " + scrub.result(),
                        "name the host with the right data: agentctl disk scrub " + instance.name() +
-                           " --keep HOST"});
+                           " --keep HOST",
+                       {{"scrub/" + instance.name(),
+                         "the copies of the disk of " + instance.name() + " differ"}}});
     }
   }
 }
@@ -153,9 +201,11 @@ void add_autoscaling(const api::ResourceRow& resource, std::vector<Problem>& fou
     if (!row.limit().empty()) {
       found.push_back({name + " has " + counted(scale.desired(), "instance") + " but needs " +
                            std::to_string(row.recommended()) + ": " + row.limit(),
-                       "if capacity is short, add a host, stop other VMs, or lower autoscale.max"});
+                       "if capacity is short, add a host, stop other VMs, or lower autoscale.max",
+                       {{"scale-out/" + name, name + " cannot scale out"}}});
     }
-    if (!row.problem().empty()) found.push_back({name + " cannot scale in: " + row.problem(), {}});
+    if (row.problem().empty()) continue;
+    found.push_back(titled("scale-in/" + name, name + " cannot scale in", row.problem()));
   }
 }
 
@@ -167,6 +217,32 @@ std::string failover_capacity_advice(const std::string& reason_code) {
                                 ? "make another host eligible, or add one"
                                 : placement_advice(reason_code);
   return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + how_to_disable;
+}
+
+// Returns whether the instance is on its way to running, which includes the wait for fencing.
+bool is_starting(const api::InstanceRow& instance, const api::ResourceRow& resource) {
+  using State = api::InstanceState;
+  const State::Value state = instance.state();
+  if (state == State::absent)
+    return resource.ensure() == api::DesiredState::running && !has_problem(instance, resource);
+  return state == State::unknown || state == State::starting || state == State::booting ||
+         state == State::configuring;
+}
+
+// The health checks of a resource fail while an instance waits for the host that has its data. That
+// instance is a problem itself, so theirs are not sent.
+void hide_consequences(const api::ResourceRow& resource, notify::Observation& observation) {
+  const auto lacks_disk = [](const api::InstanceRow& one) {
+    return parse_reason_code(one.reason_code()) == ReasonCode::disk_unavailable;
+  };
+  if (std::ranges::none_of(resource.instances(), lacks_disk)) return;
+  for (const api::InstanceRow& instance : resource.instances()) {
+    if (!is_unhealthy(instance)) continue;
+    const std::string key = instance_key(instance);
+    observation.hidden.push_back(key);
+    std::erase_if(observation.problems,
+                  [&](const Problem& problem) { return problem.subjects.front().key == key; });
+  }
 }
 
 }  // namespace
@@ -196,11 +272,20 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
   if (!view.clock_problem().empty()) {
-    found.push_back({view.clock_problem(), "synchronize the clocks with NTP; see: timedatectl"});
+    found.push_back({view.clock_problem(),
+                     "synchronize the clocks with NTP; see: timedatectl",
+                     {{"clocks", "the hosts' clocks disagree"}}});
   }
   for (const api::CloudRow& cloud : view.clouds()) {
-    if (!cloud.problem().empty())
-      found.push_back({"cloud " + cloud.name() + ": " + cloud.problem(), {}});
+    if (cloud.problem().empty()) continue;
+    found.push_back({"cloud " + cloud.name() + ": " + cloud.problem(),
+                     {},
+                     {{"cloud/" + cloud.name(), "cloud " + cloud.name() + " fails"}}});
+  }
+  for (const api::NotifyFailureRow& target : view.failing_notify_targets()) {
+    found.push_back(titled(notify::failing_target_key(target.name()),
+                           "notification target " + target.name() + " fails", target.error()));
+    found.back().hint = "it is retried; check it with: agentctl notify test " + target.name();
   }
   for (const api::ResourceRow& resource : view.resources()) {
     std::vector<std::pair<std::string, std::string>>
@@ -212,21 +297,61 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
       if (groups[key].empty()) order.push_back(key);
       groups[key].push_back(&instance);
     }
+    const bool has_starting = std::ranges::any_of(
+        resource.instances(), [&](const auto& one) { return is_starting(one, resource); });
     for (const auto& key : order) {
       found.push_back(instance_problem(resource.name(), groups[key]));
+      found.back().awaits_start = has_starting && is_unhealthy(*groups[key].front());
     }
     add_autoscaling(resource, found);
-    for (const std::string& problem : resource.backup().problems()) {
-      found.push_back({problem, ""});
+    const api::BackupSummary& backup = resource.backup();
+    for (int i = 0; i < backup.problems_size(); ++i) {
+      const std::string kind = i < backup.problem_kinds_size() ? backup.problem_kinds(i) : "other";
+      found.push_back({backup.problems(i),
+                       "",
+                       {{"backup/" + resource.name() + "/" + kind,
+                         "the backups of " + resource.name() + " have a problem (" + kind + ")"}}});
     }
   }
   add_degraded_disks(view, found);
   add_differing_disks(view, found);
   if (!view.failover_capacity().empty()) {
-    found.push_back(
-        {view.failover_capacity(), failover_capacity_advice(view.failover_capacity_code())});
+    found.push_back({view.failover_capacity(),
+                     failover_capacity_advice(view.failover_capacity_code()),
+                     {{"failover-capacity", "insufficient failover capacity"}}});
   }
   return found;
+}
+
+notify::Observation observe(const api::StatusView& view) {
+  notify::Observation made{find_problems(view)};
+  const bool has_outage = std::ranges::any_of(made.problems, &Problem::is_outage);
+  // The status shows this one above the others.
+  if (!view.mass_failure().empty()) {
+    made.problems.push_back({view.mass_failure(),
+                             {},
+                             {{"mass-failure", "mass-failure protection has stopped failover"}}});
+  }
+  for (const api::HostRow& host : view.hosts()) {
+    if (host.state() != api::HostState::online || host.reason_code() == api::HostReason::no_report)
+      made.hidden.push_back("host/" + host.name() + "/");
+    if (host.state() == api::HostState::unreachable) made.awaits_fencing = true;
+    // The failover capacity is not checked without all reports.
+    if (host.reason_code() == api::HostReason::no_report || !view.mass_failure().empty())
+      made.hidden.emplace_back("failover-capacity");
+  }
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& instance : resource.instances()) {
+      made.instances[instance.name()] = {state_of(instance) + prefixed(" on ", instance.host()),
+                                         is_starting(instance, resource)};
+      if (has_problem(instance, resource))
+        made.hidden.push_back(
+            instance_key(instance, instance.state() != api::InstanceState::failed));
+      if (instance.state() == api::InstanceState::unknown) made.awaits_fencing = true;
+    }
+    if (has_outage) hide_consequences(resource, made);
+  }
+  return made;
 }
 
 }  // namespace cierzo::ctl

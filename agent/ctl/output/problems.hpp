@@ -4,17 +4,18 @@
 #include <vector>
 
 #include "agent/proto/api.pb.h"
+#include "monitor/notifications/problem.hpp"
 
 namespace cierzo::ctl {
 
-struct Problem {
-  std::string text;  // "myweb-server-1 failed on node2: start failed 3 times: ..."
-  std::string hint;  // The advice. Empty if there is none or if `text` includes it.
-};
+using notify::Problem;
 
 // Returns the problems of hosts first. Instances with the same state and reason form one problem.
-// Work in progress is not a problem.
+// Work in progress is not a problem. Every problem has a subject, so that it can be sent.
 [[nodiscard]] std::vector<Problem> find_problems(const api::StatusView& view);
+
+// Returns the problems, and what else notifications must know about the cluster.
+[[nodiscard]] notify::Observation observe(const api::StatusView& view);
 
 [[nodiscard]] bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource);
 

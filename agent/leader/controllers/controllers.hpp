@@ -17,6 +17,17 @@
 namespace cierzo {
 
 class Leader;
+namespace notify {
+struct Observation;
+struct Outlet;
+}  // namespace notify
+
+// What notifications need from the leader's host.
+struct NotifyHost {
+  const notify::Outlet* outlet = nullptr;  // Without it the leader sends none.
+  std::function<void(const std::function<void(const notify::Observation*)>&)>
+      observe{};  // observe_problems()
+};
 
 // What cloud overflow needs from the leader's host.
 struct CloudHost {
@@ -35,6 +46,7 @@ struct ControllerContext {
   std::string boot;     // The ID of this boot of the host.
   std::string process;  // The ID of this run of the agent.
   CloudHost cloud{};
+  NotifyHost notify{};
 
   [[nodiscard]] Time now() const { return executor.now(); }
   // Returns a callback for a write, which emits the event if the write is committed.
@@ -69,6 +81,9 @@ struct ControllerContext {
 // Launches and terminates cloud instances, and fills in ClusterState::cloud. (rule 26)
 [[nodiscard]] std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
                                                                 Leader& leader);
+// Sends problems and failovers to the notification targets, and keeps Leader::deliveries() current.
+[[nodiscard]] std::unique_ptr<Controller> make_notification_controller(
+    const ControllerContext& context, Leader& leader);
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);

@@ -306,5 +306,25 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
   EXPECT_EQ(run({"status", "--output", "dot"}), exit_usage);
 }
 
+TEST(ProblemKeys, ALastingFaultHidesNoOther) {
+  api::StatusView view;
+  api::HostRow& host = *view.add_hosts();
+  host.set_name("node2");
+  host.set_state(api::HostState::online);
+  host.set_reason("drained; drops packets; link 1 is down");
+  for (const auto code :
+       {api::HostReason::drained, api::HostReason::packets_dropped, api::HostReason::link_down})
+    host.add_reason_codes(code);
+  api::ResourceRow& resource = *view.add_resources();
+  resource.set_name("shop");
+  resource.mutable_backup()->add_problems("the pruning failed");
+  resource.mutable_backup()->add_problem_kinds("prune");
+  std::string keys;
+  for (const Problem& problem : observe(view).problems) {
+    for (const notify::Subject& subject : problem.subjects) keys += subject.key + " ";
+  }
+  EXPECT_EQ(keys, "host/node2/packets_dropped host/node2/link_down backup/shop/prune ");
+}
+
 }  // namespace
 }  // namespace cierzo::ctl

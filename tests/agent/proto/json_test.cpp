@@ -34,7 +34,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("fencing_status":"none","witness":true,)"
       R"("drain":"no","maintenance":false,"version":"","memory_reserved_kib":0,"healthy":false,)"
       R"("reason_code":"none","reason_has_advice":false,)"
-      R"("disk_total_bytes":0,"disk_free_bytes":0,"links":[]}],)"
+      R"("disk_total_bytes":0,"disk_free_bytes":0,"reason_codes":[],"links":[]}],)"
       R"("resources":[{"type":"web","name":"myweb","ensure":"running","state":"degraded",)"
       R"("instances":[{"name":"myweb-server-1","roles":["server","cache"],)"
       R"("address":"10.77.1.11","host":"","state":"absent","health":"unknown",)"
@@ -44,7 +44,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}]}],)"
       R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
-      R"("shutdown":"","clouds":[],"clock_problem":""})");
+      R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[]})");
 }
 
 TEST(CodecApi, WritesAMissingLeaderAsNull) {
@@ -57,7 +57,7 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
       R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
       R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
       R"("maintenance":"","failover_capacity":"","failover_capacity_code":"",)"
-      R"("shutdown":"","clouds":[],"clock_problem":""})");
+      R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[]})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
   EXPECT_FALSE(std::get<StatusView>(back).has_leader());

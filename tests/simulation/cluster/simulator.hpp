@@ -69,6 +69,9 @@ struct ClusterOptions {
   std::function<Duration(const PeerMessage& message)> takes_longer{};
   // Stands for every autoscaling program. It gets the JSON input.
   std::function<ProgramCount(const std::string& json)> scaling_program{};
+  // Stands for every mail server and webhook.
+  std::function<Outcome(HostId from, const notify::Target&, const std::string& payload)>
+      receive_notification{};
   // Returns the seconds that a host's wall clock is ahead.
   std::function<std::int64_t(HostId)> clock_error{};
   // FakeConfig::make_pool_driver of each host.

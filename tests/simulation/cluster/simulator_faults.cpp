@@ -133,6 +133,11 @@ void Simulator::start_agent(Host& host) {
     return 1767571200 + now() / std::chrono::seconds(1) +
            (options_.clock_error ? options_.clock_error(id) : 0);
   };
+  dependencies.send_notification = [this, id = host.id](const notify::Target& target,
+                                                        const notify::Delivery& delivery) {
+    const auto& receive = options_.receive_notification;
+    return receive ? receive(id, target, delivery.payload) : Outcome{};
+  };
   dependencies.clouds = cloud_.drivers();
   dependencies.gateway = host.guard->gateway = &cloud_.add_gateway(host.id);
   host.agent =

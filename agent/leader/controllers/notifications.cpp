@@ -1,0 +1,100 @@
+// Sends the cluster's problems and failovers to the notification targets, and stores what each
+// target has received. Without a target it does nothing. See docs/design/NOTIFICATIONS.md.
+#include "agent/leader/controllers/controllers.hpp"
+#include "agent/leader/leader.hpp"
+#include "agent/notify/notifier.hpp"
+#include "agent/notify/records.hpp"
+#include "monitor/notifications/failovers.hpp"
+
+namespace cierzo {
+namespace {
+
+// An observation costs as much as `agentctl status`, so a large cluster is observed less often.
+constexpr Duration observation_interval = std::chrono::seconds(2);
+constexpr Duration observation_interval_per_instance = std::chrono::milliseconds(10);
+
+class NotificationController final : public Controller {
+ public:
+  NotificationController(const ControllerContext& context, Leader& leader)
+      : context_(context),
+        leader_(leader),
+        notifier_(*context.notify.outlet, [this] { store(); }) {}
+
+  void catalog_changed(const election::Catalog& catalog) override {
+    std::vector<std::string> records = notify_target_records(catalog);
+    if (records == records_) return;
+    records_ = std::move(records);
+    notifier_.set_targets(notify::decode_targets(records_), [&](const std::string& name) {
+      return notify::decode_ledger(value_or(catalog.entries, notify::ledger_key(name)));
+    });
+    std::erase_if(stored_,
+                  [&](const auto& one) { return !notifier_.channels().contains(one.first); });
+    if (records_.empty()) detector_ = {};
+    publish();
+  }
+
+  void after_plan(const ClusterState& cluster, const Plan& plan) override {
+    if (records_.empty()) return;
+    const notify::Failovers failovers = detector_.take(cluster, plan);
+    if (failovers.empty()) return;
+    notifier_.add_failovers(failovers);
+    store();
+  }
+
+  void tick() override {
+    if (records_.empty() || context_.now() < next_observation_ || !leader_.is_active()) return;
+    next_observation_ = Time::max();
+    context_.notify.observe(lifetime_.bind([this](const notify::Observation* observation) {
+      const std::int64_t instances = observation ? std::ssize(observation->instances) : 0;
+      next_observation_ =
+          context_.now() + observation_interval + observation_interval_per_instance * instances;
+      if (observation == nullptr) return;
+      notifier_.observe(*observation);
+      store();
+    }));
+  }
+
+ private:
+  void publish() {
+    auto& deliveries = leader_.deliveries();
+    deliveries.clear();
+    for (const auto& [name, channel] : notifier_.channels())
+      deliveries[name] = {channel.tracker.last_sent(), channel.failures, channel.error};
+  }
+
+  void store() {
+    publish();
+    std::vector<election::CatalogChange> changes;
+    for (const auto& [name, channel] : notifier_.channels()) {
+      // The ledger of a target that is being removed must not come back.
+      if (context_.catalog.is_writing_key(notify::target_key(name))) continue;
+      const std::uint64_t revision = channel.tracker.revision();
+      if (std::exchange(stored_[name], revision) == revision) continue;
+      changes.push_back(
+          {notify::ledger_key(name), notify::encode_ledger(channel.tracker.ledger())});
+    }
+    if (changes.empty()) return;
+    context_.catalog.write(std::move(changes),
+                           lifetime_.bind([this](WriteOutcome outcome, const std::string&) {
+                             if (outcome != WriteOutcome::committed) stored_.clear();
+                           }));
+  }
+
+  const ControllerContext& context_;
+  Leader& leader_;
+  std::vector<std::string> records_;
+  notify::Notifier notifier_;
+  notify::FailoverDetector detector_;
+  std::map<std::string, std::uint64_t> stored_;  // The last revision written, by target.
+  Time next_observation_{};
+  Lifetime lifetime_;
+};
+
+}  // namespace
+
+std::unique_ptr<Controller> make_notification_controller(const ControllerContext& context,
+                                                         Leader& leader) {
+  return std::make_unique<NotificationController>(context, leader);
+}
+
+}  // namespace cierzo

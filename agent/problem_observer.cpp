@@ -1,0 +1,19 @@
+#include "agent/problem_observer.hpp"
+
+#include "agent/api/route_table.hpp"
+#include "agent/ctl/output/problems.hpp"
+
+namespace cierzo {
+
+void observe_problems(const api::Dependencies& dependencies,
+                      const std::function<void(const notify::Observation*)>& done) {
+  Leader* leader = dependencies.cluster.active_leader();
+  if (leader == nullptr) return done(nullptr);
+  const api::Call call{dependencies, {}, {}, [done](const api::ApiResponse&) { done(nullptr); }};
+  api::collect_status(call, *leader, [done](const api::StatusView& view) {
+    const notify::Observation observation = ctl::observe(view);
+    done(&observation);
+  });
+}
+
+}  // namespace cierzo
