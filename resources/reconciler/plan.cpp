@@ -187,6 +187,7 @@ constexpr Step step_table[] = {
     // Housekeeping follows once the instance serves.
     {When::running_on_host, [](Steps& x, auto& s) { return x.images.spread(s); }},
     {When::running_on_host, remove_unneeded_disk},
+    {When::answering, stateless<retain_disk_left_on_host>},
     {When::running_on_host, stateless<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},

@@ -7,6 +7,7 @@
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/reconciler/cloud/gateway.hpp"
+#include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
@@ -273,6 +274,20 @@ Decision follow_launch(Context& ctx, const Subject& s) {
     return ctx.terminate({s.name, Termination::Cause::unwanted, "outdated: " + differs});
   }
   return await_connection(ctx, *launch);
+}
+
+Decision retain_disk_left_on_host(Context& ctx, const Subject& s) {
+  if (!s.copies.launch) return Decision::pass();
+  for (const Observed* seen : ctx.index.observed(s.name)) {
+    if (seen->presence != Presence::absent || !seen->overlay ||
+        !storage_traits(s.instance.disk).managed || is_predecessor(s.instance, seen->incarnation) ||
+        !StateIndex::answers(*ctx.index.host(seen->host))) {
+      continue;
+    }
+    return ctx.emit(s.name, seen->host, RemoveDisk{retention_of(s.instance), false},
+                    "superseded by " + describe_launch(*s.copies.launch));
+  }
+  return Decision::pass();
 }
 
 Decision await_cloud_guest(Context& ctx, const Subject& s) {

@@ -26,6 +26,10 @@ Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject&
 // the VMs that it has replaced. Passes for an instance that is not in a cloud.
 Decision follow_launch(Context& ctx, const Subject& s);
 
+// Retains a disk that a cloud instance has left on a host. Its next start would otherwise return to
+// that outdated disk, and take the capacity that the VMs of that host need for their own restart.
+Decision retain_disk_left_on_host(Context& ctx, const Subject& s);
+
 // Explains the wait for a cloud instance's guest. Passes for an instance that is not in a cloud.
 Decision await_cloud_guest(Context& ctx, const Subject& s);
 
