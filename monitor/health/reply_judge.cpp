@@ -104,8 +104,12 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
   follow_outage(key, check, circumstances.disk_requests, now);
   // A guest that refuses is alive, and may have written just before its service stopped.
   Outage* const outage = find_value(outages_, key);
-  if (outage && begins_outage && !is_silent) outage->last_disk_request = now;
-  if (outage && !is_silent) outage->has_replied = true;
+  // One that hangs during a check has accepted the connection before the outage began.
+  const bool was_cut_short = begins_outage && now - circumstances.sent >= check.timeout;
+  if (outage && !is_silent && !was_cut_short) {
+    if (begins_outage) outage->last_disk_request = now;
+    outage->has_replied = true;
+  }
   std::erase_if(witnesses_, [now](const auto& entry) { return entry.second.expires < now; });
 
   const auto excuse = [&](const std::string& why) {

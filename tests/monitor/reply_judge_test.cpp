@@ -33,6 +33,20 @@ TEST_F(ReplyJudgeTest, AGuestThatFallsSilentAloneFails) {
   EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
 }
 
+TEST_F(ReplyJudgeTest, AGuestThatHangsDuringACheckHasShownNoSignOfLife) {
+  circumstances_.disk_requests = 7;
+  judge("a", Reply::passed);
+  const RoleCheck check{{"app"}, {}, {}, 5s, 3s};
+  circumstances_.sent = now_;
+  now_ += check.timeout;
+  EXPECT_EQ(judge_.judge({"a"}, check, {Reply::failed, "no response"}, circumstances_, now_).kind,
+            Verdict::failed);
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
+  EXPECT_FALSE(judge_.deserves_reboot({"a"}, now_));
+  judge("a", Reply::failed);
+  EXPECT_TRUE(judge_.deserves_reboot({"a"}, now_));
+}
+
 TEST_F(ReplyJudgeTest, SilenceCountsOnlyOnceAnotherGuestHasReplied) {
   judge("a", Reply::passed);
   judge("b", Reply::passed);
