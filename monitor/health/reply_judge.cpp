@@ -110,6 +110,11 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     if (begins_outage) outage->last_disk_request = now;
     outage->has_replied = true;
   }
+  // A firewall such as that of Windows drops what no service accepts, but the kernel answers ARP.
+  if (outage && circumstances.address_answers && !circumstances.address_is_contested &&
+      circumstances.address_probed >= outage->since) {
+    outage->has_replied = true;
+  }
   std::erase_if(witnesses_, [now](const auto& entry) { return entry.second.expires < now; });
 
   const auto excuse = [&](const std::string& why) {

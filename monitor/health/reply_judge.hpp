@@ -23,6 +23,7 @@ class ReplyJudge {
     bool network_is_suspect = false;
     bool address_is_contested = false;  // Another system may answer at the address.
     bool address_answers = false;       // The guest's kernel answers ARP or neighbor discovery.
+    Time address_probed{};              // When the probe with that result began.
     CheckLoss loss = CheckLoss::none;
     // GuestActivity::disk_requests, of a booted guest that has no agent to show its shutdown.
     std::optional<std::uint64_t> disk_requests{};

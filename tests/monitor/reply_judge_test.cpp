@@ -47,6 +47,17 @@ TEST_F(ReplyJudgeTest, AGuestThatHangsDuringACheckHasShownNoSignOfLife) {
   EXPECT_TRUE(judge_.deserves_reboot({"a"}, now_));
 }
 
+TEST_F(ReplyJudgeTest, AnArpReplyIsASignOfLifeOnlyIfItFollowsTheFirstFailure) {
+  circumstances_ = {.address_answers = true, .address_probed = now_, .disk_requests = 7};
+  judge("a", Reply::passed);
+  judge("a", Reply::no_reply);
+  judge("a", Reply::no_reply);
+  EXPECT_FALSE(judge_.deserves_reboot({"a"}, now_));
+  circumstances_.address_probed = now_;
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
+  EXPECT_TRUE(judge_.deserves_reboot({"a"}, now_));
+}
+
 TEST_F(ReplyJudgeTest, SilenceCountsOnlyOnceAnotherGuestHasReplied) {
   judge("a", Reply::passed);
   judge("b", Reply::passed);

@@ -92,6 +92,7 @@ void CheckSender::add_network_facts(const CheckRequest& request,
   }
   to.network_is_suspect = state.suspect || !state.fault.empty();
   to.address_answers = answer && answer->answers;
+  if (answer) to.address_probed = answer->at;
   to.address_is_contested =
       to.address_answers && network_.reachability(request.instance, now).suspect;
 }

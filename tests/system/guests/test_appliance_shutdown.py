@@ -35,6 +35,19 @@ def test_a_guest_whose_disk_is_idle_during_its_own_shutdown_keeps_its_data(clust
     assert appliances.run(ADDRESS, "cat /data/rules") == "saved"
 
 
+def test_a_guest_that_drops_the_checks_during_its_own_shutdown_keeps_its_data(cluster):
+    boot = appliances.boot_id(ADDRESS)
+    # Without a route for its replies, the guest answers only ARP, as one with a firewall does.
+    appliances.run(ADDRESS, """sync; (sleep 0.3; killall -STOP acpid
+        ip route flush dev eth0; sleep 15
+        echo late >/data/rules; sync; reboot -f) </dev/null >/dev/null 2>&1 &""")
+    cluster.wait_until(lambda: "was asked to reboot" in
+                       samples.instances(cluster, "fw")["fw-vm-1"]["reason"], 30, "it is asked")
+    samples.wait_for_state(cluster, "fw", "running")
+    assert appliances.boot_id(ADDRESS) != boot
+    assert appliances.run(ADDRESS, "cat /data/rules") == "late"
+
+
 def test_a_guest_with_a_failed_service_is_rebooted_by_its_power_button(cluster):
     process, before = qemu_pids(), len(appliances.resets(cluster))
     appliances.run(ADDRESS, """sed -i '1a echo pressed >/data/rules' /etc/acpi/PWRF/00000080; sync
