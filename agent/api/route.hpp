@@ -65,8 +65,14 @@ struct Route {
   std::optional<InstanceHost> (*locate)(const Call& call, Leader& leader) = nullptr;
 };
 
-// The HTTP server treats these two routes specially.
-inline constexpr std::string_view page_path = "/", live_path = "/v1/live";
+// The HTTP server treats these routes specially.
+inline constexpr std::string_view page_path = "/", asset_path = "/ui/{file}",
+                                  live_path = "/v1/live";
+
+// Whether the route returns a file of the web console. Those contain no data and need no token.
+[[nodiscard]] constexpr bool is_asset(const Route& route) {
+  return route.path == page_path || route.path == asset_path;
+}
 
 // A matched route and the parameters of the request.
 struct Target {

@@ -36,8 +36,7 @@ void get_local_host(const Call&);
 void reload_host_key(const Call&);
 void get_health(const Call&);
 void get_metrics(const Call&);
-void get_page(const Call&);
-void refuse_live_view(const Call&);
+void refuse_on_socket(const Call&);
 
 // apply.cpp
 // These two parse the body themselves, because a large one is parsed on another thread.
@@ -215,9 +214,11 @@ inline constexpr Route route_table[] = {
     {"GET", "/metrics", "Return the Prometheus metrics.", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<get_metrics>},
     {"GET", page_path, "Return the web page.", Role::reader, ServedBy::any_host, Mutates::no,
-     adapt<get_page>},
+     adapt<refuse_on_socket>},
+    {"GET", asset_path, "Return a file of the web console.", Role::reader, ServedBy::any_host,
+     Mutates::no, adapt<refuse_on_socket>},
     {"GET", live_path, "Stream status and events (TCP only).", Role::reader, ServedBy::any_host,
-     Mutates::no, adapt<refuse_live_view>},
+     Mutates::no, adapt<refuse_on_socket>},
     {"GET", "/v1/openapi.json", "Return the OpenAPI 3.1 description of this API.", Role::reader,
      ServedBy::any_host, Mutates::no, adapt<get_openapi>},
     {"GET", "/v1/manifest.schema.json", "Return the JSON Schema of manifests.", Role::reader,

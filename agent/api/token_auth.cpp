@@ -56,7 +56,7 @@ Authorization authorize(const WebAccess& access, const WebRequest& request, std:
 
   const auto parsed = parse_target(request.method, request.target);
   const auto* target = std::get_if<Target>(&parsed);
-  if (target != nullptr && target->route->path == page_path)
+  if (target != nullptr && is_asset(*target->route))
     return Identity{Role::none};  // The page itself contains no data.
   const Role needed = target != nullptr ? target->route->role : Role::reader;
   const std::string hint =

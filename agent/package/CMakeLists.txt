@@ -75,6 +75,15 @@ curl, xz-utils, iproute2, nftables, restic, fuse3, libvirt-clients, cpio, e2fspr
 ovmf, swtpm, swtpm-tools")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, openssh-client, \
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
+# agentd embeds these libraries. CPack has no variable for Built-Using, so the field follows another.
+set(bundled_packages
+  libjs-codemirror
+)
+execute_process(COMMAND dpkg-query -W "-f=\${source:Package} (= \${source:Version}), " ${bundled_packages}
+  OUTPUT_VARIABLE built_using ERROR_QUIET)
+if(built_using MATCHES "(.+), $")
+  string(APPEND CPACK_DEBIAN_PACKAGE_PRIORITY "\nBuilt-Using: ${CMAKE_MATCH_1}")
+endif()
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
 foreach(script postinst prerm postrm templates)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${script})

@@ -1,10 +1,11 @@
-# The web page is written as three files, and embedded in agentd as one.
-set(page_files page.html page.css page.js)
-foreach(file ${page_files})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
-  string(REPLACE "." "_" name ${file})
-  file(READ ${file} ${name})
-endforeach()
-configure_file(page_text.hpp.in ${CMAKE_BINARY_DIR}/generated/agent/ui/page_text.hpp @ONLY)
-cierzo_library(ui . DEPENDS common)
-target_include_directories(cierzo_ui PRIVATE ${CMAKE_BINARY_DIR}/generated)
+# The web console is bundled at build time and embedded in agentd (docs/design/CONSOLE.md).
+find_program(ESBUILD esbuild REQUIRED)
+file(GLOB_RECURSE web_sources CONFIGURE_DEPENDS *.html *.css *.js)
+set(embedded ${CMAKE_CURRENT_BINARY_DIR}/embedded.cpp)
+add_custom_command(OUTPUT ${embedded}
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bundle ${CMAKE_CURRENT_BINARY_DIR}
+  DEPENDS bundle ${web_sources} VERBATIM)
+cierzo_library(ui .)
+target_sources(cierzo_ui PRIVATE ${embedded})
+set_source_files_properties(${embedded} PROPERTIES
+  SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -Wno-overlength-strings)

@@ -2,7 +2,6 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
 #include "agent/api/views/hosts_view.hpp"
-#include "agent/ui/page.hpp"
 #include "monitor/metrics/prometheus.hpp"
 
 namespace cierzo::api {
@@ -50,11 +49,9 @@ void get_health(const Call& call) {
 
 void get_metrics(const Call& call) { call.answer({200, call.host.metrics(), metrics_type}); }
 
-void get_page(const Call& call) { call.answer({200, page(), page_type}); }
-
-// The TCP listener serves the live view itself, so the request has come from the control socket.
-void refuse_live_view(const Call& call) {
-  call.answer(not_found("/v1/live is not available on the control socket",
+// The TCP listener serves these routes itself, so the request has come from the control socket.
+void refuse_on_socket(const Call& call) {
+  call.answer(not_found(call.request.target + " is not available on the control socket",
                         "connect to the http.listen address in agentd.yaml"));
 }
 

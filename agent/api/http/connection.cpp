@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "agent/api/http/server.hpp"
-#include "agent/ui/page.hpp"
+#include "agent/ui/assets.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -29,7 +29,6 @@ void set_security_headers(Message& message, const std::string& type) {
   message.set(http::field::cache_control, "no-store");
   message.set("X-Content-Type-Options", "nosniff");
   message.set("Cross-Origin-Resource-Policy", "same-origin");
-  if (type == page_type) message.set("Content-Security-Policy", page_policy());
 }
 
 }  // namespace
@@ -140,6 +139,13 @@ void Connection::dispatch() {
   const auto* known = std::get_if<Target>(&target);
   if (known != nullptr && known->route->path == live_path && service->feed)
     return live(*service->feed);
+  // The files of the web console need neither the main loop nor a share of its rate limit.
+  if (known != nullptr && is_asset(*known->route) && service->feed) {
+    const ui::Asset* asset = ui::find_asset(known->name);
+    if (asset == nullptr) return refuse(not_found("no such file", "reload the page"));
+    return write({200, std::string(asset->content), ui::type_of(*asset)}, parser_->keep_alive(),
+                 asset->name);
+  }
   waiting_ = true;
   is_long_poll_ = header.method == "GET" && known != nullptr && known->wait > Duration::zero();
   // The pointer is weak, so that a late or missing response does not keep the connection alive.
@@ -166,12 +172,13 @@ void Connection::answer(std::uint64_t request, ApiResponse response) {
   write(std::move(response), parser_->keep_alive());
 }
 
-void Connection::write(ApiResponse response, bool keep_alive) {
+void Connection::write(ApiResponse response, bool keep_alive, std::string_view asset) {
   active_at_ = std::chrono::steady_clock::now();
   response_ = {};
   response_.version(11);
   response_.result(static_cast<unsigned>(response.status));
   set_security_headers(response_, response.type);
+  if (!asset.empty()) response_.set("Content-Security-Policy", ui::policy_of(asset));
   response_.keep_alive(keep_alive);
   response_.body() = std::move(response.body);
   response_.prepare_payload();

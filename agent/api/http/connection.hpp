@@ -62,7 +62,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   [[nodiscard]] WebRequest web_request() const;
   [[nodiscard]] bool client_disconnected();
   void answer(std::uint64_t request, ApiResponse response);
-  void write(ApiResponse response, bool keep_alive);
+  // `asset` names the file of the web console that the response contains, if any.
+  void write(ApiResponse response, bool keep_alive, std::string_view asset = {});
   void live(EventStream& feed);
   void push(const EventStream::Text& text);
   void write_next();

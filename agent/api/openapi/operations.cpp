@@ -21,6 +21,7 @@ std::span<const RouteBodies> route_bodies() {
       {"GET /health", "", "VersionView"},
       {"GET /metrics", "", "text/plain"},
       {"GET /", "", "text/html"},
+      {"GET /ui/{file}", "", "text/*"},
       {"GET /v1/live", "", "text/event-stream"},
       {"GET /v1/openapi.json", "", "application/json"},
       {"GET /v1/manifest.schema.json", "", "application/json"},

@@ -1,7 +1,9 @@
-"use strict";
 // Renders the live view (agent/api/http/event_stream.hpp) and shows when the connection is lost. Names and texts
 // come from users and guests, so they become text nodes and never markup.
-(() => {
+import {at, draw, icon, make, set_text, shape, state} from "../lib/dom.js";
+import {apply_theme} from "../lib/theme.js";
+import {authorization, sign_in, start_session} from "../login/session.js";
+
 const silence_ms = 7000;  // The agent sends a keep-alive every 2 s.
 const hidden_ms = 30000;  // A hidden page disconnects, because browsers limit the connections per host.
 const history_ms = 15000;  // The leader records a point of each autoscaled role this often.
@@ -10,51 +12,6 @@ const events_max = 1000, events_shown = 150, problems_shown = 8, vms_large = 40;
 const seen = {agent: null, status: null, status_at: 0, error: "", events: [], known: new Set(),
   histories: new Map()};  // The autoscaling history by "RESOURCE.ROLE".
 let connected = false, opened = null;  // opened: the [kind, name] in the details dialog.
-
-// ---- Elements
-
-const at = (id) => document.getElementById(id);
-
-function make(tag, attributes, ...inside) {
-  const element = document.createElement(tag);
-  for (const [name, value] of Object.entries(attributes || {})) element.setAttribute(name, value);
-  element.append(...inside.flat().filter((part) => part !== "" && part !== null));
-  return element;
-}
-
-function icon(name) {
-  const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
-  const use = document.createElementNS("http://www.w3.org/2000/svg", "use");
-  svg.setAttribute("aria-hidden", "true");
-  use.setAttribute("href", "#" + name);
-  svg.append(use);
-  return svg;
-}
-
-const state = (tone, word) => make("span", {class: "state " + tone}, icon(tone), word);
-
-// Updates the children of `parent` to match `items`, by key. Unchanged elements and the keyboard focus are kept.
-function draw(parent, items, build) {
-  const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
-  items.forEach((item, index) => {
-    const text = JSON.stringify(item);
-    let element = old.get(item.key);
-    old.delete(item.key);
-    if (!element || element.drawn_from !== text) {
-      const fresh = build(item);
-      fresh.dataset.key = item.key;
-      fresh.drawn_from = text;
-      if (element) {
-        const focus = element.contains(document.activeElement) && document.activeElement.dataset.name;
-        element.replaceWith(fresh);
-        if (focus) [...fresh.querySelectorAll("button")].find((b) => b.dataset.name === focus)?.focus();
-      }
-      element = fresh;
-    }
-    if (parent.children[index] !== element) parent.insertBefore(element, parent.children[index] || null);
-  });
-  for (const gone of old.values()) gone.remove();
-}
 
 const count = (number, what, many = what + "s") => `${number} ${number === 1 ? what : many}`;
 const clock = (time) => new Date(time).toLocaleTimeString([], {hour12: false});
@@ -193,12 +150,6 @@ function draw_host(item) {
   return card;
 }
 
-function shape(tag, attributes) {
-  const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
-  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
-  return element;
-}
-
 // Plots the demand as a line over the desired and the ready instances. A missing metric leaves a gap.
 function draw_scaling({role, desired, autoscale}, points) {
   const warm = autoscale.warm.length ? `, ${autoscale.warm_ready} of ${autoscale.warm.length} warm` : "";
@@ -270,8 +221,6 @@ function draw_favicon(tone) {
   const link = document.querySelector("link[rel=icon]");
   if (link.getAttribute("href") !== href) link.setAttribute("href", href);
 }
-
-function set_text(element, text) { if (element.textContent !== text) element.textContent = text; }
 
 function show() {
   const {status, agent} = seen;
@@ -436,11 +385,6 @@ function take(message) {
   fetch_histories();
 }
 
-function authorization() {
-  const token = sessionStorage.getItem("token");
-  return token ? {Authorization: "Bearer " + token} : {};
-}
-
 // The live view has no history, because it would send all of it with every change.
 let histories_at = 0;
 async function fetch_histories() {
@@ -464,11 +408,10 @@ async function follow() {
   disconnect = () => line.abort();
   reset_timeout();
   try {
-    const token = sessionStorage.getItem("token");
     const answer = await fetch("v1/live", {signal: line.signal, cache: "no-store", headers: authorization()});
-    at("key").hidden = answer.status !== 401;
     if (answer.status === 401) {
-      set_text(at("headline"), token ? "Invalid token" : "Token required");
+      set_text(at("headline"), "Sign in");
+      sign_in(at("login")).then(() => reconnect());
       return false;
     }
     if (!answer.ok) throw new Error(answer.status);
@@ -507,29 +450,10 @@ document.addEventListener("visibilitychange", () => {
   if (document.hidden) document.hiding = setTimeout(() => disconnect(), hidden_ms);
   else reconnect();
 });
-at("key").addEventListener("submit", (submit) => {
-  submit.preventDefault();
-  sessionStorage.setItem("token", at("token").value.trim());
-  reconnect();
-});
 
-// ---- Light and dark
-
-const dark = matchMedia("(prefers-color-scheme: dark)"), themes = ["auto", "dark", "light"];
-function set_theme(theme) {
-  document.documentElement.dataset.theme = theme === "auto" ? (dark.matches ? "dark" : "light") : theme;
-  set_text(at("theme"), {auto: "Auto", dark: "Dark", light: "Light"}[theme]);
-  at("theme").setAttribute("aria-label", `Color theme: ${theme}`);
-  localStorage.setItem("theme", theme);
-}
-const theme = () => localStorage.getItem("theme") || "auto";
-at("theme").addEventListener("click", () => set_theme(themes[(themes.indexOf(theme()) + 1) % themes.length]));
-dark.addEventListener("change", () => set_theme(theme()));
-set_theme(theme());
-
+apply_theme(at("theme"));
 at("filter").addEventListener("input", show_events);
 at("all").addEventListener("change", show_events);
 setInterval(() => { if (connected) show(); }, 5000);
 setInterval(show_strip, 60000);
-watch();
-})();
+start_session().then(watch);
