@@ -87,6 +87,7 @@ manifests::Value value_of(const pb::Message& message, const pb::FieldDescriptor*
   using Kind = pb::FieldDescriptor::CppType;
   const pb::Reflection& r = *message.GetReflection();
   const bool one = index < 0;
+  if (field->has_presence() && !r.HasField(message, field)) return {};
   switch (field->cpp_type()) {
     case Kind::CPPTYPE_BOOL:
       return {one ? r.GetBool(message, field) : r.GetRepeatedBool(message, field, index), {}};
@@ -110,7 +111,6 @@ manifests::Value value_of(const pb::Message& message, const pb::FieldDescriptor*
       return {(one ? r.GetEnum(message, field) : r.GetRepeatedEnum(message, field, index))->name(),
               {}};
     case Kind::CPPTYPE_MESSAGE:
-      if (one && !r.HasField(message, field)) return {};
       return value_of(one ? r.GetMessage(message, field)
                           : r.GetRepeatedMessage(message, field, index));
     default:
