@@ -21,6 +21,7 @@ class CheckProbe;
 class NetworkProbe;
 class ScrubDriver;
 class SnapshotDriver;
+class UsageSource;
 
 struct HostDrivers {
   ComputeDriver& compute;
@@ -35,6 +36,7 @@ struct HostDrivers {
   NetworkProbe* network = nullptr;      // See network_probe.hpp.
   ScrubDriver* scrub = nullptr;         // See scrub.hpp.
   SnapshotDriver* snapshots = nullptr;  // See snapshots.hpp.
+  UsageSource* usage = nullptr;         // See usage.hpp.
   CheckProbe* checks = nullptr;         // See check_probe.hpp.
 };
 

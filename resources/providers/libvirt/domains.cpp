@@ -235,6 +235,13 @@ std::optional<DomainFound> DomainList::listed(const Connection& connection,
   return DomainFound{connection, Domain(handle.get()), key, known.row.metadata};
 }
 
+std::optional<DomainRow> DomainList::cached(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  const auto at = known_.lower_bound({name, ""});
+  if (at == known_.end() || at->first.domain != name) return std::nullopt;
+  return at->second.row;
+}
+
 void DomainList::drop_handles() {
   const std::lock_guard lock(mutex_);
   for (auto& [name, known] : known_) {

@@ -78,6 +78,8 @@ class DomainList {
   // too, so check that the process lives.
   [[nodiscard]] std::optional<DomainFound> listed(const Connection& connection,
                                                   const std::string& name);
+  // Returns the row from the last list, without its state. It makes no call to libvirtd.
+  [[nodiscard]] std::optional<DomainRow> cached(const std::string& name) const;
   // Handles keep their connection open. Call this when it is lost, and before the link is
   // destroyed.
   void drop_handles();

@@ -9,6 +9,7 @@
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/scrub.hpp"
 #include "resources/providers/libvirt/snapshots/driver.hpp"
+#include "resources/providers/libvirt/usage/source.hpp"
 #include "resources/storage/local/file_image_store.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/rbd/ceph_tools.hpp"
@@ -53,10 +54,11 @@ struct Host {
   LibvirtSnapshots snapshots{hypervisor, disks, ceph, replication, backup.capturer()};
   bridge::BridgeProbe network{config.networks};
   LibvirtScrub scrub{config, hypervisor, replication};
+  LibvirtUsage usage{hypervisor};
   const HostDrivers drivers{compute,      storage,    images,
                             guests,       &migration, &console,
                             &replication, &backup,    compute.is_test_driver() ? nullptr : &network,
-                            &scrub,       &snapshots};
+                            &scrub,       &snapshots, &usage};
 };
 
 }  // namespace cierzo::libvirt
