@@ -38,6 +38,7 @@ cierzo_library(cluster cluster DEPENDS proto runtime schema)
 cierzo_library(notify notify DEPENDS cluster notifications os LINKS PkgConfig::CURL
   SEPARATE notify/curl_sender.cpp)
 cierzo_library(links links DEPENDS metrics proto)
+cierzo_library(usage_service usage DEPENDS metrics os proto runtime usage)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker worker/network worker/checks worker/jobs DEPENDS health os proto runtime storage)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
@@ -45,8 +46,8 @@ cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader
   DEPENDS autoscale cluster ec2 notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
-cierzo_library(api api api/access api/handlers api/jobs api/notify api/manifests api/openapi api/views
-  DEPENDS leader links metrics status ui worker SEPARATE api/type_list.cpp)
+cierzo_library(api api api/access api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
+  DEPENDS leader links metrics status ui usage_service worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http images libvirt net store telemetry
   wireguard EXCEPT main.cpp SEPARATE daemon.cpp)

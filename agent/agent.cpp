@@ -58,6 +58,9 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
               [this] { return deps_.process.random_id(); }),
       guard_(deps_.executor, deps_.guard, election_, worker_, telemetry_),
       reports_(deps_.executor, election_, worker_, deps_.network, deps_.autoscale.wall_seconds),
+      usage_({deps_.executor, deps_.drivers.usage, UsageFiles(config_.state + "/usage"),
+              deps_.autoscale.wall_seconds, [this] { return worker_.report().instances; }},
+             deps_.network),
       notifier_({deps_.executor, events_, config_.name, deps_.send_notification,
                  deps_.autoscale.wall_seconds, [this] { return deps_.process.random_id(); }},
                 [this] { return api_backend_.explain_no_leader(); }),
@@ -81,7 +84,7 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
                     address_tester_}),
       router_({deps_.executor, api_backend_, catalog_, api_backend_, events_,
-               deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_},
+               deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_, &usage_},
               deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
@@ -149,6 +152,7 @@ void Agent::start() {
     worker_.set_shared_digest("unconfirmed");
   use_shared_state();
   worker_.start();
+  usage_.start();
   leaderless_since_ = now();
   if (node_.timing() != config_.timing) {
     log::info(
@@ -230,6 +234,10 @@ void Agent::received(HostId from, PeerMessage message) {
     if (deps_.tasks != nullptr) deps_.tasks->receive_signal(from, *job);
     if (deps_.tasks != nullptr && node_.leader() && node_.leader()->owner == from)
       deps_.tasks->received(from, *job);
+  } else if (const auto* question = std::get_if<UsageQuestion>(&message)) {
+    usage_.received(from, *question);
+  } else if (const auto* figures = std::get_if<UsageAnswer>(&message)) {
+    usage_.received(from, *figures);
   } else if (const auto* failures = std::get_if<LinkReport>(&message)) {
     links_.received(from, *failures);
   } else if (const auto* test = std::get_if<AddressTest>(&message)) {

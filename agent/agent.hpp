@@ -31,6 +31,7 @@
 #include "agent/proto/request.hpp"
 #include "agent/report_publisher.hpp"
 #include "agent/telemetry/collector.hpp"
+#include "agent/usage/service.hpp"
 #include "agent/worker/guest_sessions.hpp"
 #include "agent/worker/worker.hpp"
 #include "election/node.hpp"
@@ -132,6 +133,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   GuestSessions guests_;
   GuardSupervisor guard_;
   ReportPublisher reports_;
+  UsageService usage_;
   notify::HostNotifier notifier_;
   Leadership leadership_;
   ApiBackend api_backend_;

@@ -23,6 +23,9 @@
 #include "resources/common/outcome.hpp"
 #include "resources/model/network/network.hpp"
 
+namespace cierzo {
+class UsageService;
+}
 namespace cierzo::notify {
 class HostNotifier;
 }
@@ -141,6 +144,7 @@ struct Dependencies {
   EventLog& events;
   EventLog* audit = nullptr;  // See access/audit.hpp. Without it nothing is recorded.
   const notify::HostNotifier* notifier = nullptr;  // Without it no target can be tested.
+  UsageService* usage = nullptr;                   // Without it there are no usage figures.
 };
 
 }  // namespace cierzo::api

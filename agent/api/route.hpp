@@ -38,6 +38,7 @@ enum class Query {
   none,
   wait,      // wait=SECONDS, at most exec_wait_max
   after,     // after=N
+  seconds,   // seconds=N
   events,    // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
   planned,   // planned=REVISION
   manifest,  // planned=REVISION, and new_disks, keep_disks and allow_restart, each true or false
@@ -82,6 +83,7 @@ struct Target {
   std::uint64_t after = 0;
   Duration since{};  // Since 1970.
   std::string subject{};
+  std::optional<std::uint64_t> seconds{};
   std::optional<std::string> planned{};  // As in Declarations::planned.
   bool new_disks = false, keep_disks = false, allow_restart = false;
 };

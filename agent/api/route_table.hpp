@@ -165,6 +165,11 @@ void migrate_instance(const Call&, Leader&, const InstanceJobRequest&);
 // ../jobs/scrub_job.cpp
 void begin_scrub(const Call&, Leader&, const ScrubRequest&);
 
+// ../usage/handlers.cpp
+void get_usage(const Call&);
+void get_instance_usage(const Call&);
+void get_host_usage(const Call&);
+
 // ../access/tokens.cpp
 void list_tokens(const Call&, Leader&);
 void create_token(const Call&, Leader&, const ApiTokenRequest&);
@@ -190,6 +195,13 @@ inline constexpr Route route_table[] = {
      ServedBy::leader_or_local, Mutates::no, adapt<get_events>, Query::events},
     {"GET", "/v1/describe/{name}", "Describe a resource, an instance or a host.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<describe_object>},
+    {"GET", "/v1/usage", "Show what the hosts and VMs use now.", Role::reader,
+     ServedBy::leader_or_local, Mutates::no, adapt<get_usage>},
+    {"GET", "/v1/usage/instances/{instance}", "Return a VM's usage over the last day.",
+     Role::reader, ServedBy::leader_or_local, Mutates::no, adapt<get_instance_usage>,
+     Query::seconds},
+    {"GET", "/v1/usage/hosts/{host}", "Return a host's usage over the last day.", Role::reader,
+     ServedBy::leader_or_local, Mutates::no, adapt<get_host_usage>, Query::seconds},
     {"GET", "/v1/images", "List the images on all hosts.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_images>},
     {"POST", "/v1/images", "Claim the name of a new image.", Role::operating, ServedBy::leader,

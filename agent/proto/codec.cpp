@@ -38,6 +38,18 @@ void describe(Table<AddressTested>& table) {
   table.add("reached", &AddressTested::reached);
 }
 
+void describe(Table<UsageQuestion>& table) {
+  table.add("id", &UsageQuestion::id);
+  table.add("series", &UsageQuestion::series);
+  table.add("now", &UsageQuestion::now);
+  table.add("seconds", &UsageQuestion::seconds);
+}
+
+void describe(Table<UsageAnswer>& table) {
+  table.add("id", &UsageAnswer::id);
+  table.add("view", &UsageAnswer::view);
+}
+
 void describe(Table<CommandResult>& table) {
   table.add("id", &CommandResult::id, required);
   table.add("refused", &CommandResult::refused);

@@ -162,6 +162,18 @@ struct TunnelPart {
 // The limit for one TunnelPart, which takes 5 ms at 100 Mbit/s.
 inline constexpr std::size_t tunnel_bytes_max = 64 * 1024;
 
+// Asks a host for its usage figures (agent/usage/service.hpp).
+struct UsageQuestion {
+  std::string id{};          // Matches the response.
+  std::string series{};      // The history to return. Empty means the current figures.
+  std::int64_t now = 0;      // The sender's clock, in seconds since 1970.
+  std::int64_t seconds = 0;  // The length of the history.
+};
+struct UsageAnswer {
+  std::string id;
+  std::string view;  // A serialized api::UsageView, or api::UsageHistoryView for a series.
+};
+
 // A task of a job, or its status: a serialized jobs::Message (jobs/job.proto).
 struct JobMessage {
   std::string bytes;
@@ -170,6 +182,7 @@ struct JobMessage {
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
-                 TunnelPart, JobMessage, LinkReport, AddressTest, AddressTested>;
+                 TunnelPart, JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion,
+                 UsageAnswer>;
 
 }  // namespace cierzo

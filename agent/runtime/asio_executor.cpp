@@ -49,6 +49,7 @@ struct AsioExecutor::State {
     if (strand.starts_with("cloud ")) return clouds ? *clouds : clouds.emplace(cloud_threads);
     if (strand.starts_with("notify "))
       return notifications ? *notifications : notifications.emplace(notify_threads);
+    if (strand.starts_with("usage ")) return usage ? *usage : usage.emplace(usage_threads);
     if (strand.starts_with("snapshot "))
       return snapshots ? *snapshots : snapshots.emplace(snapshot_threads);
     return strand.starts_with("guest ") ? guests : pool;
@@ -87,7 +88,7 @@ struct AsioExecutor::State {
   std::map<std::string, Strand> strands;
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
-  std::optional<asio::thread_pool> clouds, planning, snapshots, notifications;
+  std::optional<asio::thread_pool> clouds, planning, snapshots, notifications, usage;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -101,6 +102,7 @@ AsioExecutor::~AsioExecutor() {
   if (s.notifications) s.notifications->join();
   if (s.planning) s.planning->join();
   if (s.snapshots) s.snapshots->join();
+  if (s.usage) s.usage->join();
 }
 
 Time AsioExecutor::now() const { return state_->clock.now(); }

@@ -10,7 +10,8 @@ namespace {
 
 constexpr std::string_view routes_for_any_scope[] = {
     "/v1/status", "/v1/apply", "/v1/version",   "/v1/health",       "/health",
-    "/v1/types",  page_path,   "/v1/manifests", "/v1/openapi.json", "/v1/manifest.schema.json"};
+    "/v1/types",  page_path,   "/v1/manifests", "/v1/openapi.json", "/v1/manifest.schema.json",
+    "/v1/usage"};
 
 bool has_instance_in_scope(const Call& call, const Leader& leader, const InstanceName& name) {
   return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {

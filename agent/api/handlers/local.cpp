@@ -2,6 +2,7 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
 #include "agent/api/views/hosts_view.hpp"
+#include "agent/usage/service.hpp"
 #include "monitor/metrics/prometheus.hpp"
 
 namespace cierzo::api {
@@ -47,7 +48,10 @@ void get_health(const Call& call) {
   call.answer(failure(status_unavailable, problem.what, problem.next));
 }
 
-void get_metrics(const Call& call) { call.answer({200, call.host.metrics(), metrics_type}); }
+void get_metrics(const Call& call) {
+  const std::string used = call.usage != nullptr ? call.usage->metrics() : "";
+  call.answer({200, call.host.metrics() + used, metrics_type});
+}
 
 // The TCP listener serves these routes itself, so the request has come from the control socket.
 void refuse_on_socket(const Call& call) {

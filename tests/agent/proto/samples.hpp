@@ -92,7 +92,9 @@ inline std::vector<PeerMessage> one_of_each() {
   add(LinkReport{});
   add(AddressTest{});
   add(AddressTested{});
-  static_assert(std::variant_size_v<PeerMessage> == 18, "a new kind of message: add it above");
+  add(UsageQuestion{});
+  add(UsageAnswer{});
+  static_assert(std::variant_size_v<PeerMessage> == 20, "a new kind of message: add it above");
   return all;
 }
 

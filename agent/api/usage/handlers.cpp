@@ -1,0 +1,130 @@
+// The usage of VMs and hosts, which is collected from the hosts for each request.
+#include <algorithm>
+#include <utility>
+
+#include "agent/api/access/scope.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/usage/service.hpp"
+#include "agent/usage/views.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// Returns the resource of each instance that the client may see. A host knows only the name that
+// the resource had when the VM was started.
+std::map<std::string, std::string> visible_instances(const Call& call) {
+  std::map<std::string, std::string> resources;
+  if (const Leader* leader = call.cluster.active_leader()) {
+    for (const auto& [name, desired] : leader->desired().resources()) {
+      for (const Instance& one : desired.instances) resources[one.name.value] = name.value;
+      for (const auto& surplus : desired.surplus) resources[surplus.first.value] = name.value;
+    }
+  } else {
+    for (const ResourceStatus& resource : call.cluster.local_status()) {
+      for (const auto& one : resource.instances) resources[one.name.value] = resource.name.value;
+    }
+  }
+  std::erase_if(resources, [&](const auto& entry) {
+    return !is_in_scope(call.request.identity, entry.second);
+  });
+  return resources;
+}
+
+// Asks those of `hosts` that are online, and answers the call with the result of `merge`. That gets
+// the views by the name of their host, on another thread, because they can have thousands of rows.
+template <class View, class Merge>
+void collect_usage(const Call& call, const std::vector<HostFacts>& hosts, UsageQuestion question,
+                   Merge merge) {
+  if (call.usage == nullptr) return call.answer(not_found("this agent does not measure usage"));
+  const ApiResponse busy = failure(429, "too many requests for usage figures", "try again");
+  std::set<HostId> online;
+  std::map<std::string, HostId> ids;
+  for (const HostFacts& host : hosts) {
+    ids[host.name] = host.id;
+    if (host.state == cierzo::HostState::online) online.insert(host.id);
+  }
+  const auto respond = [ids, merge](const UsageService::Answers& answers) {
+    std::map<std::string, View> parts;
+    std::vector<std::string> missing;
+    for (const auto& [name, id] : ids) {
+      if (View part; answers.contains(id) && part.ParseFromString(answers.at(id))) {
+        parts[name] = std::move(part);
+      } else {
+        missing.push_back(name);
+      }
+    }
+    View view = merge(parts);
+    append(*view.mutable_missing(), missing);
+    return ApiResponse{200, to_json(view)};
+  };
+  question.id = call.host.random_id();
+  const auto done = [call, respond, busy](UsageService::Answers answers) {
+    offload<ApiResponse>(call.executor, "usage response", planning_limit,
+                         std::bind_front(respond, std::move(answers)),
+                         [call, busy](const auto& made) { call.answer(made.value_or(busy)); });
+  };
+  if (!call.usage->ask(online, question, done)) call.answer(busy);
+}
+
+void collect_usage_history(const Call& call, const std::vector<HostFacts>& hosts,
+                           const std::string& series) {
+  const auto seconds =
+      std::min<std::uint64_t>(call.target.seconds.value_or(usage_kept_s), usage_kept_s);
+  const UsageQuestion question{"", series, call.host.wall_seconds(),
+                               static_cast<std::int64_t>(seconds)};
+  const auto merge = [question, name = call.target.name](const auto& parts) {
+    UsageHistory history(question.now, question.seconds);
+    for (const auto& [host, part] : parts) add_usage_points(part, history);
+    UsageHistoryView view = usage_history_view(history);
+    view.set_name(name);
+    return view;
+  };
+  collect_usage<UsageHistoryView>(call, hosts, question, merge);
+}
+
+}  // namespace
+
+void get_usage(const Call& call) {
+  const auto merge = [resources = visible_instances(call),
+                      sees_hosts = call.request.identity.resources.empty(),
+                      is_local = call.cluster.active_leader() ==
+                                 nullptr](const std::map<std::string, UsageView>& parts) {
+    UsageView view;
+    view.set_local_view(is_local);
+    for (const auto& [host, part] : parts) {
+      if (sees_hosts && part.hosts_size() == 1) {
+        UsageRow& row = *view.add_hosts() = part.hosts(0);
+        row.set_name(host);
+        row.set_host(host);
+      }
+      for (const UsageRow& vm : part.instances()) {
+        if (!resources.contains(vm.name())) continue;
+        UsageRow& row = *view.add_instances() = vm;
+        row.set_host(host);
+        row.set_resource(resources.at(vm.name()));
+      }
+    }
+    std::stable_sort(view.mutable_instances()->begin(), view.mutable_instances()->end(),
+                     [](const UsageRow& a, const UsageRow& b) { return a.name() < b.name(); });
+    return view;
+  };
+  collect_usage<UsageView>(call, call.cluster.hosts(), {}, merge);
+}
+
+// Any host may have run the VM during the day.
+void get_instance_usage(const Call& call) {
+  const std::string& name = call.target.name;
+  if (!visible_instances(call).contains(name))
+    return call.answer(not_found("no instance '" + name + "'", "see: agentctl status"));
+  collect_usage_history(call, call.cluster.hosts(), vm_series({name}));
+}
+
+void get_host_usage(const Call& call) {
+  const std::vector<HostFacts> hosts = call.cluster.hosts();
+  const HostFacts* host = find_by(hosts, &HostFacts::name, call.target.name);
+  if (host == nullptr)
+    return call.answer(not_found("no host '" + call.target.name + "'", "see: agentctl hosts"));
+  collect_usage_history(call, {*host}, host_series);
+}
+
+}  // namespace cierzo::api

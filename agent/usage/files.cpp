@@ -1,0 +1,75 @@
+#include "agent/usage/files.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <fstream>
+#include <functional>
+
+#include "resources/os/files.hpp"
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo {
+namespace {
+
+// It is in the host's byte order, and never crosses a sector.
+struct RingSlot {
+  std::uint32_t interval = 0;  // The sample's time in intervals since 1970.
+  std::uint32_t known = 0;     // One bit for each figure.
+  std::array<float, Figure::count> values{};
+};
+static_assert(sizeof(RingSlot) == 32);
+
+constexpr std::uint32_t ring_slots = usage_kept_s / usage_interval_s;
+
+}  // namespace
+
+void UsageFiles::write(const std::string& series, std::int64_t time,
+                       const UsageValues& values) const {
+  RingSlot slot{static_cast<std::uint32_t>(time / usage_interval_s)};
+  for (std::size_t figure = 0; figure < Figure::count; ++figure) {
+    if (values[figure]) slot.known |= 1U << figure;
+    slot.values[figure] = static_cast<float>(values[figure].value_or(0));
+  }
+  if (slot.known == 0) return;
+  const std::string path = directory_ + "/" + series;
+  constexpr int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW;
+  UniqueFd file(::open(path.c_str(), flags, 0600));
+  if (!file && errno == ENOENT) {
+    make_private_directory(directory_);
+    file = UniqueFd(::open(path.c_str(), flags, 0600));
+  }
+  const auto offset = static_cast<off_t>(slot.interval % ring_slots * sizeof slot);
+  if (!file || ::pwrite(file.get(), &slot, sizeof slot, offset) < 0) refuse_errno(path);
+}
+
+void UsageFiles::read(const std::string& series, std::int64_t shift, UsageHistory& history) const {
+  if (series.find('/') != series.npos) return;  // The name comes from another host.
+  std::ifstream file(directory_ + "/" + series, std::ios::binary);
+  RingSlot slot;
+  for (std::uint32_t index = 0;
+       index < ring_slots && file.read(reinterpret_cast<char*>(&slot), sizeof slot); ++index) {
+    if (slot.interval % ring_slots != index) continue;
+    UsageValues values;
+    for (std::size_t figure = 0; figure < Figure::count; ++figure) {
+      if ((slot.known >> figure & 1) != 0) values[figure] = slot.values[figure];
+    }
+    history.add(slot.interval * usage_interval_s + shift, values);
+  }
+}
+
+void UsageFiles::prune(std::size_t most) const {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  std::multimap<fs::file_time_type, fs::path, std::greater<>> newest_first;
+  for (const fs::path& path : try_list_directory(directory_))
+    newest_first.emplace(fs::last_write_time(path, error), path);
+  const auto expired = fs::file_time_type::clock::now() - std::chrono::seconds(usage_kept_s);
+  std::size_t count = 0;
+  for (const auto& [written, path] : newest_first) {
+    if (++count > most || written < expired) fs::remove(path, error);
+  }
+}
+
+}  // namespace cierzo
