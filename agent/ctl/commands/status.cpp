@@ -1,13 +1,10 @@
 // agentctl status [NAME] [--watch]: shows problems, resources and instances. Without a leader it
 // shows the local view of the host and exits with code 4.
-#include <unistd.h>
-
-#include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/commands/screen.hpp"
 #include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/watch.hpp"
@@ -49,33 +46,12 @@ std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
   return answer;
 }
 
-// An interrupt is the normal end of --watch. The newline puts the prompt on its own line.
-void exit_on_signal(int /*number*/) {
-  [[maybe_unused]] const ssize_t written = ::write(STDOUT_FILENO, "\n", 1);
-  ::_exit(exit_done);
-}
-
-// Overwrites the screen with as many lines as fit.
-void redraw(Context& context, const std::string& text) {
-  std::string out = "\x1b[H";
-  std::size_t at = 0, lines = 1;
-  while (at < text.size() && (context.rows == 0 || lines < context.rows)) {
-    const std::size_t end = std::min(text.find('\n', at), text.size());
-    out += text.substr(at, end - at) + "\x1b[K\n";
-    at = end + 1;
-    ++lines;
-  }
-  context.out << out << "\x1b[J" << std::flush;
-}
-
 int watch(Context& context, const StatusOptions& options) {
-  const bool draws = context.live && context.output == Output::table;
-  for (const int number : {SIGINT, SIGTERM}) std::signal(number, exit_on_signal);
+  const bool draws = begin_watching(context);
   Watch watch;
   std::string shown, problem;
   bool begun = false;
   const auto began = std::chrono::steady_clock::now();
-  if (draws) context.out << "\x1b[2J";
   while (context.out.good()) {  // Until interrupted or the pipe is closed.
     auto answer = fetch_status(context, options);
     const auto elapsed = std::chrono::steady_clock::now() - began;
