@@ -8,12 +8,12 @@
 namespace cierzo::api {
 
 std::string role_name(Role role) {
-  constexpr const char* names[] = {"none", "reader", "operator", "admin"};
+  constexpr const char* names[] = {"none", "seat", "reader", "operator", "admin"};
   return names[static_cast<int>(role)];
 }
 
 Role role_named(const std::string& name) {
-  for (const Role role : {Role::reader, Role::operating, Role::admin}) {
+  for (const Role role : {Role::seat, Role::reader, Role::operating, Role::admin}) {
     if (role_name(role) == name) return role;
   }
   return Role::none;

@@ -11,9 +11,10 @@
 
 namespace cierzo::api {
 
-// Each role may do what the earlier ones may. An admin can become root on every host.
-enum class Role { none, reader, operating, admin };
-// Converts between a role and "none", "reader", "operator" or "admin". An unknown word is `none`.
+// Each role may do what the earlier ones may. An admin can become root on every host. A `seat`
+// is a student, who may also open the consoles of that seat (api/access/seats.hpp).
+enum class Role { none, seat, reader, operating, admin };
+// Converts between a role and its name, such as "operator". An unknown word is `none`.
 [[nodiscard]] std::string role_name(Role role);
 [[nodiscard]] Role role_named(const std::string& name);
 
@@ -22,8 +23,9 @@ struct Identity {
   Role role = Role::admin;
   std::string user{};    // "alice" or "token NAME". It is empty where no record needs it.
   std::string source{};  // "socket", or an IP address.
-  std::string token{};   // The SHA-256 of its token, if it has one.
+  std::string token{};   // The SHA-256 of its API token, or the seat_proof() of a seat.
   std::vector<std::string> resources{};  // Those that the token is limited to; empty means all.
+  std::string session{};  // The key of its login session, if it has one. It is not forwarded.
 };
 
 struct ApiRequest {

@@ -47,6 +47,7 @@ struct AsioExecutor::State {
     if (strand.starts_with("planning "))
       return planning ? *planning : planning.emplace(planning_threads);
     if (strand.starts_with("cloud ")) return clouds ? *clouds : clouds.emplace(cloud_threads);
+    if (strand.starts_with("login ")) return logins ? *logins : logins.emplace(login_threads);
     if (strand.starts_with("notify "))
       return notifications ? *notifications : notifications.emplace(notify_threads);
     if (strand.starts_with("usage ")) return usage ? *usage : usage.emplace(usage_threads);
@@ -88,7 +89,7 @@ struct AsioExecutor::State {
   std::map<std::string, Strand> strands;
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
-  std::optional<asio::thread_pool> clouds, planning, snapshots, notifications, usage;
+  std::optional<asio::thread_pool> clouds, logins, planning, snapshots, notifications, usage;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -99,6 +100,7 @@ AsioExecutor::~AsioExecutor() {
        {&s.pool, &s.guests, &s.images, &s.unresponsive, &s.storage, &s.fences, &s.hooks, &s.polls})
     pool->join();
   if (s.clouds) s.clouds->join();
+  if (s.logins) s.logins->join();
   if (s.notifications) s.notifications->join();
   if (s.planning) s.planning->join();
   if (s.snapshots) s.snapshots->join();

@@ -15,8 +15,8 @@ namespace cierzo {
 // A strand's name selects its thread pool, so that a hanging call only blocks calls of its own
 // kind. There are pools for the hypervisor poll, responsive guests, unresponsive guests, fence
 // agents, hooks ("hook ..."), images ("images ..."), external disks ("storage ..."), snapshots
-// ("snapshot ..."), notifications ("notify ..."), usage figures ("usage ...") and clouds ("cloud
-// ..."). Any other name selects the pool for hypervisor calls.
+// ("snapshot ..."), notifications ("notify ..."), usage figures ("usage ..."), passwords
+// ("login ...") and clouds ("cloud ..."). Any other name selects the pool for hypervisor calls.
 inline constexpr const char* poll_strand = "poll";
 [[nodiscard]] inline std::string guest_strand(const InstanceName& name) {
   return "guest " + name.value;

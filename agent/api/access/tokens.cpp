@@ -28,7 +28,7 @@ std::string token_request_error(const ApiTokenRequest& request) {
   const Role role = role_named(request.role());
   if (!is_name(request.name()))
     return "the name must consist of at most 63 letters, digits, dots, hyphens and underscores";
-  if (role == Role::none) return "the role must be reader, operator or admin";
+  if (role < Role::reader) return "the role must be reader, operator or admin";
   if (request.seconds() != 0 && !(request.seconds() >= 1 && request.seconds() <= token_seconds_max))
     return "the lifetime must be from a second to 100 years, or 0 for no limit";
   if (role == Role::admin && !request.resources().empty())
