@@ -13,6 +13,7 @@ if(CIERZO_PURE_ONLY)
 endif()
 
 find_library(CCTZ cctz REQUIRED)
+find_library(PAM pam REQUIRED)
 find_package(CLI11 REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(SQLiteCpp REQUIRED)
@@ -37,6 +38,7 @@ cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
 cierzo_library(cluster cluster DEPENDS proto runtime schema)
 cierzo_library(notify notify DEPENDS cluster notifications os LINKS PkgConfig::CURL
   SEPARATE notify/curl_sender.cpp)
+cierzo_library(login login DEPENDS config os LINKS OpenSSL::Crypto ${PAM} SEPARATE login/pam.cpp)
 cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(usage_service usage DEPENDS metrics os proto runtime usage)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
@@ -47,7 +49,7 @@ cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
 cierzo_library(api api api/access api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
-  DEPENDS leader links metrics status ui usage_service worker SEPARATE api/type_list.cpp)
+  DEPENDS leader links login metrics status ui usage_service worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http images libvirt net store telemetry
   wireguard EXCEPT main.cpp SEPARATE daemon.cpp)

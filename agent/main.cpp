@@ -7,6 +7,7 @@
 #include "agent/agent.hpp"
 #include "agent/config/config.hpp"
 #include "agent/daemon.hpp"
+#include "agent/login/pam.hpp"
 #include "resources/firmware/keeper.hpp"
 
 namespace {
@@ -19,6 +20,8 @@ constexpr int exit_failed = 2;
 int main(int count, char** words) {
   if (count == 3 && std::string_view(words[1]) == cierzo::firmware::keeper_option)
     return cierzo::firmware::run_keeper(words[2]);
+  if (count == 2 && std::string_view(words[1]) == cierzo::login::pam_option)
+    return cierzo::login::run_pam_child();
   CLI::App app(
       "agentd is the Cierzo agent. It runs on every host, takes part in leader election, and "
       "manages the host's VMs.",

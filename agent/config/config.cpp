@@ -346,7 +346,7 @@ class Checks {
     const std::string port = endpoint->substr(endpoint->rfind(':'));
     http.port = http.listen.ends_with(port) ? static_cast<std::uint16_t>(std::stoi(port.substr(1)))
                                             : default_http_port;
-    const bool loopback = http.address.starts_with("127.") || http.address == "::1";
+    const bool loopback = http.is_loopback();
     if (http.certificate.empty() != http.key.empty()) {
       refuse("http", "certificate and key must be set together");
     } else if (!loopback && http.certificate.empty()) {

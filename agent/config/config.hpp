@@ -45,6 +45,8 @@ struct HttpConfig {
   std::string certificate, key;
   bool anonymous = true;           // Reads need no token. It is false unless `address` is loopback.
   std::vector<std::string> names;  // The DNS names that browsers may use for this host.
+
+  [[nodiscard]] bool is_loopback() const { return address.starts_with("127.") || address == "::1"; }
 };
 
 struct Config {
@@ -92,7 +94,7 @@ struct Config {
   CephConfig ceph{};
   // The cluster links that migrations and replicated disks from this host prefer.
   std::uint32_t migration_link = 0, replication_link = 0;
-  std::vector<std::string> trusted_vms{};  // The instances that may reach the hosts' ports.
+  std::vector<std::string> trusted_vms{};       // The instances that may reach the hosts' ports.
   std::vector<std::string> shared_addresses{};  // Those of this host that a VM may take over.
 };
 

@@ -211,7 +211,7 @@ const std::vector<Key>& keys() {
       {"http.listen", default_http,
        "The address and port of the web page, the metrics and the HTTP API, or `off`. Any address "
        "other than loopback requires `http.certificate` and `http.key`, and clients there need a "
-       "token.",
+       "login or a token. `cluster init` and `host join` set it to all addresses.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.http.listen); }},
       {"http.certificate", "none", "The PEM file with the TLS certificate and its chain.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.certificate); }},
@@ -224,7 +224,8 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.http.anonymous); }},
       {"http.names", "none",
        "The DNS name, or list of names, under which browsers may reach the web page. `localhost` "
-       "and IP addresses are always accepted.",
+       "and IP addresses are always accepted, and so is any name if the listener has TLS and no "
+       "anonymous access. Login links and lab cards use the first name.",
        [](Draft& d, const Field& f) { d.config.http.names = f.texts(); }},
       {"hooks", default_hooks,
        "The directory of programs that run on events: this host gains or loses the leadership, a "

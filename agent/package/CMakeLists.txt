@@ -28,6 +28,7 @@ install(TARGETS agentd agentctl cierzo-guard DESTINATION /usr/bin)
 install(FILES agentd.service cierzo-guard.service cierzo-shutdown.service
   DESTINATION /usr/lib/systemd/system)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)
+install(FILES cierzo.pam DESTINATION /etc/pam.d RENAME cierzo)
 install(FILES cierzo.tmpfiles DESTINATION /usr/lib/tmpfiles.d RENAME cierzo.conf)
 install(FILES agentctl.bash DESTINATION /usr/share/bash-completion/completions RENAME agentctl)
 install(FILES agentctl.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _agentctl)
@@ -65,7 +66,7 @@ set(CPACK_DEBIAN_PACKAGE_PRIORITY optional)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | systemd-standalone-sysusers, \
-systemd | systemd-standalone-tmpfiles, tzdata")
+systemd | systemd-standalone-tmpfiles, libpam-modules, libpam-runtime, tzdata")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last five.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 # Backups need restic, and virsh to thaw a guest if the agent dies. Their extraction needs e2fsprogs,
@@ -85,7 +86,7 @@ if(built_using MATCHES "(.+), $")
   string(APPEND CPACK_DEBIAN_PACKAGE_PRIORITY "\nBuilt-Using: ${CMAKE_MATCH_1}")
 endif()
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
-foreach(script postinst prerm postrm templates)
+foreach(script postinst prerm postrm templates conffiles)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${script})
 endforeach()
 include(CPack)

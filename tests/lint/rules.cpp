@@ -80,6 +80,7 @@ const std::vector<Library>& libraries() {
       {"agent/store"},
       {"agent/cluster"},
       {"agent/notify"},
+      {"agent/login"},
       {"agent/links"},
       {"agent/usage"},
       {"agent/net"},
@@ -145,7 +146,10 @@ constexpr Gate gate_table[] = {
     {"tao/.*", "manifests/puppet/.*"},
     {"pugixml\\.hpp", "resources/(domain_xml|providers/ec2)/.*\\.cpp"},
     {"curl/.*", "agent/notify/curl_sender\\.cpp|resources/providers/ec2/.*\\.cpp"},
-    {"openssl/.*", "resources/(common/(base64|digest)|providers/wireguard/keys)\\.cpp"},
+    {"security/.*", "agent/login/pam\\.cpp"},
+    {"openssl/.*",
+     "agent/login/certificate\\.cpp|resources/(common/(base64|digest)|providers/wireguard/"
+     "keys)\\.cpp"},
     {"nlohmann/.*",
      "resources/(firmware/volume_writer|guest/qemu_agent_protocol|storage/local/qcow2_metadata)"
      "\\.cpp|"

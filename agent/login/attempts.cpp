@@ -1,0 +1,50 @@
+#include "agent/login/attempts.hpp"
+
+#include <algorithm>
+
+#include "manifests/ascii.hpp"
+#include "resources/common/ip_address.hpp"
+
+namespace cierzo::login {
+namespace {
+
+// A listener on :: sees an IPv4 client as "::ffff:10.0.0.1", which is one address.
+std::string network_of(const std::string& address) {
+  const auto parsed = parse_address(address.substr(0, address.find('%')));
+  return parsed && address.find('.') == address.npos ? parsed->truncated(64).text() : address;
+}
+
+// Directory services ignore the case of a name.
+std::string folded(std::string user) {
+  for (char& c : user) c = manifests::is_upper(c) ? static_cast<char>(c - 'A' + 'a') : c;
+  return user;
+}
+
+}  // namespace
+
+Duration AttemptLimiter::begin(const std::string& user, const std::string& address, Time now) {
+  while (!attempts_.empty() && attempts_.front().at + attempt_window <= now) attempts_.pop_front();
+  const Attempt next{folded(user), network_of(address), now};
+  const auto wait_for = [&](std::size_t most, auto counts) -> Duration {
+    if (static_cast<std::size_t>(std::ranges::count_if(attempts_, counts)) < most) return {};
+    return std::ranges::find_if(attempts_, counts)->at + attempt_window - now;
+  };
+  const auto by_user = [&](const Attempt& one) { return one.user == next.user; };
+  const auto by_address = [&](const Attempt& one) { return one.network == next.network; };
+  const auto by_both = [&](const Attempt& one) { return by_user(one) && by_address(one); };
+  const Duration wait =
+      std::max({wait_for(user_and_address_attempts_max, by_both),
+                wait_for(address_attempts_max, by_address), wait_for(user_attempts_max, by_user),
+                wait_for(all_attempts_max, [](const Attempt&) { return true; })});
+  if (wait == Duration::zero()) attempts_.push_back(next);
+  return wait;
+}
+
+void AttemptLimiter::forgive(const std::string& user, const std::string& address) {
+  std::erase_if(attempts_,
+                [name = folded(user), network = network_of(address)](const Attempt& one) {
+                  return one.user == name && one.network == network;
+                });
+}
+
+}  // namespace cierzo::login
