@@ -83,9 +83,10 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
                     address_tester_}),
-      router_({deps_.executor, api_backend_, catalog_, api_backend_, events_,
-               deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_, &usage_},
-              deps_.network),
+      router_(
+          {deps_.executor, api_backend_, catalog_, api_backend_, events_,
+           deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_, &usage_, deps_.logins},
+          deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
 // The compute driver outlives the agent, and its threads keep reporting events.

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "agent/agent.hpp"
+#include "agent/api/access/login.hpp"
 #include "agent/api/http/server.hpp"
 #include "agent/api/http/tcp_listener.hpp"
 #include "agent/config/address.hpp"
@@ -116,6 +117,10 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         audit_(
             config.state, events_kept_max, [](const std::string& line) { log::warning(line); },
             "audit"),
+        logins_{login::SessionTable([clock = Clock()]() mutable { return clock.now(); }),
+                api::find_groups(config.operators, !config.operators_given, config.readers,
+                                 config.admins),
+                login::check_password, std::bind_front(&Agent::request, &agent_)},
         drivers_(make_libvirt_drivers(provider_config(config))),
         gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
@@ -128,13 +133,10 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         tunnel_(io, tunnel_config(config), *this, log_),
         backups_(*drivers_->backup, config.state + "/backup"),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
-        server_(std::make_unique<api::Server>(
-            io, config.socket,
-            api::find_groups(config.operators, !config.operators_given, config.readers,
-                             config.admins),
-            std::bind_front(&Agent::request, &agent_))) {
+        server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
+                                              std::bind_front(&Agent::request, &agent_))) {
     if (!config.http.address.empty()) {
-      web_ = std::make_unique<TcpListener>(io, config.http, tokens_,
+      web_ = std::make_unique<TcpListener>(io, config.http, tokens_, logins_,
                                            std::bind_front(&Agent::request, &agent_));
     }
     if (store_.loaded().created) {
@@ -199,6 +201,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     made.gateway = gateway_.get();
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
+    made.logins = &logins_;
     made.tasks = &tasks_;
     made.send_notification = notification_sender_.function();
     return made;
@@ -283,6 +286,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   SqliteStore store_;
   EventStore events_, audit_;
   api::TokenTable tokens_;
+  api::Logins logins_;
   const std::shared_ptr<const HostDrivers> drivers_;
   ec2::Driver ec2_;
   const std::unique_ptr<GatewayDriver> gateway_;

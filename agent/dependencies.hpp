@@ -23,7 +23,8 @@ namespace cierzo {
 class EventHooks;
 namespace api {
 class TokenTable;
-}
+struct Logins;
+}  // namespace api
 
 // The network between agents. Main loop only.
 class PeerNetwork : public LinkNetwork {
@@ -64,6 +65,7 @@ struct AgentDependencies {
   GatewayDriver* gateway = nullptr;       // Without it this host cannot be the cloud gateway.
   EventArchive* audit_archive = nullptr;  // Without it there is no audit log.
   api::TokenTable* tokens = nullptr;      // Without it no token is valid on this host.
+  api::Logins* logins = nullptr;          // Without it nobody can log in to this host.
   TaskRunner* tasks = nullptr;            // Without it this host runs no task of a job.
   notify::Send send_notification{};       // Without it every notification fails.
 };

@@ -36,6 +36,7 @@ class ConsoleRequest;
 class ExecRequest;
 class HostRow;
 class LogsRequest;
+struct Logins;
 
 // The cluster as this host knows it now.
 class ClusterView {
@@ -145,6 +146,7 @@ struct Dependencies {
   EventLog* audit = nullptr;  // See access/audit.hpp. Without it nothing is recorded.
   const notify::HostNotifier* notifier = nullptr;  // Without it no target can be tested.
   UsageService* usage = nullptr;                   // Without it there are no usage figures.
+  Logins* logins = nullptr;                        // Without it nobody can log in.
 };
 
 }  // namespace cierzo::api

@@ -170,6 +170,15 @@ void get_usage(const Call&);
 void get_instance_usage(const Call&);
 void get_host_usage(const Call&);
 
+// ../access/login.cpp
+void create_login_link(const Call&, const LoginLinkRequest&);
+void log_in(const Call&, const LoginRequest&);
+void get_session(const Call&);
+void log_out(const Call&);
+
+// ../access/seats.cpp
+void get_own_seat(const Call&, Leader&);
+
 // ../access/tokens.cpp
 void list_tokens(const Call&, Leader&);
 void create_token(const Call&, Leader&, const ApiTokenRequest&);
@@ -378,6 +387,16 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<invite_host>},
     {"POST", "/v1/cluster/join", "Admit an invited host.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<admit_host>},
+    {"POST", "/v1/login/link", "Create a one-time login link (control socket only).", Role::reader,
+     ServedBy::any_host, Mutates::no, adapt<create_login_link, Body::optional>},
+    {"POST", "/v1/login", "Begin a session with a link's code, an account or a lab card.",
+     Role::none, ServedBy::any_host, Mutates::no, adapt<log_in>},
+    {"GET", "/v1/session", "Show the client's user and role.", Role::seat, ServedBy::any_host,
+     Mutates::no, adapt<get_session>},
+    {"DELETE", "/v1/session", "End the client's session.", Role::seat, ServedBy::any_host,
+     Mutates::no, adapt<log_out>},
+    {"GET", "/v1/seat", "List the VMs of the client's seat.", Role::seat, ServedBy::leader,
+     Mutates::no, adapt<get_own_seat>},
     {"GET", "/v1/tokens", "List the API tokens.", Role::admin, ServedBy::leader, Mutates::no,
      adapt<list_tokens>},
     {"POST", "/v1/tokens", "Create an API token.", Role::admin, ServedBy::leader, Mutates::yes,

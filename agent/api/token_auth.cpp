@@ -3,10 +3,15 @@
 #include <algorithm>
 #include <string_view>
 
+#include "agent/api/access/seats.hpp"
 #include "resources/common/digest.hpp"
 
 namespace cierzo::api {
 namespace {
+
+constexpr const char* token_hint =
+    "log in, or send the header 'Authorization: Bearer TOKEN'; to get a token, run: agentctl token "
+    "create";
 
 // "[::1]:7480" -> "::1", "localhost:7480" -> "localhost"
 std::string without_port(std::string_view host) {
@@ -22,9 +27,21 @@ bool is_address(const std::string& name) {
 }
 
 bool is_own_host(const WebAccess& access, const std::string& host) {
+  // A rebound name would fail the browser's check of the certificate, and find nothing to read.
+  if (access.has_tls && !access.open) return true;
   const std::string name = without_port(host);
   return is_address(name) || name == "localhost" ||
          std::find(access.names.begin(), access.names.end(), name) != access.names.end();
+}
+
+// `digest` is the SHA-256 of the secret of a session or an API token.
+Authorization find_bearer(const WebAccess& access, const std::string& digest, std::int64_t now) {
+  if (auto owner = access.sessions ? access.sessions->find(digest) : std::nullopt) return *owner;
+  const auto token = access.tokens ? access.tokens->find(digest) : std::nullopt;
+  if (!token) return failure(401, "the token is invalid, or its session has ended", token_hint);
+  const std::string user = "token " + token->name;
+  if (token->has_expired(now)) return failure(401, user + " has expired", token_hint);
+  return Identity{role_named(token->role), user, {}, token->sha256, token->resources};
 }
 
 }  // namespace
@@ -35,8 +52,7 @@ void TokenTable::replace(std::vector<ApiToken> tokens) {
 }
 
 // The time that the comparison of digests takes says nothing about the secrets.
-std::optional<ApiToken> TokenTable::find(std::string_view secret) const {
-  const std::string digest = sha256(secret);
+std::optional<ApiToken> TokenTable::find(const std::string& digest) const {
   const std::lock_guard lock(mutex_);
   const auto found = std::ranges::find(tokens_, digest, &ApiToken::sha256);
   return found == tokens_.end() ? std::nullopt : std::optional(*found);
@@ -59,28 +75,31 @@ Authorization authorize(const WebAccess& access, const WebRequest& request, std:
   if (target != nullptr && is_asset(*target->route))
     return Identity{Role::none};  // The page itself contains no data.
   const Role needed = target != nullptr ? target->route->role : Role::reader;
-  const std::string hint =
-      "send the header 'Authorization: Bearer TOKEN'; to get a token, run: agentctl token create";
+  if (needed == Role::none) return Identity{Role::none, "anonymous"};
   if (request.authorization.empty()) {
     // Without a token only GET is allowed, because any web page can make a browser send a POST.
-    if (access.open && request.method == "GET" && needed == Role::reader)
+    if (access.open && request.method == "GET" && needed <= Role::reader)
       return Identity{Role::reader, "anonymous"};
-    return failure(401, "a token is required", hint);
+    return failure(401, "a login or a token is required", token_hint);
   }
   constexpr std::string_view bearer = "Bearer ";
-  const auto token = access.tokens != nullptr && request.authorization.starts_with(bearer)
-                         ? access.tokens->find(request.authorization.substr(bearer.size()))
-                         : std::nullopt;
-  if (!token) return failure(401, "invalid token", hint);
-  const std::string user = "token " + token->name;
-  if (token->has_expired(now)) return failure(401, user + " has expired", hint);
-  const std::string refused = user + " may not " + request.method + " " + request.target;
-  if (role_named(token->role) < needed)
-    return failure(403, refused + ": this requires the role " + role_name(needed), hint);
+  if (!request.authorization.starts_with(bearer)) return failure(401, "invalid token", token_hint);
+  Authorization found =
+      find_bearer(access, sha256(request.authorization.substr(bearer.size())), now);
+  const auto* client = std::get_if<Identity>(&found);
+  if (client == nullptr) return found;
+  // The leader decides whether the VM is the seat's own.
+  if (client->role == Role::seat && target != nullptr && is_console_route(*target->route))
+    return found;
+  const std::string refused = client->user + " may not " + request.method + " " + request.target;
+  if (client->role < needed) {
+    return failure(403, refused + ": this requires the role " + role_name(needed),
+                   client->session.empty() ? token_hint : "log in as a user who has that role");
+  }
   // The live view shows every resource, and does not pass the Router.
-  if (target != nullptr && target->route->path == live_path && !token->resources.empty())
+  if (target != nullptr && target->route->path == live_path && !client->resources.empty())
     return failure(403, refused + ": it is limited to some resources", "use GET /v1/status");
-  return Identity{role_named(token->role), user, {}, token->sha256, token->resources};
+  return found;
 }
 
 }  // namespace cierzo::api

@@ -1,4 +1,5 @@
-// Authorization over TCP. Clients need a token, except for reads on a loopback listener.
+// Authorization over TCP. Clients need an API token or that of a session, except to log in, and for
+// reads on a loopback listener.
 //
 // Any web page can make a browser on this host send requests. Therefore the Host header must name
 // this host (against DNS rebinding), the origin must be this host's own page, and a change needs a
@@ -11,6 +12,7 @@
 
 #include "agent/api/authorization.hpp"
 #include "agent/cluster/shared_state.hpp"
+#include "agent/login/sessions.hpp"
 #include "agent/proto/request.hpp"
 
 namespace cierzo::api {
@@ -19,8 +21,8 @@ namespace cierzo::api {
 class TokenTable {
  public:
   void replace(std::vector<ApiToken> tokens);
-  // Returns the token with this secret, even if it has expired.
-  [[nodiscard]] std::optional<ApiToken> find(std::string_view secret) const;
+  // Returns the token with this SHA-256, even if it has expired.
+  [[nodiscard]] std::optional<ApiToken> find(const std::string& digest) const;
 
  private:
   mutable std::mutex mutex_;
@@ -28,9 +30,11 @@ class TokenTable {
 };
 
 struct WebAccess {
-  bool open = false;               // Readers need no token, because the listener is on loopback.
+  bool open = false;  // Readers need no token, because the listener is on loopback.
   const TokenTable* tokens = nullptr;  // It must outlive the listener. Null means no tokens.
-  std::vector<std::string> names;  // Accepted host names besides IP addresses and localhost.
+  std::vector<std::string> names;      // Accepted host names besides IP addresses and localhost.
+  const login::SessionTable* sessions = nullptr;  // It must outlive the listener too.
+  bool has_tls = false;
 };
 
 // The request line and the relevant headers. A missing header is empty.

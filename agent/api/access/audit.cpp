@@ -15,11 +15,11 @@ constexpr Duration audit_result_wait = std::chrono::milliseconds(500);
 constexpr Duration audit_repeat_window = std::chrono::minutes(1);
 constexpr std::size_t audited_body_max = 256 * 1024, audited_text_max = 900;  // Bytes.
 
-constexpr unsigned audited_refusals_max = 10;  // Per client and audit_repeat_window.
-
 // These leave the catalog as it is.
 constexpr std::string_view other_audited_routes[] = {"/v1/host/cancel-migrations",
                                                      "/v1/catalog",
+                                                     "/v1/login",
+                                                     "/v1/login/link",
                                                      "/v1/cloud-check",
                                                      "/v1/notifications/{target}/test",
                                                      "/v1/instances/{instance}/logs",
@@ -58,25 +58,27 @@ std::string describe_result(const Route& route, const ApiResponse& response) {
 }  // namespace
 
 bool is_audited(const Route& route) {
-  return route.mutates == Mutates::yes || std::ranges::count(other_audited_routes, route.path) > 0;
+  return route.mutates == Mutates::yes || route.method == "DELETE" ||
+         std::ranges::count(other_audited_routes, route.path) > 0;
 }
 
 Answer Auditor::record(const Call& call) {
   const Route& route = *call.target.route;
   if (log_ == nullptr || !is_audited(route)) return call.answer;
   const ApiRequest& request = call.request;
+  const Role role = request.identity.role;
   std::string action = request.method + " " + request.target.substr(0, request.target.find('?'));
   // The path of a request to a guest names its target, and its input can be a file.
   const bool is_upload = route.path.ends_with("/exec") && request.body.size() > audited_body_max;
   if (call.target.new_disks) action += " new_disks=true";
   if (call.target.allow_restart) action += " allow_restart=true";
-  if (!takes_declarations(route) && !is_upload)
+  if (!takes_declarations(route) && !is_upload && role != Role::none)
     action += select_fields(request.body, audited_fields);
   action = audited_text(action);
   const Client client{request.identity.user, request.identity.source};
   const auto is_answered = std::make_shared<bool>(false);
   // A console's requests wait for output, and its first one, which opens it, does not.
-  if (!route.path.ends_with("/console")) {
+  if (role >= Role::reader && !route.path.ends_with("/console")) {
     executor_.after(audit_result_wait, [this, client, action, is_answered] {
       if (!*is_answered) add(client, action + ": in progress");
     });
@@ -85,21 +87,37 @@ Answer Auditor::record(const Call& call) {
   ConsoleRequest console;
   const bool is_relay = route.path.ends_with("/console") && !parse_json(request.body, console) &&
                         !console.session().empty() && !console.close();
-  return [this, &route, client, action, is_answered, is_relay,
+  return [this, &route, client, role, action, is_answered, is_relay,
           answer = call.answer](ApiResponse response) {
     if (is_relay && response.status == 200) return answer(std::move(response));
-    const bool is_refused = response.status != 200 && response.status != status_outcome_unknown;
-    if (!std::exchange(*is_answered, true) && (!is_refused || count_refusal(client)))
-      add(client, action + ": " + audited_text(describe_result(route, response)));
+    if (!std::exchange(*is_answered, true))
+      add_result(client, role, action + ": " + audited_text(describe_result(route, response)),
+                 response);
     answer(std::move(response));
   };
 }
 
-bool Auditor::count_refusal(const Client& client) {
-  if (++refusals_[client] > 1) return refusals_[client] <= audited_refusals_max;
-  executor_.after(audit_repeat_window, [this, client] {
-    if (const unsigned all = refusals_.extract(client).mapped(); all > audited_refusals_max)
-      add(client, std::to_string(all - audited_refusals_max) + " further requests: refused");
+void Auditor::add_result(Client client, Role role, const std::string& action,
+                         const ApiResponse& response) {
+  const bool is_refused = response.status != 200 && response.status != status_outcome_unknown;
+  // Only its response names the user of a login.
+  if (SessionView session;
+      role == Role::none && !is_refused && !parse_json(response.body, session)) {
+    client.first = session.user();
+    role = role_named(session.role());
+  }
+  const bool is_recorded =
+      role >= Role::reader
+          ? !is_refused || charge(client, refusal_quota)
+          : charge({client.first, "any"}, role == Role::seat ? seat_quota : stranger_quota);
+  if (is_recorded) add(client, action);
+}
+
+bool Auditor::charge(const Client& client, const Quota& quota) {
+  if (++charged_[client] > 1) return charged_[client] <= quota.entries;
+  executor_.after(quota.window, [this, client, quota] {
+    if (const unsigned all = charged_.extract(client).mapped(); all > quota.entries)
+      add(client, std::to_string(all - quota.entries) + quota.summary);
   });
   return true;
 }

@@ -31,15 +31,27 @@ class Auditor {
   };
   using Client = std::pair<std::string, std::string>;  // The user and the source.
 
-  // Returns false once the client has had so many refusals that they are only counted.
-  [[nodiscard]] bool count_refusal(const Client& client);
+  // How many entries a client gets within a window. Its further requests are only counted.
+  struct Quota {
+    unsigned entries;
+    Duration window;
+    const char* summary;  // It follows the number of the further requests.
+  };
+  static constexpr Quota refusal_quota{10, std::chrono::minutes(1), " further requests: refused"};
+  // Strangers and students must not be able to push the entries of operators out of the log.
+  static constexpr Quota stranger_quota{10, std::chrono::hours(1), " further logins: refused"};
+  static constexpr Quota seat_quota{30, std::chrono::hours(1), " further requests"};
+
+  // Counts a request. Returns false if it exceeds the quota.
+  [[nodiscard]] bool charge(const Client& client, const Quota& quota);
+  void add_result(Client client, Role role, const std::string& action, const ApiResponse& response);
   void add(const Client& client, const std::string& action);
   void end_repeats(const Client& client);
 
   Executor& executor_;
   EventLog* const log_;
   std::map<Client, Latest> latest_;
-  std::map<Client, unsigned> refusals_;
+  std::map<Client, unsigned> charged_;
   std::uint64_t entries_ = 0;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/api/access/seats.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "manifests/join.hpp"
 
@@ -9,9 +10,9 @@ namespace cierzo::api {
 namespace {
 
 constexpr std::string_view routes_for_any_scope[] = {
-    "/v1/status", "/v1/apply", "/v1/version",   "/v1/health",       "/health",
-    "/v1/types",  page_path,   "/v1/manifests", "/v1/openapi.json", "/v1/manifest.schema.json",
-    "/v1/usage"};
+    "/v1/status", "/v1/apply",  "/v1/version",   "/v1/health",       "/health",
+    "/v1/types",  page_path,    "/v1/manifests", "/v1/openapi.json", "/v1/manifest.schema.json",
+    "/v1/usage",  "/v1/session"};
 
 bool has_instance_in_scope(const Call& call, const Leader& leader, const InstanceName& name) {
   return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {
@@ -36,6 +37,7 @@ bool is_in_scope(const Identity& identity, const std::string& resource) {
 
 std::optional<ApiResponse> refuse_outside_scope(const Call& call, const Leader* leader) {
   const Identity& identity = call.request.identity;
+  if (identity.role == Role::seat) return refuse_outside_seat(call, leader);
   const std::string_view path = call.target.route->path;
   if (identity.resources.empty() || std::ranges::count(routes_for_any_scope, path) > 0 ||
       (path.find("{resource}") != path.npos && is_in_scope(identity, call.target.name)) ||
@@ -52,7 +54,7 @@ std::optional<ApiResponse> refuse_outside_scope(const Call& call, const Leader* 
 
 std::optional<ApiResponse> confirm_token(Call& call, const Leader& leader) {
   Identity& identity = call.request.identity;
-  if (identity.token.empty()) return std::nullopt;
+  if (identity.token.empty() || identity.role == Role::seat) return std::nullopt;
   const auto token = std::ranges::find(leader.tokens(), identity.token, &ApiToken::sha256);
   if (token == leader.tokens().end() || token->has_expired(leader.wall_seconds()))
     return failure(401, "the token has expired or was revoked", "see: agentctl token list");

@@ -11,7 +11,7 @@ namespace cierzo::api {
 
 // Returns the response that refuses the call. A limited token may use only the routes that name one
 // of its resources or their instances, and the few whose handlers call is_in_scope(). `leader` may
-// be null.
+// be null. A seat has the rule of seats.hpp instead.
 [[nodiscard]] std::optional<ApiResponse> refuse_outside_scope(const Call& call,
                                                               const Leader* leader);
 

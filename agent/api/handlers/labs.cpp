@@ -6,8 +6,10 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/api/access/login.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/login/urls.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/lab/expiry.hpp"
@@ -107,24 +109,34 @@ void add_lab_capacity(const ClusterState& cluster, const std::vector<DesiredReso
   }
 }
 
+std::vector<SeatVm> seat_vms(const DesiredResource& lab, const std::string& user) {
+  std::vector<SeatVm> vms;
+  for (const Instance& instance : lab.instances) {
+    if (instance.seat != user) continue;
+    SeatVm& vm = vms.emplace_back();
+    vm.set_instance(instance.name.value);
+    vm.set_role(instance.roles.front().value);
+    vm.set_address(instance.address);
+    vm.set_has_display(instance.display != Display::none);
+  }
+  return vms;
+}
+
 void list_seats(const Call& call, Leader& leader) {
   const DesiredResource* lab = find_lab(call, leader);
   if (lab == nullptr) return;
   SeatsView view;
   view.set_lab(lab->resource->name.value);
   view.set_expires(lab_attribute(*lab->resource, "expires"));
+  if (const HttpConfig& http = call.host.config().http;
+      !http.address.empty() && !http.is_loopback())
+    view.set_url(login::seat_url(own_console_url(call)));
   for (const Seat& seat : seats_of(*lab->resource)) {
     SeatRow& row = *view.add_seats();
     row.set_user(seat.user);
     row.set_full_name(seat.full_name);
     row.set_password(seat_password(*lab->resource, seat.user));
-    for (const Instance& instance : lab->instances) {
-      if (instance.seat != seat.user) continue;
-      SeatVm& vm = *row.add_vms();
-      vm.set_instance(instance.name.value);
-      vm.set_role(instance.roles.front().value);
-      vm.set_address(instance.address);
-    }
+    append(*row.mutable_vms(), seat_vms(*lab, seat.user));
   }
   call.reply(view);
 }

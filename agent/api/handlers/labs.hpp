@@ -1,4 +1,4 @@
-// What plan and apply do for labs. Pure.
+// What other handlers do for labs. Pure.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -22,5 +22,8 @@ void add_seat_warnings(const ClusterState& cluster, const std::vector<DesiredRes
 // Adds a row for each requested lab or, without a request, for every lab.
 void add_lab_capacity(const ClusterState& cluster, const std::vector<DesiredResource>& requested,
                       PlanView& view);
+
+// Returns the VMs of a seat, or none if the lab has no such seat.
+[[nodiscard]] std::vector<SeatVm> seat_vms(const DesiredResource& lab, const std::string& user);
 
 }  // namespace cierzo::api

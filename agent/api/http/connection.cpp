@@ -16,7 +16,8 @@ namespace http = boost::beast::http;
 
 constexpr std::size_t body_chunk_bytes = 64 * 1024;
 
-ApiResponse too_large() {
+ApiResponse too_large(Role role) {
+  if (role < Role::reader) return failure(413, "the request is too large", "");
   return failure(413,
                  "the request is larger than " + std::to_string(body_max / (1024 * 1024)) + " MiB",
                  "apply fewer files at once");
@@ -79,7 +80,14 @@ void Connection::on_header(error_code error) {
   if (identity_.source.empty()) identity_.source = client_;
   active_at_ = std::chrono::steady_clock::now();
   if (parser_->is_done()) return dispatch();
-  buffer_.reserve(body_chunk_bytes);  // Beast would otherwise read 512 bytes at a time.
+  if (identity_.role < Role::reader) {
+    // After the header, Beast applies a new limit only to a chunked body.
+    parser_->body_limit(untrusted_body_max);
+    if (parser_->content_length().value_or(0) > untrusted_body_max)
+      return on_request(http::error::body_limit);
+  }
+  buffer_.max_size(2 * body_chunk_bytes);  // Nothing else limits the header of a chunk.
+  buffer_.reserve(body_chunk_bytes);       // Beast would otherwise read 512 bytes at a time.
   on_stream([&](auto& stream) {
     http::async_read(
         stream, buffer_, *parser_,
@@ -89,7 +97,7 @@ void Connection::on_header(error_code error) {
 
 void Connection::on_request(error_code error) {
   if (!error) return dispatch();
-  if (error == http::error::body_limit) return refuse(too_large());
+  if (error == http::error::body_limit) return refuse(too_large(identity_.role));
   if (error.category() == make_error_code(http::error::end_of_stream).category() &&
       error != http::error::end_of_stream && error != http::error::partial_message) {
     return write(usage("invalid HTTP request: " + error.message()), false);

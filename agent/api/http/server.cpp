@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -112,12 +113,12 @@ std::string user_of(int socket) {
   return uid == 0 || uid == ::geteuid() ? std::string() : "user " + std::to_string(uid);
 }
 
-ApiResponse too_many_connections(bool by_one_client) {
+ApiResponse too_many_connections(bool by_one_client, std::size_t factor) {
   return failure(429,
                  by_one_client ? "too many connections from this user or address: at most " +
-                                     std::to_string(client_connections_max)
+                                     std::to_string(factor * client_connections_max)
                                : "too many connections from users other than root: at most " +
-                                     std::to_string(non_root_connections_max),
+                                     std::to_string(factor * non_root_connections_max),
                  "try again in a moment");
 }
 
@@ -125,9 +126,9 @@ ApiResponse too_many_connections(bool by_one_client) {
 Authorization check_access(const Access& access, const Caller& caller, const WebRequest& request) {
   const auto target = parse_target(request.method, request.target);
   const auto* known = std::get_if<Target>(&target);
-  const Role needed = known != nullptr ? known->route->role : Role::reader;
+  const Role needed = known != nullptr ? std::max(known->route->role, Role::reader) : Role::reader;
   if (const Role role = role_of(caller, access); role >= needed)
-    return Identity{role, needed > Role::reader ? user_name(caller.uid) : "", "socket"};
+    return Identity{role, user_name(caller.uid), "socket"};
   return forbidden(caller, access, request.method + " " + request.target, needed);
 }
 
@@ -148,8 +149,9 @@ struct Server::State : std::enable_shared_from_this<Server::State> {
 
   const std::shared_ptr<const Service> service;
   const std::function<std::string(int socket)> identify;
-  std::string path;    // Empty for TCP.
-  struct stat own {};  // Identifies the socket file, so that close() removes no other.
+  std::string path;        // Empty for TCP.
+  struct stat own {};      // Identifies the socket file, so that close() removes no other.
+  std::size_t factor = 1;  // For the connection limits.
   Acceptor acceptor;
   asio::steady_timer retry;
   bool accepting = false;
@@ -160,7 +162,7 @@ struct Server::State : std::enable_shared_from_this<Server::State> {
 };
 
 void Server::State::accept() {
-  if (accepting || !acceptor.is_open() || connections.size() >= connections_max) return;
+  if (accepting || !acceptor.is_open() || connections.size() >= factor * connections_max) return;
   accepting = true;
   acceptor.async_accept([self = shared_from_this()](error_code error, Stream::socket socket) {
     self->accepting = false;
@@ -188,12 +190,12 @@ void Server::State::take(Stream::socket socket) {
   std::optional<ApiResponse> refusal;
   if (!client.empty()) {
     const auto own_count = by_client.find(client);
-    if (own_count != by_client.end() && own_count->second >= client_connections_max)
+    if (own_count != by_client.end() && own_count->second >= factor * client_connections_max)
       evict_idle(client);
-    if (limited >= non_root_connections_max) evict_idle({});
-    const bool by_one_client = ++by_client[client] > client_connections_max;
-    if (++limited > non_root_connections_max || by_one_client)
-      refusal = too_many_connections(by_one_client);
+    if (limited >= factor * non_root_connections_max) evict_idle({});
+    const bool by_one_client = ++by_client[client] > factor * client_connections_max;
+    if (++limited > factor * non_root_connections_max || by_one_client)
+      refusal = too_many_connections(by_one_client, factor);
   }
   const auto connection = std::make_shared<Connection>(
       std::move(socket), service, std::move(client),
@@ -266,6 +268,7 @@ Server::Server(asio::io_context& io, const TcpEndpoint& place, WebAccess access,
   };
   state_ = std::make_shared<State>(
       io, Service{std::move(handler), refused, std::move(feed), make_tls(place)}, address_of);
+  state_->factor = tcp_limit_factor;
   listen_on(state_->acceptor, place);
   state_->accept();
 }

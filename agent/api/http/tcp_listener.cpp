@@ -1,12 +1,13 @@
 #include "agent/api/http/tcp_listener.hpp"
 
-#include <deque>
 #include <thread>
 #include <utility>
 
 #include "agent/api/http/event_stream.hpp"
+#include "agent/api/http/request_queue.hpp"
 #include "agent/api/http/server.hpp"
 #include "agent/api/token_auth.hpp"
+#include "agent/login/certificate.hpp"
 #include "agent/runtime/asio.hpp"
 #include "agent/runtime/log.hpp"
 #include "agent/runtime/rate_limiter.hpp"
@@ -26,15 +27,11 @@ Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); 
 }  // namespace
 
 struct TcpListener::State {
-  struct PendingRequest {
-    api::ApiRequest request;
-    api::Answer answer;
-  };
-
   State(asio::io_context& loop, HttpConfig wanted, const api::TokenTable& known,
-        api::Handler handler)
+        api::Logins& own_logins, api::Handler handler)
       : config(std::move(wanted)),
         tokens(known),
+        logins(own_logins),
         main_loop(loop),
         main_handler(std::move(handler)),
         io(std::make_shared<asio::io_context>(1)),
@@ -63,7 +60,7 @@ struct TcpListener::State {
 
   api::Handler queueing_handler() {
     return [this](const api::ApiRequest& request, const api::Answer& answer) {
-      waiting.push_back({request, answer});
+      waiting.push({request, answer});
       dispatch_next();
     };
   }
@@ -80,8 +77,7 @@ struct TcpListener::State {
 
   // The main loop must not dereference `this`, which may have been destroyed by then.
   void dispatch() {
-    const PendingRequest pending = std::move(waiting.front());
-    waiting.pop_front();
+    const api::PendingRequest pending = waiting.pop();
     const std::weak_ptr own = io;
     const api::Answer back = [this, own,
                               answer = pending.answer](const api::ApiResponse& response) {
@@ -115,10 +111,14 @@ struct TcpListener::State {
   void serve() {
     const std::string where = config.address + ":" + std::to_string(config.port);
     try {
-      api::WebAccess access{config.anonymous, &tokens, config.names};
+      api::WebAccess access{config.anonymous, &tokens, config.names, &logins.sessions,
+                            !config.certificate.empty()};
       const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
       server =
           std::make_unique<api::Server>(*io, place, std::move(access), queueing_handler(), feed);
+      asio::post(main_loop,
+                 [&shown = logins.fingerprint,
+                  loaded = login::certificate_fingerprint(config.certificate)] { shown = loaded; });
       log::info("serving the web page and metrics at " +
                 std::string(config.certificate.empty() ? "http" : "https") + "://" + where);
     } catch (const std::exception& error) {
@@ -133,10 +133,11 @@ struct TcpListener::State {
 
   const HttpConfig config;
   const api::TokenTable& tokens;
+  api::Logins& logins;
   asio::io_context& main_loop;
   const api::Handler main_handler;  // Runs on the main loop.
   const std::shared_ptr<asio::io_context> io;
-  std::deque<PendingRequest> waiting;
+  api::RequestQueue waiting;
   bool dispatching = false;
   RateLimiter limiter;  // Limits the use of the main loop's time.
   const std::shared_ptr<api::EventStream> feed;
@@ -146,8 +147,8 @@ struct TcpListener::State {
 };
 
 TcpListener::TcpListener(asio::io_context& loop, const HttpConfig& config,
-                         const api::TokenTable& tokens, api::Handler handler)
-    : state_(std::make_unique<State>(loop, config, tokens, std::move(handler))) {}
+                         const api::TokenTable& tokens, api::Logins& logins, api::Handler handler)
+    : state_(std::make_unique<State>(loop, config, tokens, logins, std::move(handler))) {}
 
 TcpListener::~TcpListener() = default;
 

@@ -3,6 +3,7 @@
 #pragma once
 #include <memory>
 
+#include "agent/api/access/login.hpp"
 #include "agent/api/token_auth.hpp"
 #include "agent/config/config.hpp"
 #include "agent/proto/request.hpp"
@@ -18,7 +19,7 @@ class TcpListener {
   // `handler` is called on `loop`. If the address or a file is unusable, the listener logs that and
   // retries, so that the agent keeps running.
   TcpListener(boost::asio::io_context& loop, const HttpConfig& config,
-              const api::TokenTable& tokens, api::Handler handler);
+              const api::TokenTable& tokens, api::Logins& logins, api::Handler handler);
   ~TcpListener();  // Must run before `loop` and the handler's dependencies are destroyed.
   TcpListener(const TcpListener&) = delete;
   TcpListener& operator=(const TcpListener&) = delete;

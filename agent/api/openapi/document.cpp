@@ -59,7 +59,9 @@ Value operation(const Route& route, const std::string& method, const RouteBodies
   Value made = json_object(
       {{"operationId", operation_id(method, route.path)},
        {"summary", route.summary},
-       {"description", "Requires the role " + role_name(route.role) + "."},
+       {"description", route.role == Role::none
+                           ? "Requires no role."
+                           : "Requires the role " + role_name(route.role) + "."},
        {"parameters", parameters(route)},
        {"responses",
         json_object({{"200", response("Success.", bodies.response)},

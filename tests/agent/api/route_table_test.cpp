@@ -17,7 +17,10 @@ TEST(RouteTable, IsConsistent) {
     SCOPED_TRACE(route.path);
     EXPECT_FALSE(route.summary.empty());
     const bool mutates = route.mutates == Mutates::yes;
-    EXPECT_GE(route.role, mutates ? Role::operating : Role::reader);
+    const Role least = route.path == "/v1/login"                                 ? Role::none
+                       : route.path == "/v1/session" || route.path == "/v1/seat" ? Role::seat
+                                                                                 : Role::reader;
+    EXPECT_GE(route.role, mutates ? Role::operating : least);
     EXPECT_FALSE(mutates && route.method == "GET");
     EXPECT_FALSE(mutates && route.served_by == ServedBy::leader_or_local);
     EXPECT_EQ(route.locate != nullptr, route.served_by == ServedBy::instance_host);
@@ -31,6 +34,8 @@ TEST(RouteTable, IsConsistent) {
 TEST(RouteTable, OnlyKnownPostsAreReads) {
   for (const Route& route : route_table) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;
+    // Sessions are local to a host, so their requests are never forwarded.
+    if (route.path.starts_with("/v1/login") || route.path == "/v1/session") continue;
     EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" ||
                 route.path == "/v1/plan/manifest" || route.path == "/v1/backups/list" ||
                 route.path == "/v1/cloud-check" ||

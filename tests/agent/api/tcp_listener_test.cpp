@@ -112,9 +112,17 @@ TEST(TcpListener, ChecksTheTokenBeforeItReadsABody) {
   EXPECT_TRUE(Client(server.port).ask(large).starts_with("HTTP/1.1 401 "));
 }
 
+TEST(TcpListener, ReadsOnlyASmallBodyFromAStranger) {
+  const WebServer server;
+  const std::string login = "POST /v1/login HTTP/1.1\r\nHost: localhost\r\n";
+  for (const char* large :
+       {"Content-Length: 20000\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\nffff\r\n"})
+    EXPECT_TRUE(Client(server.port).ask(login + large).starts_with("HTTP/1.1 413 ")) << large;
+}
+
 TEST(TcpListener, StreamsTheLiveViewUntilTheClientDisconnects) {
   const WebServer server;
-  for (int i = 0; i < 100; ++i) {  // More than the limit: closed connections do not count.
+  for (int i = 0; i < 200; ++i) {  // More than the limit: closed connections do not count.
     const Client client(server.port);
     const std::string received = client.ask("GET /v1/live", "event: status\ndata: {\"asked\"");
     ASSERT_NE(received.find("Content-Type: text/event-stream\r\n"), received.npos) << received;
@@ -140,7 +148,7 @@ TEST(TcpListener, StopsPollingAfterADisconnect) {
 TEST(TcpListener, ReplacesTheLongestIdleConnectionOfAnAddress) {
   const WebServer server;
   std::vector<std::unique_ptr<Client>> clients;
-  for (std::size_t i = 0; i < client_connections_max; ++i) {
+  for (std::size_t i = 0; i < tcp_limit_factor * client_connections_max; ++i) {
     clients.push_back(std::make_unique<Client>(server.port));
     EXPECT_TRUE(clients.back()->ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
   }

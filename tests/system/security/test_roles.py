@@ -13,7 +13,7 @@ from harness.security import ROLES, agentctl_as, audit
 IDLE = """
 import socket, urllib.request
 held = [socket.create_connection(("127.0.0.1", 7480), source_address=(f"127.0.0.{n % 3 + 1}", 0))
-        for n in range(48)]
+        for n in range(576)]
 print(urllib.request.urlopen("http://127.0.0.1:7480/metrics", timeout=20).status)
 """
 

@@ -1,0 +1,29 @@
+// What the handlers of logins keep between requests. Main loop only, except for `sessions`.
+#pragma once
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "agent/api/authorization.hpp"
+#include "agent/login/attempts.hpp"
+#include "agent/login/pam.hpp"
+#include "agent/login/sessions.hpp"
+
+namespace cierzo::api {
+
+struct Logins {
+  login::SessionTable sessions;
+  Access access;  // An account has the same role as on the control socket.
+  // It is called on another thread.
+  std::function<login::PasswordCheck(const login::Credentials&)> check_password;
+  Handler ask;  // This host's Router, through which the leader confirms a seat.
+  // That of the listener's certificate, or empty without TLS. None until the listener has its port.
+  std::optional<std::string> fingerprint{};
+  login::AttemptLimiter attempts{};
+  std::size_t pending_checks = 0;
+};
+
+// Returns the URL of this host's web console, which must not be off.
+[[nodiscard]] std::string own_console_url(const Call& call);
+
+}  // namespace cierzo::api
