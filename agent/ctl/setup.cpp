@@ -13,7 +13,11 @@
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/login/certificate.hpp"
+#include "agent/login/urls.hpp"
 #include "manifests/join.hpp"
+#include "resources/common/ip_address.hpp"
+#include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -66,6 +70,15 @@ std::string sections(const std::vector<api::SettingRow>& settings) {
   return out;
 }
 
+// The certificate and its key lie beside the host's key.
+std::string http_section(const ConfigFile& file) {
+  const fs::path directory = fs::path(file.key_file).parent_path();
+  return fmt::format("http:\n  listen: \"{}:7480\"\n  certificate: {}\n  key: {}\n",
+                     is_ipv6(without_port(file.address)) ? "[::]" : "0.0.0.0",
+                     double_quoted((directory / "http.pem").string()),
+                     double_quoted((directory / "http.key").string()));
+}
+
 }  // namespace
 
 std::vector<Option> declare_setup_options(SetupOptions& options) {
@@ -77,6 +90,8 @@ std::vector<Option> declare_setup_options(SetupOptions& options) {
               .show_default(options.config),
           Option("--key-file FILE", &options.key_file, "Secret key, created if missing")
               .show_default(options.key_file),
+          Option("--local-console", &options.local_console,
+                 "Serve the web console only on 127.0.0.1, without TLS"),
           Option("--no-start", &options.no_start, "Do not start the guard and the agent")};
 }
 
@@ -95,6 +110,7 @@ std::string config_text(const ConfigFile& file) {
     out += "networks:\n";
     for (const api::NetworkRow& network : file.networks) out += network_line(network);
   }
+  if (!file.local_console) out += http_section(file);
   return out + sections(file.settings);
 }
 
@@ -136,6 +152,24 @@ void write_config(const std::string& path, const std::string& text) {
     throw Refusal{exit_failed, "cannot create " + path + ": " + why, "run this command as root"};
 }
 
+void set_up_console(api::SetupView& view) {
+  const HttpConfig http = load_config(view.file()).config.value_or(Config()).http;
+  if (http.address.empty() || http.certificate.empty()) return;
+  std::vector<std::string> names{view.name(), without_port(view.address()), "localhost",
+                                 "127.0.0.1"};
+  names.insert(names.end(), http.names.begin(), http.names.end());
+  const Outcome created = guarded([&] {
+    if (!is_path_taken(http.certificate))
+      login::create_certificate(http.certificate, http.key, names);
+  });
+  if (!created.ok()) {
+    return view.add_warnings("the web console has no certificate: " + created.text +
+                             "; correct that, then run: agentctl cluster init");
+  }
+  view.set_console_url(login::console_url(http, view.address()));
+  view.set_fingerprint(login::certificate_fingerprint(http.certificate));
+}
+
 bool start_units(const SetupOptions& setup, Warnings& warnings) {
   const std::string default_file = default_config_file;
   if (setup.no_start) return false;
@@ -161,10 +195,17 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
 
 void print_setup(Context& context, const api::SetupView& view) {
   print_warnings(context, view.warnings());
+  const std::string console = view.console_url().empty()
+                                  ? ""
+                                  : fmt::format(
+                                        "web console: {}; to log in, run: agentctl ui\ncertificate "
+                                        "fingerprint (SHA-256): {}\n",
+                                        view.console_url(), view.fingerprint());
   print(context, view,
         fmt::format("{} {}: this host is {} (id {}) at {}{}\n", view.file(), view.change(),
                     view.name(), view.id(), view.address(),
-                    view.started() ? "; its agent is running" : ""));
+                    view.started() ? "; its agent is running" : "") +
+            console);
 }
 
 bool is_path_taken(const std::string& path) {

@@ -14,7 +14,7 @@ namespace cierzo::ctl {
 struct SetupOptions {
   std::string name, address, bridge;
   std::string config = default_config_file, key_file = default_key_file;
-  bool no_start = false;
+  bool no_start = false, local_console = false;
 };
 
 [[nodiscard]] std::vector<Option> declare_setup_options(SetupOptions& options);
@@ -28,6 +28,7 @@ struct ConfigFile {
   std::vector<api::MemberRow> hosts;
   std::vector<api::NetworkRow> networks;
   std::vector<api::SettingRow> settings;
+  bool local_console = false;  // Otherwise it listens on all addresses, with TLS.
 };
 
 // Returns the configuration as commented YAML. Pure.
@@ -39,6 +40,10 @@ struct ConfigFile {
 // Validates the text as agentd would and creates the file atomically. It never overwrites a file.
 // Throws Refusal.
 void write_config(const std::string& path, const std::string& text);
+
+// Creates the certificate that the configuration in `view.file()` names, if it is missing, and adds
+// the web console to the view. A failure is only a warning, because the agent runs without it.
+void set_up_console(api::SetupView& view);
 
 // Enables and starts the guard and the agent. Returns false if they were not started, and then adds
 // a warning unless --no-start was given. Throws Refusal if they fail to start.

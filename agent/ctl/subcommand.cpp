@@ -16,7 +16,7 @@ const std::vector<Category> categories = {
      {"start", "stop", "restart", "reset", "migrate", "scale", "autoscale simulate", "retry",
       "history", "rollback", "delete", "lab cards", "lab reset"}},
     {"Monitor the cluster",
-     {"status", "hosts", "top", "describe", "events", "audit", "graph", "outputs", "images",
+     {"status", "ui", "hosts", "top", "describe", "events", "audit", "graph", "outputs", "images",
       "inventory", "jobs", "job show", "job wait", "job cancel", "notify add", "notify list",
       "notify test", "notify remove"}},
     {"Access VMs", {"logs", "exec", "cp", "console", "image import", "image build"}},

@@ -48,6 +48,8 @@ std::vector<std::string> differences(const InitOptions& options, const Config& c
   compare("gateway", options.gateway, first.gateway);
   const bool fast = config.timing == election::fast_timing();
   compare("timing", options.timing, fast ? "fast" : "default");
+  if (options.local_console && !config.http.is_loopback())
+    compare("http.listen", "127.0.0.1", config.http.listen);
   return found;
 }
 
@@ -67,6 +69,7 @@ int check_existing_config(Context& context, const InitOptions& options) {
     refusal.hint = "edit the file, then run: agentd --check && systemctl restart agentd";
     throw refusal;
   }
+  set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   print_setup(context, view);
   return exit_done;
@@ -82,6 +85,7 @@ ConfigFile detect_settings(const InitOptions& options, Warnings& warnings) {
   file.name = given_or(options.name, host_name());
   file.address = given_or(options.address, found.address);
   file.key_file = options.key_file;
+  file.local_console = options.local_console;
   if (!options.timing.empty()) {
     api::SettingRow& profile = file.settings.emplace_back();
     profile.set_key("timing.profile");
@@ -138,7 +142,7 @@ int run_cluster_init(Context& context, const InitOptions& options) {
                 << (network.gateway().empty() ? ", no gateway" : ", gateway " + network.gateway())
                 << "\n";
   }
-
+  set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   print_setup(context, view);
   context.err << invite_hint;
@@ -164,8 +168,8 @@ const Registration cluster_init_subcommand(
     {.name = "cluster init",
      .summary = "Create a cluster on this host",
      .description = R"(
-Writes the configuration and the host key, then starts the guard and the agent.
-It never overwrites a file. Needs root.
+Writes the configuration, the host key and the web console's certificate, then
+starts the guard and the agent. It never overwrites a file. Needs root.
 )",
      .examples = {"agentctl cluster init --bridge br0 --network 10.77.0.0/16"}},
     declare_cluster_init, run_cluster_init);

@@ -164,7 +164,8 @@ int run_host_join(Context& context, const JoinOptions& options) {
                     options.key_file,
                     {cluster.members().begin(), cluster.members().end()},
                     {cluster.networks().begin(), cluster.networks().end()},
-                    {cluster.settings().begin(), cluster.settings().end()}};
+                    {cluster.settings().begin(), cluster.settings().end()},
+                    options.local_console};
     adapt_networks(options, file, *view.mutable_warnings());
     write_config(options.config, config_text(file));
 
@@ -173,6 +174,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
   }
   view.set_change("created");
   view.set_id(cluster.id());
+  set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   if (view.started()) wait_until_online(context, view);
   print_setup(context, view);
@@ -194,7 +196,8 @@ const Registration host_join_subcommand(
     {.name = "host join",
      .summary = "Join this host to a cluster",
      .description = R"(
-Writes the configuration and the host key, then starts the guard and the agent.
+Writes the configuration, the host key and the web console's certificate, then
+starts the guard and the agent.
 The leader assigns votes automatically, to an odd number of hosts up to seven.
 After an interruption, run it again with the same token. Needs root.
 )",

@@ -5,13 +5,14 @@
 #include "agent/ctl/output/cards.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
+#include "agent/login/urls.hpp"
 #include "manifests/join.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 struct CardsOptions {
-  std::string name, format, file;
+  std::string name, format, file, url;
   std::vector<std::string> seats;
 };
 
@@ -29,6 +30,7 @@ int run_lab_cards(Context& context, const CardsOptions& options) {
   erase_rows(*view.mutable_seats(), [&](const api::SeatRow& row) {
     return !options.seats.empty() && std::ranges::count(options.seats, row.user()) == 0;
   });
+  if (!options.url.empty()) view.set_url(login::seat_url(options.url));
   const bool csv =
       options.format.empty() ? options.file.ends_with(".csv") : options.format == "csv";
   const std::string text = csv ? cards_csv(view) : cards_html(view);
@@ -47,6 +49,8 @@ std::vector<Option> declare_lab_cards(CardsOptions& options) {
           Option("--format FORMAT", &options.format,
                  "html or csv (default: html, or csv if FILE ends with .csv)")
               .accept({"html", "csv"}),
+          Option("--url URL", &options.url,
+                 "Address at which students reach the web console (default: the leader's)"),
           Option("--out FILE", &options.file, "Write to this file, with mode 0600")};
 }
 

@@ -15,7 +15,7 @@ section {{ display: inline-block; vertical-align: top; box-sizing: border-box; w
   padding: 6mm; border: 1px dashed #888; break-inside: avoid; }}
 h2 {{ margin: 0 0 3mm; font-size: 14pt; }}
 th {{ text-align: left; font-weight: normal; padding-right: 4mm; }}
-td {{ font: bold 11pt monospace; }}
+td {{ font: bold 11pt monospace; overflow-wrap: anywhere; }}
 p {{ margin: 3mm 0 0; color: #444; }}
 </style>
 {}
@@ -40,6 +40,7 @@ std::string card(const api::SeatsView& view, const api::SeatRow& seat) {
   for (const api::SeatVm& vm : seat.vms()) {
     add(seat.vms_size() == 1 ? "Log in" : vm.role(), "ssh " + seat.user() + "@" + vm.address());
   }
+  if (!view.url().empty()) add("Browser", view.url());
   const std::string until = view.expires().empty() ? "" : ", until " + view.expires();
   return fmt::format("<section>\n<h2>{}</h2>\n<table>\n{}</table>\n<p>{}</p>\n</section>",
                      html_escaped(seat.full_name().empty() ? seat.user() : seat.full_name()), rows,
@@ -62,11 +63,12 @@ std::string cards_html(const api::SeatsView& view) {
 }
 
 std::string cards_csv(const api::SeatsView& view) {
-  std::string out = "user,full_name,password,address,role,instance\n";
+  std::string out = "user,full_name,password,address,role,instance,url\n";
   for (const api::SeatRow& seat : view.seats()) {
     for (const api::SeatVm& vm : seat.vms()) {
-      out += fmt::format("{},{},{},{},{},{}\n", seat.user(), csv_field(seat.full_name()),
-                         seat.password(), vm.address(), vm.role(), vm.instance());
+      out += fmt::format("{},{},{},{},{},{},{}\n", seat.user(), csv_field(seat.full_name()),
+                         seat.password(), vm.address(), vm.role(), vm.instance(),
+                         csv_field(view.url()));
     }
   }
   return out;

@@ -171,15 +171,17 @@ TEST_F(Ctl, CollectedArchiveYieldsOnlyPlainFiles) {
 
 TEST_F(Ctl, CardsAreHtmlOrCsv) {
   script("GET /v1/resources/c/seats", message<api::SeatsView>(R"(lab: "c"
+      url: "https://a/ui/seat.html"
       seats { user: "ana" full_name: "Díaz, <Ana>" password: "p1"
               vms { instance: "c-vm-ana" role: "vm" address: "10.0.0.1" } }
       seats { user: "ben" password: "p2" })"));
   EXPECT_EQ(run({"lab", "cards", "--format", "csv", "c"}), exit_done) << err_;
   EXPECT_EQ(out_,
-            "user,full_name,password,address,role,instance\n"
-            "ana,\"Díaz, <Ana>\",p1,10.0.0.1,vm,c-vm-ana\n");
-  EXPECT_EQ(run({"lab", "cards", "c", "ana"}), exit_done) << err_;
-  for (const char* text : {"Díaz, &lt;Ana&gt;", "p1", "ssh ana@10.0.0.1"}) {
+            "user,full_name,password,address,role,instance,url\n"
+            "ana,\"Díaz, <Ana>\",p1,10.0.0.1,vm,c-vm-ana,https://a/ui/seat.html\n");
+  EXPECT_EQ(run({"lab", "cards", "--url", "https://b/", "c", "ana"}), exit_done) << err_;
+  for (const char* text :
+       {"Díaz, &lt;Ana&gt;", "p1", "ssh ana@10.0.0.1", "https://b/ui/seat.html"}) {
     EXPECT_NE(out_.find(text), out_.npos) << text;
   }
   EXPECT_EQ(out_.find("p2"), out_.npos);

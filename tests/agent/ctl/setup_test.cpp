@@ -82,6 +82,12 @@ TEST_F(CtlSetup, InitCreatesAOneHostClusterOnlyOnce) {
   EXPECT_NE(err_.find("name is 'node1' in the file, not 'other'"), std::string::npos) << err_;
 }
 
+TEST_F(CtlSetup, InitKeepsTheConsoleOnLoopbackOnRequest) {
+  ASSERT_EQ(run(init({"--local-console"})), exit_done) << err_;
+  EXPECT_TRUE(load_config(config_).config->http.is_loopback());
+  EXPECT_FALSE(std::filesystem::exists(directory_.path + "/etc/http.key"));
+}
+
 TEST_F(CtlSetup, InitUsesTheRequestedTiming) {
   ASSERT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
   EXPECT_EQ(load_config(config_).config->timing, election::fast_timing());
