@@ -1,4 +1,4 @@
-"""Remote access to the web page, which requires TLS and a token."""
+"""Signing in to the web console over TLS, with a link, an account, a lab card or an API token."""
 
 import subprocess
 
@@ -7,74 +7,110 @@ from selenium.webdriver.common.by import By
 
 from harness.cluster import BUILD
 from harness.waiting import wait_until
+from harness.web_console import ACCOUNTS, PASSWORD, BareAgent
 from browser import open_browser
 
-PORT = 7482
-CONFIGURATION = """\
-host: {{id: 1, name: node1}}
-listen: 127.0.0.1:7455
-hosts: [{{id: 1, name: node1, address: "127.0.0.1:7455", key: "{key}"}}]
-secret_key_file: {directory}/secret.key
-hypervisor: test:///default
-images: {directory}
-state: {directory}
-socket: {directory}/agent.sock
-guard: {{require: false, shared_memory: {directory}/guard.shm}}
-hooks: {directory}/hooks.d
-http: {{listen: "0.0.0.0:{port}", {tls}}}
-"""
+
+@pytest.fixture(scope="module", name="agent")
+def running_agent(tmp_path_factory):
+    agent = BareAgent(tmp_path_factory.mktemp("node"))
+    yield agent
+    agent.stop()
 
 
-@pytest.fixture(name="files")
-def agent_files(tmp_path):
-    """Creates a key and a certificate. Returns a function that writes agentd.yaml."""
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=node1", "-keyout",
-                    tmp_path / "key.pem", "-out", tmp_path / "certificate.pem"],
-                   check=True, capture_output=True)
-    key = subprocess.run([BUILD / "bin" / "agentctl", "keygen", tmp_path / "secret.key"],
-                         check=True, capture_output=True, text=True).stdout.strip()
-
-    def write(tls):
-        file = tmp_path / "agentd.yaml"
-        file.write_text(CONFIGURATION.format(key=key, directory=tmp_path, port=PORT, tls=tls),
-                        encoding="utf-8")
-        return file
-    return write
+@pytest.fixture(scope="module", name="chromium")
+def running_chromium():
+    with open_browser("--ignore-certificate-errors") as browser:
+        browser.implicitly_wait(30)
+        yield browser
 
 
-def test_an_agent_refuses_to_serve_remote_clients_without_tls(files):
-    done = subprocess.run([BUILD / "bin" / "agentd", "--config", files("")], timeout=30,
+@pytest.fixture(name="browser")
+def single_new_tab(chromium):
+    """The browser without any session."""
+    old = chromium.window_handles
+    chromium.switch_to.new_window("tab")
+    for handle in old:
+        chromium.switch_to.window(handle)
+        chromium.close()
+    chromium.switch_to.window(chromium.window_handles[0])
+    return chromium
+
+
+def wait_for_text(browser, text):
+    def shown():
+        return browser.execute_script("return document.body?.innerText || ''")
+    wait_until(lambda: text in shown(), 30, f"the page shows '{text}'", logs=shown)
+
+
+def type_keys(browser, first_field, keys):
+    """Types into the form, whose field `first_field` must have the focus."""
+    field = browser.find_element(By.ID, first_field)
+    assert field == browser.switch_to.active_element
+    field.send_keys(keys)
+
+
+def sign_out(browser, agent):
+    token = browser.execute_script("return sessionStorage.token")
+    browser.find_element(By.XPATH, "//button[contains(., 'Sign out')]").click()
+    browser.find_element(By.ID, "password")
+    assert agent.ask("GET /v1/session", token)[0] == 401
+
+
+def test_an_agent_refuses_to_serve_remote_clients_without_tls(agent, tmp_path):
+    lines = agent.config.read_text(encoding="utf-8").splitlines(keepends=True)
+    file = tmp_path / "agentd.yaml"
+    file.write_text("".join(line for line in lines if "/http." not in line), encoding="utf-8")
+    done = subprocess.run([BUILD / "bin" / "agentd", "--config", file], timeout=30,
                           capture_output=True, text=True, check=False)
     assert done.returncode != 0
     assert "set http.certificate and http.key" in done.stderr
 
 
-def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
-    file = files(f"certificate: {tmp_path}/certificate.pem, key: {tmp_path}/key.pem")
-    with open(tmp_path / "log", "wb") as log:
-        agent = subprocess.Popen([BUILD / "bin" / "agentd", "--config", file], stdout=log,
-                                 stderr=log)
-    browser = open_browser("--ignore-certificate-errors")
-    try:
-        wait_until(lambda: b"metrics at https://" in (tmp_path / "log").read_bytes(), 30,
-                   "the agent serves the page")
-        secret = subprocess.run(
-            [BUILD / "bin" / "agentctl", "--socket", tmp_path / "agent.sock", "token", "create", "a"],
-            check=True, capture_output=True, text=True).stdout.strip()
-        browser.get(f"https://127.0.0.1:{PORT}/")
-        headline, token = (browser.find_element(By.ID, name) for name in ("headline", "token"))
-        wait_until(lambda: headline.text == "Token required", 20, "the page asks for a token")
-        token.send_keys("something-else-altogether\n")
-        wait_until(lambda: headline.text == "Invalid token", 20,
-                   "the page rejects the wrong token")
-        token.clear()
-        token.send_keys(secret + "\n")
-        wait_until(lambda: headline.text.startswith("Cluster healthy"), 30,
-                   "the page shows the cluster")
-        assert not token.is_displayed()
-        assert secret not in (tmp_path / "log").read_text(encoding="utf-8")
-    finally:
-        browser.quit()
-        agent.terminate()
-        agent.wait(timeout=30)
+def test_a_link_signs_in_once_and_for_all_tabs(agent, browser):
+    link = agent.agentctl("ui")
+    browser.get(link)
+    wait_for_text(browser, "is the leader")
+    assert "code" not in browser.current_url and not browser.get_cookies()
+    browser.switch_to.new_window("tab")
+    browser.get(agent.url)
+    wait_for_text(browser, "is the leader")
+    sign_out(browser, agent)
+    browser.get(link)
+    wait_for_text(browser, "was already used")
+
+
+def test_an_account_signs_in_and_is_asked_again_after_a_restart(agent, browser):
+    browser.get(agent.url)
+    type_keys(browser, "user", f"{ACCOUNTS['operator']}\twrong\n")
+    wait_for_text(browser, "password is wrong")
+    type_keys(browser, "password", PASSWORD + "\n")
+    wait_for_text(browser, "is the leader")
+    browser.refresh()
+    wait_for_text(browser, ACCOUNTS["operator"])
+    agent.stop()
+    agent.start()
+    wait_for_text(browser, "Your session has ended")
+
+
+def test_an_api_token_signs_in(agent, browser):
+    secret = agent.agentctl("token", "create", "a")
+    browser.get(agent.url)
+    browser.find_element(By.ID, "use-token").click()
+    type_keys(browser, "token", "something-else-altogether\n")
+    wait_for_text(browser, "token is invalid")
+    type_keys(browser, "token", secret + "\n")
+    wait_for_text(browser, "is the leader")
+    assert secret not in agent.log()
+
+
+def test_a_card_leads_a_student_to_the_consoles_of_one_seat(agent, browser):
+    cards = agent.apply_lab(2)
+    browser.get(cards["url"])
+    type_keys(browser, "seat", f"student2\t{cards['seats'][1]['password']}\n")
+    wait_for_text(browser, "student2 in art")
+    assert [link.get_attribute("hash") for link in browser.find_elements(By.TAG_NAME, "a")] == [
+        f"#vm=art-vm-student2&kind={kind}" for kind in ("serial", "vnc")]
+    browser.get(agent.url)
+    wait_for_text(browser, "student2 in art")
+    sign_out(browser, agent)

@@ -15,9 +15,9 @@ export class ApiError extends Error {
 export const api_url = (path) => new URL("../" + path, import.meta.url);
 
 // Returns the JSON of the response, or throws an ApiError.
-export async function request(method, path, body) {
+export async function request(method, path, body, headers = authorization()) {
   const lost = () => { throw new ApiError(0, {error: "the agent has not answered"}); };
-  const answer = await fetch(api_url(path), {method, cache: "no-store", headers: authorization(),
+  const answer = await fetch(api_url(path), {method, cache: "no-store", headers,
     body: body && JSON.stringify(body), signal: AbortSignal.timeout(timeout_ms)}).catch(lost);
   if (!answer.ok) throw new ApiError(answer.status, await answer.json().catch(() => ({})));
   return answer.json().catch(lost);
