@@ -12,6 +12,7 @@ import os
 import pathlib
 import re
 import shlex
+import socket
 import subprocess
 import sys
 import time
@@ -23,7 +24,9 @@ sys.path.insert(0, str(REPOSITORY / "tests" / "system"))
 
 from harness import enclosure  # noqa: E402  (needs the path above)
 from harness.cluster import BUILD, IMAGES, CommandFailed, Cluster  # noqa: E402
+from harness.port_forward import PortForward  # noqa: E402
 
+HOSTS = 3
 MANIFEST = "manifests/examples/web.yaml"
 RESOURCE = "myweb"
 DATABASE = "myweb-database-1"
@@ -81,7 +84,36 @@ def prepare(reporter):
     reporter.success("programs are in build/bin, images in build/images")
 
 
+def enter_enclosure(command):
+    """Runs `command --inside FD...` in an enclosure, and returns its exit status.
+
+    The descriptors listen on this computer's loopback address, one for each host. The user's
+    browser has no other way into the enclosure's network.
+    """
+    listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(HOSTS)]
+    descriptors = [listener.fileno() for listener in listeners]
+    return enclosure.run([*command, "--inside", *map(str, descriptors)], descriptors=descriptors)
+
+
 # Inside the enclosure.
+
+class WebConsoles:
+    """Connects the listeners of enter_enclosure() to the hosts' web consoles."""
+
+    def __init__(self, cluster, descriptors):
+        self._cluster = cluster
+        self._ports = {host.name: PortForward(host, listener=socket.socket(fileno=one)).port
+                       for host, one in zip(cluster.hosts, descriptors)}
+
+    def print_link(self, host, *options):
+        """Prints a one-time link that works on this computer. `options` are for `agentctl ui`."""
+        port = self._ports[host.name]
+        link = self._cluster.agentctl(host, "ui", "--url", f"http://127.0.0.1:{port}", *options)
+        print(f"Web console of {host.name}: {link.strip()}\n"
+              "The link works once, within 5 minutes. For a new one, type: ui\n"
+              "If your browser is on another computer, first run there: "
+              f"ssh -L {port}:127.0.0.1:{port} {socket.gethostname()}", flush=True)
+
 
 def fetch():
     """Returns the web page from the load balancer. Raises OSError if it is unavailable."""
@@ -283,6 +315,7 @@ class Demo:
 
 COMMANDS = """\
   page                      fetch the web page through the load balancer
+  ui    ui node2            print a link to the web console, of any host or of node2
   cut node2                 cut the power of a host
   boot node2                power the host on again
   isolate node3             disconnect a host from the network; its guard pauses its VMs
@@ -297,11 +330,12 @@ Other commands are passed to agentctl, for example:
 The demo's guests run from memory. Only their /data directory is on the disk."""
 
 
-def run_prompt(cluster, reporter):
+def run_prompt(cluster, reporter, consoles):
     """Reads and runs commands until the end of the input."""
     import readline  # noqa: F401  pylint: disable=unused-import,import-outside-toplevel  (history)
     reporter.heading("The cluster is still running. Try these commands:")
-    print(COMMANDS)
+    print(COMMANDS, end="\n\n")
+    consoles.print_link(cluster.leader())
     isolated = set()
     while True:
         try:
@@ -316,7 +350,7 @@ def run_prompt(cluster, reporter):
             if words == ["exit"]:
                 return
             if words:
-                run_prompt_command(cluster, words, isolated)
+                run_prompt_command(cluster, words, isolated, consoles)
         except KeyboardInterrupt:
             print()  # Ctrl-C ends only the current command.
         except urllib.error.URLError as error:
@@ -327,9 +361,10 @@ def run_prompt(cluster, reporter):
             print("unknown host; use node1, node2 or node3")
 
 
-def run_prompt_command(cluster, words, isolated):
+def run_prompt_command(cluster, words, isolated, consoles):
     """Runs one command of the prompt. `isolated` has the names of the disconnected hosts."""
     command, rest = words[0], words[1:]
+    names_host = command in ("isolate", "connect", "on", "ui") and rest and rest[0][:1] != "-"
     if command == "page":
         print(fetch(), end="")
     elif command == "cut" and len(rest) == 1:
@@ -344,7 +379,7 @@ def run_prompt_command(cluster, words, isolated):
             cluster.boot(host)
             cluster.wait_until(lambda: cluster.status(host), 30, f"the agent of {host.name} answers")
         print(f"{host.name} is up")
-    elif command in ("isolate", "connect", "on") and rest and not cluster.host(rest[0]).powered:
+    elif names_host and not cluster.host(rest[0]).powered:
         print(f"{rest[0]} is powered off; try: boot {rest[0]}")
     elif command == "isolate" and len(rest) == 1:
         host = cluster.host(rest[0])
@@ -361,6 +396,8 @@ def run_prompt_command(cluster, words, isolated):
         subprocess.run(cluster.agentctl_command(cluster.host(rest[0]), *rest[2:]), check=False)
     elif command == "on" and len(rest) >= 2:
         subprocess.run([*cluster.host(rest[0]).enter, *rest[1:]], check=False)
+    elif command == "ui" and names_host:
+        consoles.print_link(cluster.host(rest[0]), *rest[1:])
     elif words == ["help"]:
         print(COMMANDS)
     else:
@@ -369,14 +406,17 @@ def run_prompt_command(cluster, words, isolated):
             print("all hosts are powered off; try: boot node1")
             return
         target = min(powered, key=lambda host: host.name in isolated)
-        subprocess.run(cluster.agentctl_command(target, *words), check=False)
+        if command == "ui":
+            consoles.print_link(target, *rest)
+        else:
+            subprocess.run(cluster.agentctl_command(target, *words), check=False)
 
 
 def run_demo(options, reporter):
     """Runs the whole demo inside the enclosure. Returns the exit status."""
     demo = None
     try:
-        with Cluster(hosts=3) as cluster:
+        with Cluster(hosts=HOSTS) as cluster:
             demo = Demo(cluster, reporter)
             try:
                 demo.bring_up()
@@ -389,7 +429,7 @@ def run_demo(options, reporter):
                 raise
             reporter.heading("The demo succeeded.")
             if not options.once:
-                run_prompt(cluster, reporter)
+                run_prompt(cluster, reporter, WebConsoles(cluster, options.inside))
         reporter.success("the cluster is removed")
         return 0
     except KeyboardInterrupt:
@@ -410,7 +450,7 @@ def main():
     parser = argparse.ArgumentParser(prog="agent/quickstart")
     parser.add_argument("--once", action="store_true")
     parser.add_argument("--output", choices=["text", "json"], default="text")
-    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--inside", type=int, nargs=HOSTS, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.output == "json" and not options.once:
         parser.error("--output json requires --once")
@@ -432,7 +472,7 @@ def main():
         return 2
     except KeyboardInterrupt:
         return 130
-    return enclosure.run([enclosure.PYTHON, __file__, "--inside", *sys.argv[1:]])
+    return enter_enclosure([enclosure.PYTHON, __file__, *sys.argv[1:]])
 
 
 if __name__ == "__main__":

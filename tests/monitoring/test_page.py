@@ -13,7 +13,7 @@ from selenium.webdriver.common.keys import Keys
 from harness.cluster import BUILD
 from harness.samples import apply, wait_until_deleted, manifest, wait_for_state
 from browser import open_browser
-from port_forward import PortForward
+from harness.port_forward import PortForward
 
 SCREENSHOTS = BUILD / "monitoring"
 

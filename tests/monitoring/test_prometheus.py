@@ -10,7 +10,7 @@ import pytest
 
 from harness.cluster import REPOSITORY
 from harness.samples import apply, wait_until_deleted, manifest, wait_for_state
-from port_forward import PortForward
+from harness.port_forward import PortForward
 
 RULES = REPOSITORY / "docs" / "monitoring" / "alerts.yaml"
 DASHBOARD = REPOSITORY / "docs" / "monitoring" / "grafana.json"

@@ -55,10 +55,11 @@ def _remove_abandoned():
             continue
 
 
-def run(command, environment=None):
+def run(command, environment=None, descriptors=()):
     """Runs `command` in an enclosure and returns its exit status (128 + n for signal n).
 
-    Ctrl-C reaches the command, which can clean up. SIGTERM and SIGHUP kill it at once.
+    Ctrl-C reaches the command, which can clean up. SIGTERM and SIGHUP kill it at once. It inherits
+    `descriptors`, such as sockets in the network outside.
     """
     SCRATCH_BASE.mkdir(parents=True, exist_ok=True)
     _remove_abandoned()
@@ -80,7 +81,7 @@ def run(command, environment=None):
         try:
             child = subprocess.Popen(
                 [*NAMESPACES, PYTHON, __file__, "--first", *command],
-                env=variables, preexec_fn=die_with_parent)
+                env=variables, preexec_fn=die_with_parent, pass_fds=descriptors)
             status = child.wait()
         finally:
             for number, handler in previous.items():
@@ -99,7 +100,7 @@ def _first(command):
         signal.signal(number, signal.SIG_IGN)
     # Keep the reference: a discarded Popen reaps its process, and os.wait() would never see it.
     child = subprocess.Popen(
-        command,
+        command, close_fds=False,
         preexec_fn=lambda: [signal.signal(number, signal.SIG_DFL) for number in terminal_signals])
     while True:
         pid, status = os.wait()

@@ -5,13 +5,29 @@ The time limits allow for emulated guests on two slow cores.
 
 import json
 import os
+import re
 import subprocess
+import sys
 
 import pytest
 
 from harness.cluster import REPOSITORY
+from harness.web_console import ask
 
 QUICKSTART = REPOSITORY / "agent" / "quickstart"
+
+# The quickstart without its VMs.
+PROMPT_ONLY = f"""
+import sys
+sys.path.insert(0, "{QUICKSTART.parent}")
+import quickstart
+if "--inside" not in sys.argv:
+    sys.exit(quickstart.enter_enclosure([sys.executable, __file__]))
+with quickstart.Cluster() as cluster:
+    cluster.start_agents()
+    quickstart.run_prompt(cluster, quickstart.Reporter(sys.stdout),
+                          quickstart.WebConsoles(cluster, map(int, sys.argv[2:])))
+"""
 
 
 def processes():
@@ -71,3 +87,16 @@ def test_the_output_has_no_colors_without_a_terminal(run):
     assert "\033" not in narration
     for word in ("is the new leader", "power", "agentctl status", "The demo succeeded"):
         assert word in narration
+
+
+def test_the_links_of_the_prompt_work_outside_its_network(tmp_path):
+    (tmp_path / "prompt.py").write_text(PROMPT_ONLY, encoding="utf-8")
+    with subprocess.Popen([sys.executable, tmp_path / "prompt.py"], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, text=True) as prompt:
+        for commands in ("", "cut node1\nui\n", "boot node1\nui node1\n"):
+            print(commands, file=prompt.stdin, flush=True)
+            line = next(line for line in prompt.stdout if "#code=" in line)
+            host, url, code = re.search(r"of (\w+): (\S+)/#code=(\w+)", line).groups()
+            status, session = ask(url, "POST /v1/login", body={"code": code})
+            assert (status, session["host"], session["role"]) == (200, host, "admin")
+        prompt.communicate("exit\n")

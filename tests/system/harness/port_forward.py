@@ -29,11 +29,14 @@ def connect_in(host, port):
 
 
 class PortForward:
-    """Forwards connections from the local port `self.port` to `port` of a host."""
+    """Forwards connections from the local port `self.port` to `port` of a host.
 
-    def __init__(self, host, port=7480):
+    `listener` is a listening socket to use, which may belong to another network namespace.
+    """
+
+    def __init__(self, host, port=7480, listener=None):
         self._host, self._to = host, port
-        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._listener = listener or socket.create_server(("127.0.0.1", 0))
         self.port = self._listener.getsockname()[1]
         threading.Thread(target=self._accept, daemon=True).start()
 
