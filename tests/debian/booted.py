@@ -33,14 +33,14 @@ class Booted(System):
                 [*enclosure.NAMESPACES, "--ipc", "--cgroup", "sh", "-c", BOOT, self.root],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 preexec_fn=enclosure.die_with_parent)
-        self._pid = wait_until(lambda: children_of(self._process.pid), 10, "systemd starts")[0]
+        self.pid = wait_until(lambda: children_of(self._process.pid), 10, "systemd starts")[0]
         wait_until(lambda: "active" in self.type("systemctl is-active multi-user.target").split(),
                    120, "the system has booted", logs=(directory / "boot.log").read_text)
 
     def type(self, command):
         """Runs a shell command as root, and returns its output regardless of the exit status."""
         return subprocess.run(
-            ["nsenter", "--target", str(self._pid), "--all", "env", "-i",
+            ["nsenter", "--target", str(self.pid), "--all", "env", "-i",
              "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive", "sh", "-c",
              command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             text=True, check=False).stdout.strip()

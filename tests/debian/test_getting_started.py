@@ -142,8 +142,9 @@ def three_hosts():
 
 
 def in_text(shown):
-    """Formats output as an indented block for the document, with tokens abbreviated."""
-    shown = re.sub(r"(cierzo1_\S{12})\S+", r"\1...", shown.rstrip("\n"))
+    """Formats output as an indented block for the document, with random values abbreviated."""
+    shown = re.sub(r"(cierzo1_\S{12}|#code=\S{8}|SHA-256\): \S{12})\S+", r"\1...",
+                   shown.rstrip("\n"))
     return [f"    {line}".rstrip() for line in shown.split("\n")] if shown else []
 
 

@@ -39,9 +39,11 @@ def test_the_units_pass_systemd_analyze(system):
 
 def test_an_upgrade_keeps_the_configuration(system):
     system.install()
-    (system.root / "etc/cierzo/agentd.yaml").write_text("mine", encoding="utf-8")
+    files = [system.root / "etc/cierzo/agentd.yaml", system.root / "etc/pam.d/cierzo"]
+    for file in files:
+        file.write_text("mine", encoding="utf-8")
     system.install()
-    assert text_of(system.root / "etc/cierzo/agentd.yaml") == "mine"
+    assert [text_of(file) for file in files] == ["mine", "mine"]
 
 
 def test_purging_an_unused_installation_leaves_no_files(system):

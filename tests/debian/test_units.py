@@ -3,7 +3,9 @@
 import pytest
 
 from harness import enclosure
+from harness.port_forward import PortForward
 from harness.waiting import wait_until
+from harness.web_console import ask
 from booted import Booted
 from clean import package
 
@@ -32,6 +34,19 @@ def states(host):
 def processes(host):
     """Returns the pids of the agent and the guard."""
     return host.type("systemctl show --property MainPID --value agentd cierzo-guard").split()
+
+
+def test_a_member_of_the_group_logs_in_with_a_password_and_root_does_not(host):
+    forward = PortForward(host)
+
+    def role_of(user, password="sesame"):
+        return ask(f"https://127.0.0.1:{forward.port}", "POST /v1/login",
+                   body={"user": user, "password": password},
+                   certificate=host.root / "etc/cierzo/http.pem")[1].get("role")
+    host.type("useradd -G cierzo ana && printf '%s:sesame\\n' ana root | chpasswd")
+    assert [role_of("ana"), role_of("ana", "wrong"), role_of("root")] == ["operator", None, None]
+    host.type("usermod --expiredate 1 ana")
+    assert role_of("ana") is None
 
 
 def test_an_upgrade_restarts_the_agent_and_the_guard(host):
