@@ -140,7 +140,7 @@ constexpr Gate gate_table[] = {
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
      "agent/.*\\.cpp|agent/(api/(handlers|views)|ctl|images)/.*|agent/api/route_table\\.hpp|"
-     "tests/.*"},
+     "agent/leader/drain_view\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet/.*"},

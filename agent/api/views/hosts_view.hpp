@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "agent/leader/drain_view.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/request.hpp"
 #include "resources/model/network/network.hpp"
@@ -23,9 +24,6 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
 
 // Returns the status line for maintenance of the whole cluster. Zero `left` means no end.
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);
-
-// Lists the VMs and disks that are still on the host. `plan` must be the plan for `cluster`.
-[[nodiscard]] api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId host);
 
 // Lists the planned moves, or the one in progress. `plan` must be the plan for `cluster`.
 [[nodiscard]] api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,

@@ -1,0 +1,17 @@
+// What keeps a drained host from being switched off. Pure.
+#pragma once
+#include "agent/proto/api.pb.h"
+#include "resources/reconciler/plan.hpp"
+
+namespace cierzo {
+
+// Lists the VMs and disks that are still on the host. `plan` must be the plan for `cluster`.
+[[nodiscard]] api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId host);
+
+[[nodiscard]] api::DrainMode::Value drain_mode(HostDrain drain);
+
+// Returns the resource that declares the instance. It is null for a surplus instance too.
+[[nodiscard]] const DesiredResource* find_declaring_resource(const ClusterState& cluster,
+                                                             const InstanceName& name);
+
+}  // namespace cierzo
