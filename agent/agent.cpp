@@ -233,8 +233,9 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* job = std::get_if<JobMessage>(&message)) {
     if (leader != nullptr) leader->jobs().received(from, *job);
     if (deps_.tasks != nullptr) deps_.tasks->receive_signal(from, *job);
-    if (deps_.tasks != nullptr && node_.leader() && node_.leader()->owner == from)
-      deps_.tasks->received(from, *job);
+    if (!node_.leader() || node_.leader()->owner != from) return;
+    if (deps_.tasks != nullptr) deps_.tasks->received(from, *job);
+    answer_upgrade_order(deps_.executor, deps_.network, deps_.upgrade, from, *job);
   } else if (const auto* question = std::get_if<UsageQuestion>(&message)) {
     usage_.received(from, *question);
   } else if (const auto* figures = std::get_if<UsageAnswer>(&message)) {

@@ -32,8 +32,10 @@
 #include "agent/worker/checks/socket_probe.hpp"
 #include "agent/worker/jobs/scrub_task.hpp"
 #include "agent/worker/socket_tunnel.hpp"
+#include "agent/worker/upgrade/programs.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/providers/ec2/driver.hpp"
 #include "resources/providers/libvirt/factory.hpp"
 #include "resources/providers/wireguard/gateway.hpp"
@@ -127,7 +129,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         check_probe_(io),
         executor_(io),
         hooks_(executor_, hook_directory(config.hooks)),
-        agent_(config, boot_, dependencies()),
+        agent_(config, boot_, dependencies(config)),
         transport_config_(transport_config(config)),
         transport_(std::in_place, io, transport_config_, transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
@@ -193,7 +195,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     }
   }
 
-  AgentDependencies dependencies() {
+  AgentDependencies dependencies(const Config& config) {
     AgentDependencies made{executor_, store_,   *drivers_, *guard_, *this,
                            *this,     &tunnel_, &events_,  &hooks_, run_fence};
     made.clouds = {{{"ec2", &ec2_}}, wireguard::make_key_pair, make_ssh_key_pair};
@@ -203,6 +205,9 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     made.tokens = &tokens_;
     made.logins = &logins_;
     made.tasks = &tasks_;
+    made.upgrade =
+        make_upgrade_performer({config.upgrade_program, config.reboot_program,
+                                config.state + "/upgrade", boot_, runs_in_systemd_unit()});
     made.send_notification = notification_sender_.function();
     return made;
   }

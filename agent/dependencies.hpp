@@ -12,6 +12,7 @@
 #include "agent/store/store.hpp"
 #include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/migration_tunnel.hpp"
+#include "agent/worker/upgrade/orders.hpp"
 #include "election/membership/members.hpp"
 #include "resources/cloud/driver.hpp"
 #include "resources/cloud/gateway_driver.hpp"
@@ -67,6 +68,7 @@ struct AgentDependencies {
   api::TokenTable* tokens = nullptr;      // Without it no token is valid on this host.
   api::Logins* logins = nullptr;          // Without it nobody can log in to this host.
   TaskRunner* tasks = nullptr;            // Without it this host runs no task of a job.
+  PerformUpgradeOrder upgrade{};          // Without it this host cannot be upgraded.
   notify::Send send_notification{};       // Without it every notification fails.
 };
 

@@ -90,6 +90,7 @@ struct Config {
   HttpConfig http;
   std::string hooks;               // The directory of the event hooks (event_hooks.hpp).
   std::string autoscale_programs;  // The directory of the programs that policies can name.
+  std::string upgrade_program{}, reboot_program{};  // For `agentctl host upgrade`.
   LogLevel log_level = LogLevel::info;
   CephConfig ceph{};
   // The cluster links that migrations and replicated disks from this host prefer.

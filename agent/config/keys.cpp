@@ -17,6 +17,8 @@ constexpr const char* default_listen = "*:7400";
 constexpr const char* default_http = "127.0.0.1:7480";
 constexpr const char* default_hooks = "/etc/cierzo/hooks.d";
 constexpr const char* default_autoscale_programs = "/etc/cierzo/autoscale.d";
+constexpr const char* default_upgrade_program = "/etc/cierzo/upgrade";
+constexpr const char* default_reboot_program = "/sbin/reboot";
 constexpr std::uint32_t host_id_max = 65535;
 constexpr std::uint32_t cpus_max = 65535;
 constexpr std::uint32_t starts_limit = 100'000;
@@ -50,6 +52,8 @@ Draft empty_draft() {
   draft.config.http.listen = default_http;
   draft.config.hooks = default_hooks;
   draft.config.autoscale_programs = default_autoscale_programs;
+  draft.config.upgrade_program = default_upgrade_program;
+  draft.config.reboot_program = default_reboot_program;
   draft.config.resync_interval = std::chrono::seconds(30);
   return draft;
 }
@@ -235,6 +239,13 @@ const std::vector<Key>& keys() {
        "The directory of the programs that `autoscale.program` in a manifest can name. Install "
        "them on every voter, because the leader runs them.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.autoscale_programs); }},
+      {"upgrade.program", default_upgrade_program,
+       "The program that `agentctl host upgrade` runs on this host. Only root may be able to "
+       "change it.",
+       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.upgrade_program); }},
+      {"upgrade.reboot_program", default_reboot_program,
+       "The program with which `agentctl host upgrade` reboots this host.",
+       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.reboot_program); }},
       {"guard.shared_memory", default_guard_memory,
        "The file through which the agent shares the host lease with the guard, the self-fencing "
        "watchdog. It must match `cierzo-guard --shared-memory`.",

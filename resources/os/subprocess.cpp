@@ -143,8 +143,12 @@ ChildResult compute_in_child(const std::function<std::string()>& compute,
   return result;
 }
 
+bool runs_in_systemd_unit() {
+  return std::getenv("INVOCATION_ID") != nullptr && path_exists("/run/systemd/system");
+}
+
 std::vector<std::string> own_scope_prefix(const std::string& description) {
-  if (std::getenv("INVOCATION_ID") == nullptr || !path_exists("/run/systemd/system")) return {};
+  if (!runs_in_systemd_unit()) return {};
   return {"systemd-run",
           "--scope",
           "--quiet",

@@ -69,6 +69,9 @@ struct ChildResult {
 [[nodiscard]] ChildResult compute_in_child(const std::function<std::string()>& compute,
                                            const ChildLimits& limits);
 
+// True if systemd has started this process, or one of its ancestors, as a service.
+[[nodiscard]] bool runs_in_systemd_unit();
+
 // Returns the words to put before a daemon's command, so that systemd does not kill it together
 // with the agent's unit. At a shutdown, it lasts until the VMs have been handed over or have ended.
 [[nodiscard]] std::vector<std::string> own_scope_prefix(const std::string& description);

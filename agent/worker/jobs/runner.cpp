@@ -51,7 +51,8 @@ void TaskRunner::expire_tasks() {
 
 void TaskRunner::received(HostId from, const JobMessage& bytes) {
   jobs::Message message;
-  if (!message.ParseFromString(bytes.bytes) || message.has_status() || message.has_signal()) return;
+  if (!message.ParseFromString(bytes.bytes)) return;
+  if (!message.has_start() && !message.has_poll() && !message.has_cancel()) return;
   leader_ = from;
   const std::string id = message.has_start()  ? message.start().id()
                          : message.has_poll() ? message.poll()
