@@ -6,6 +6,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
+#include "agent/leader/upgrade/upgrades.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
@@ -77,6 +78,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (row.witness() && facts.state == HostState::online) {
       clear_reason(row);  // A witness needs no hypervisor.
       continue;
+    }
+    if (leader) {
+      const JobCoordinator& all_jobs = leader->jobs();
+      add(api::HostReason::drained,
+          all_jobs.upgrades().describe_unfinished(all_jobs.records(), facts.id));
     }
     if (parts_.refused_peers->contains(facts.id))
       add(api::HostReason::incompatible_version, parts_.refused_peers->at(facts.id));

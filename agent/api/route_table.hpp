@@ -114,6 +114,9 @@ void rebalance_cluster(const Call&, Leader&, const RebalanceRequest&);
 void set_maintenance(const Call&, Leader&, const MaintenanceRequest&);
 void hand_over_leadership(const Call&, Leader&, const HandOverRequest&);
 
+// ../jobs/upgrade_job.cpp
+void upgrade_hosts(const Call&, Leader&, const UpgradeRequest&);
+
 // shutdown.cpp
 void shut_down_host(const Call&, Leader&, const HostShutdownRequest&);
 void cancel_migrations(const Call&);
@@ -369,6 +372,8 @@ inline constexpr Route route_table[] = {
      Role::operating, ServedBy::any_host, Mutates::no, adapt<cancel_migrations>},
     {"POST", "/v1/cluster/shutdown", "Stop all resources until the cluster is back.",
      Role::operating, ServedBy::leader, Mutates::yes, adapt<shut_down_cluster, Body::optional>},
+    {"POST", "/v1/hosts/upgrade", "Check a rolling upgrade of hosts, or begin it.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<upgrade_hosts>},
     {"POST", "/v1/rebalance", "Plan a rebalancing, or begin it.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<rebalance_cluster>},
     {"POST", "/v1/maintenance", "Turn maintenance mode on or off.", Role::operating,

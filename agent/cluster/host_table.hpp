@@ -19,6 +19,10 @@ class ElectionView {
   // Returns whether this host holds the leader lease and has recovered the catalog. The leader asks
   // before each effect. (rule 10)
   [[nodiscard]] virtual bool may_act() const = 0;
+  // Returns the membership, which defines the quorum.
+  [[nodiscard]] virtual election::Members members() const = 0;
+  // Returns all members in their order, including witnesses and a host that is being removed.
+  [[nodiscard]] virtual std::vector<HostFacts> all_hosts() const = 0;
   // Returns the hosts that may run VMs, including this one.
   [[nodiscard]] virtual std::vector<HostFacts> usable_hosts() const = 0;
   // Returns the lease epoch that the host last reported in this term, or 0. (rule 17)
@@ -34,9 +38,8 @@ class HostTable final : public ElectionView {
             const ReplicatedCatalogWriter& catalog, HostId self)
       : executor_(executor), node_(node), catalog_(catalog), self_(self) {}
 
-  // Returns all members in their order, including witnesses and a host that is being removed.
-  [[nodiscard]] std::vector<HostFacts> all_hosts() const;
-
+  [[nodiscard]] election::Members members() const override { return node_.members(); }
+  [[nodiscard]] std::vector<HostFacts> all_hosts() const override;
   [[nodiscard]] bool may_act() const override { return node_.ready(executor_.now()); }
   [[nodiscard]] std::vector<HostFacts> usable_hosts() const override;
   [[nodiscard]] std::uint64_t lease_epoch(HostId host) const override;

@@ -50,7 +50,8 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
   jobs_ = add(std::make_unique<JobCoordinator>(
       JobDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
                       desired_, config_.cluster_id, [this] { return is_active() && knows_time(); },
-                      [this] { return cluster(); }, [this] { return wall_seconds(); }, random_id}));
+                      [this] { return cluster(); }, [this] { return wall_seconds(); }, random_id,
+                      &deps_.election}));
 }
 
 void Leader::start(const election::Catalog& catalog) {
@@ -79,10 +80,9 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
     publish_shared_state();
   }
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
-  for (const HostFacts& host : deps_.election.usable_hosts()) {
-    names_[host.id] = host.name;
+  for (const HostFacts& host : deps_.election.all_hosts()) names_[host.id] = host.name;
+  for (const HostFacts& host : deps_.election.usable_hosts())
     want_report(host.id, inventory_.digest(host.id));
-  }
   converge_soon();
 }
 

@@ -7,6 +7,7 @@
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
+#include "agent/leader/upgrade/upgrades.hpp"
 #include "agent/proto/codec.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
@@ -53,11 +54,14 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   DrainView view = drain_view(cluster, cierzo::plan(cluster), host->id);
   view.set_not_drained(request.dry_run() && before == HostDrain::no);
   const std::string text = to_json(view);
-  if (request.dry_run() || (there->drain == before && !ends_shutdown))
+  // A user's drain takes over that of an upgrade, which then no longer undrains the host.
+  const bool takes_over = call.cluster.committed().entries.contains(upgrade_mark_key(host->id));
+  if (request.dry_run() || (there->drain == before && !ends_shutdown && !takes_over))
     return call.answer({200, text});
   std::optional<std::string> mark;
   if (!request.undo()) mark = encode_drain(there->drain);
   std::vector<election::CatalogChange> changes{{drain_key(host->id), std::move(mark)}};
+  if (takes_over) changes.push_back({upgrade_mark_key(host->id), std::nullopt});
   if (ends_shutdown) changes.push_back({shutdown_key(host->id), std::nullopt});
   store_changes(call, std::move(changes), text);
 }

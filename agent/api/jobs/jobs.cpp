@@ -39,6 +39,8 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   if (!job.only_instance().empty()) row.set_subject(job.only_instance());
   if (job.has_scrub()) row.set_subject(job.scrub().instance());
   if (job.has_request()) row.set_subject(job.request().instance());
+  if (const jobs::Upgrade& state = job.upgrade(); state.done() < state.hosts_size())
+    row.set_subject(leader.host_name({state.hosts(state.done())}));
   if (job.scrub().has_result()) {
     const jobs::ScrubResult& found = job.scrub().result();
     row.mutable_scrub()->set_result(found.result());

@@ -87,6 +87,7 @@ std::span<const RouteBodies> route_bodies() {
       {"POST /v1/hosts/shutdown", "HostShutdownRequest", "HostShutdownView"},
       {"POST /v1/host/cancel-migrations", "", "ApplyAnswer"},
       {"POST /v1/cluster/shutdown", "ClusterShutdownRequest", "ApplyAnswer"},
+      {"POST /v1/hosts/upgrade", "UpgradeRequest", "UpgradeView"},
       {"POST /v1/rebalance", "RebalanceRequest", "RebalanceView"},
       {"POST /v1/maintenance", "MaintenanceRequest", "ApplyAnswer"},
       {"POST /v1/leader/handover", "HandOverRequest", "ApplyAnswer"},

@@ -8,6 +8,7 @@
 #include "agent/leader/jobs/kinds.hpp"
 #include "agent/leader/jobs/scrubs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
+#include "agent/leader/upgrade/upgrades.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 
@@ -73,7 +74,8 @@ JobCoordinator::JobCoordinator(JobDependencies dependencies)
     : deps_(std::move(dependencies)),
       backups_(std::make_unique<BackupCoordinator>(*this, deps_)),
       scrubs_(std::make_unique<Scrubs>()),
-      snapshots_(std::make_unique<SnapshotCoordinator>(*this, deps_)) {}
+      snapshots_(std::make_unique<SnapshotCoordinator>(*this, deps_)),
+      upgrades_(std::make_unique<Upgrades>(deps_)) {}
 
 JobCoordinator::~JobCoordinator() = default;
 
@@ -86,6 +88,7 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
   backups_->catalog_changed(catalog);
   scrubs_->catalog_changed(catalog);
   snapshots_->catalog_changed(catalog);
+  upgrades_->catalog_changed(catalog);
   if (!records_.empty()) advance_soon();
 }
 
@@ -133,7 +136,9 @@ void JobCoordinator::advance_soon() {
 
 void JobCoordinator::received(HostId from, const JobMessage& bytes) {
   jobs::Message message;
-  if (!message.ParseFromString(bytes.bytes) || !message.has_status()) return;
+  if (!message.ParseFromString(bytes.bytes)) return;
+  if (message.has_upgrade_report()) upgrades_->received(from, message.upgrade_report());
+  if (!message.has_status()) return;
   const jobs::Status& status = message.status();
   const auto found = tasks_.find(status.id());
   if (found == tasks_.end() || found->second.host != from) return;
@@ -284,6 +289,7 @@ void JobCoordinator::advance() {
     if (row != std::end(job_kinds) && !has_ended(job.state())) row->advance(round, job);
   }
   scrubs_->advance(round);
+  upgrades_->advance(round);
   delete_unused_build_vms(round);
   expire_jobs(round);
   if (round.changes.empty()) return;

@@ -26,6 +26,7 @@ class BackupCoordinator;
 class JobCoordinator;
 class Scrubs;
 class SnapshotCoordinator;
+class Upgrades;
 
 // The references outlive the coordinator.
 struct JobDependencies {
@@ -40,6 +41,7 @@ struct JobDependencies {
   std::function<ClusterState()> cluster;
   std::function<std::int64_t()> wall_seconds;
   std::function<std::string()> random_id;  // At least eight hexadecimal digits.
+  const ElectionView* election = nullptr;  // Only upgrades need it.
 };
 
 // One pass over the open jobs. It begins only while no write is pending, and its decisions are
@@ -95,6 +97,7 @@ class JobCoordinator final : public Controller {
   [[nodiscard]] BackupCoordinator& backups() const { return *backups_; }
   [[nodiscard]] const SnapshotCoordinator& snapshots() const { return *snapshots_; }
   [[nodiscard]] const Scrubs& scrubs() const { return *scrubs_; }
+  [[nodiscard]] Upgrades& upgrades() const { return *upgrades_; }
   // Returns a job that waits to begin. The caller stores it under job_key().
   [[nodiscard]] jobs::Job make_job(const std::string& id, jobs::Kind kind) const;
   // Returns the current step and the progress of a job that has not ended.
@@ -141,6 +144,7 @@ class JobCoordinator final : public Controller {
   const std::unique_ptr<BackupCoordinator> backups_;
   const std::unique_ptr<Scrubs> scrubs_;
   const std::unique_ptr<SnapshotCoordinator> snapshots_;
+  const std::unique_ptr<Upgrades> upgrades_;
   JobRecords records_;
   std::map<std::string, Tracked> tasks_;
   std::map<std::string, Live> live_;

@@ -26,6 +26,8 @@ class FakeCluster : ElectionView, PeerSender, CatalogWriter, EventSink, LeaderOb
  private:
   [[nodiscard]] bool may_act() const override { return leader_lease_; }
   [[nodiscard]] std::vector<HostFacts> usable_hosts() const override { return hosts_; }
+  [[nodiscard]] std::vector<HostFacts> all_hosts() const override { return hosts_; }
+  [[nodiscard]] election::Members members() const override { return {}; }
   [[nodiscard]] std::uint64_t lease_epoch(HostId host) const override {
     return without_lease_.contains(host) ? 0 : 1;
   }

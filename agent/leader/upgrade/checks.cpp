@@ -1,0 +1,311 @@
+#include "agent/leader/upgrade/checks.hpp"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+#include "agent/leader/drain_view.hpp"
+#include "manifests/join.hpp"
+#include "monitor/status/status.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/reconciler/snapshots/copies.hpp"
+#include "resources/storage/records.hpp"
+
+namespace cierzo::upgrade {
+namespace {
+
+// The planner retries forever if a VM has no other way to leave.
+constexpr int failed_migrations_max = 3;
+
+std::string with_reason(const std::string& text, const std::string& reason) {
+  return reason.empty() ? text : text + ": " + reason;
+}
+
+// Returns why the host's vote cannot be counted on; usually empty.
+std::string absence_of(const Host& host) {
+  if (host.state != HostState::online) return host.name + " is " + to_string(host.state);
+  if (host.is_stopping) return host.name + " is shutting down";
+  if (host.report && host.report->is_rebooting()) return host.name + " is about to reboot";
+  return host.report ? "" : host.name + " does not answer";
+}
+
+void check_quorum(const Facts& facts, const Host& host, Findings& found) {
+  std::set<HostId> staying;
+  std::vector<std::string> absent;
+  for (const Host& other : facts.hosts) {
+    if (other.id == host.id) continue;
+    const std::string absence = absence_of(other);
+    if (absence.empty()) staying.insert(other.id);
+    if (!absence.empty() && facts.members.is_voter(other.id)) absent.push_back(absence);
+  }
+  if (facts.members.has_quorum([&](HostId id) { return staying.contains(id); })) return;
+  found.obstacles.push_back("the cluster would lose quorum without " + host.name +
+                            (absent.empty() ? "; it needs three voters, such as with a witness"
+                                            : ", because " + manifests::join(absent, " and ")));
+}
+
+// Checks everything but the VMs and the disks.
+Findings check_hosts(const Facts& facts, const Host& host) {
+  Findings found;
+  if (std::string fault = host_fault(facts, host); !fault.empty()) found.obstacles.push_back(fault);
+  check_quorum(facts, host, found);
+  const bool has_cause = !found.obstacles.empty();
+  for (const Host& other : facts.hosts) {
+    // The planner may still count on the disks of a host that has only just failed.
+    const bool is_settled = other.state == HostState::lost || other.state == HostState::stopped;
+    if (!has_cause && !is_settled && !absence_of(other).empty())
+      found.obstacles.push_back(absence_of(other));
+    if (other.report && other.report->is_running()) {
+      found.obstacles.push_back("the upgrade program of job " + other.report->job() +
+                                " still runs on " + other.name);
+    }
+  }
+  const HostView* view = find_by(facts.cluster.hosts, &HostView::id, host.id);
+  if (view && view->maintenance) found.obstacles.push_back(host.name + " is in maintenance");
+  if (facts.cluster.maintenance) found.obstacles.emplace_back("the cluster is in maintenance");
+  if (facts.cluster.shutting_down) found.obstacles.emplace_back("the cluster is shutting down");
+  return found;
+}
+
+// True for a row that a drain would wait for without end.
+bool is_stuck(const StateIndex& index, const Plan& planned, const api::EvacuationRow& row) {
+  const InstanceName name{row.instance()};
+  if (row.live() && row.state() == api::Evacuation::waiting) {
+    const Observed* vm = index.may_run(name);
+    return vm && vm->leave.failure.count >= failed_migrations_max;
+  }
+  const Blocked* blocked = find_by(planned.blocked, &Blocked::instance, name);
+  return row.state() == api::Evacuation::in_progress && blocked && !blocked->waiting &&
+         !find_by(planned.leaving, &Leaving::instance, name);
+}
+
+// The host must be drained in `cluster`. Returns the view that the findings come from.
+api::DrainView check_drain(const ClusterState& cluster, const Plan& planned, const Host& host,
+                           Findings& found) {
+  const StateIndex index(cluster);
+  api::DrainView view = drain_view(cluster, planned, host.id);
+  for (const api::EvacuationRow& row : view.instances()) {
+    const std::string& name = row.instance();
+    const bool leaves = find_by(planned.leaving, &Leaving::instance, InstanceName{name}) != nullptr;
+    if (leaves) ++found.vms;
+    if (row.state() == api::Evacuation::blocked || is_stuck(index, planned, row)) {
+      found.obstacles.push_back(
+          with_reason(name + " cannot leave " + host.name, row.reason()) +
+          (row.loses_disk() ? "; stop it, or pass --new-disks if it is stateless" : ""));
+    } else if (row.state() == api::Evacuation::disk_only) {
+      found.warnings.push_back(name + " is stopped, and its disk stays on " + host.name);
+    } else if (row.state() == api::Evacuation::replica_only) {
+      found.warnings.push_back(name + " lacks its replica on " + host.name + " during a reboot");
+    } else if (row.state() == api::Evacuation::degraded) {
+      found.warnings.push_back(with_reason(name + " lacks a replica", row.reason()));
+    } else {
+      found.waits.push_back(with_reason(name, row.reason()));
+      if (!leaves || row.live()) continue;
+      found.warnings.push_back(name + " cannot be live-migrated from " + host.name +
+                               ", and restarts" + (row.loses_disk() ? " on an empty disk" : ""));
+    }
+  }
+  return view;
+}
+
+std::vector<InstanceStatus> instances_to_run(const ClusterState& cluster, const Plan& planned) {
+  std::vector<InstanceStatus> found;
+  for (ResourceStatus& resource : status(cluster, planned)) {
+    const DesiredResource* desired = cluster.find_desired(resource.name);
+    for (InstanceStatus& one : resource.instances) {
+      if (desired && cluster.ensure_of(*desired, one.name) == Ensure::running &&
+          !desired->resource->temporary && !desired->surplus.contains(one.name))
+        found.push_back(std::move(one));
+    }
+  }
+  return found;
+}
+
+std::string vm_key(const InstanceStatus& one) { return "vm/" + one.name.value; }
+std::string replica_key(const InstanceStatus& one) { return "disk/" + one.name.value; }
+
+void check_vms(const std::vector<InstanceStatus>& instances, const jobs::Upgrade& upgrade,
+               Findings& found) {
+  for (const InstanceStatus& one : instances) {
+    if (one.serves || std::ranges::count(upgrade.faulty(), vm_key(one)) > 0) continue;
+    (one.is_faulty ? found.obstacles : found.waits)
+        .push_back(with_reason(one.name.value + " is not healthy", one.reason.text));
+  }
+}
+
+// A drain replaces one copy of a disk by a replica without snapshots. Returns a text for each
+// instance whose snapshots survive this host's drain, but not those of the remaining hosts.
+std::vector<std::string> find_snapshots_lost_later(const ClusterState& cluster,
+                                                   const jobs::Upgrade& upgrade, HostId host) {
+  const StateIndex index(cluster);
+  const DiskRecords records(cluster, index);
+  const auto stays = [&](const SnapshotCopy& copy) {
+    return copy.is_current() && std::count(upgrade.hosts().begin() + upgrade.done(),
+                                           upgrade.hosts().end(), copy.host->id.value) == 0;
+  };
+  std::vector<std::string> texts;
+  for (const DesiredResource& desired : cluster.desired) {
+    for (const Instance& instance : desired.instances) {
+      const auto is_eligible = [&](const HostView& other) {
+        return other.drain == HostDrain::no && pool_rank(instance, other).has_value();
+      };
+      if (cluster.ensure_of(desired, instance.name) != Ensure::running ||
+          std::ranges::count_if(cluster.hosts, is_eligible) < instance.replication.copies)
+        continue;
+      const auto copies = find_snapshot_copies(cluster, index, instance, records.of(instance));
+      const auto names = find_snapshots_on(cluster, copies, host).elsewhere_too;
+      if (names.empty() || std::ranges::any_of(copies, stays)) continue;
+      texts.push_back(instance.name.value +
+                      " leaves these snapshots behind, because all copies of its disk move: " +
+                      manifests::join(names, ", "));
+    }
+  }
+  return texts;
+}
+
+}  // namespace
+
+void Findings::add(const Findings& more) {
+  obstacles.insert(obstacles.end(), more.obstacles.begin(), more.obstacles.end());
+  waits.insert(waits.end(), more.waits.begin(), more.waits.end());
+  warnings.insert(warnings.end(), more.warnings.begin(), more.warnings.end());
+}
+
+std::vector<HostId> default_order(const Facts& facts, HostId leader, const std::string& last) {
+  std::vector<HostId> order;
+  for (const Host& host : facts.hosts) order.push_back(host.id);
+  std::ranges::stable_sort(order, {}, [&](HostId id) {
+    const Host& host = *facts.find(id.value);
+    return std::tuple(!host.is_drained, host.name == last, id == leader);
+  });
+  return order;
+}
+
+std::string host_fault(const Facts& facts, const Host& host) {
+  const HostView* view = find_by(facts.cluster.hosts, &HostView::id, host.id);
+  if (std::string absence = absence_of(host); !absence.empty() || !view) return absence;
+  if (!StateIndex::answers(*view))
+    return with_reason(host.name + " does not report its VMs", view->hypervisor_error);
+  if (!view->guard_error.empty()) return host.name + " has no guard: " + view->guard_error;
+  for (const NetworkState& network : view->network_states) {
+    if (!network.fault.empty()) return host.name + " has a network fault: " + network.fault;
+  }
+  return {};
+}
+
+Faults find_host_deficits(const ClusterState& cluster, HostId id) {
+  const HostView* view = find_by(cluster.hosts, &HostView::id, id);
+  Faults found;
+  if (!view) return found;
+  // A host omits a source while its check hangs, so the names come from all hosts.
+  for (const HostView& other : cluster.hosts) {
+    for (const auto& [source, others_identity] : other.storage) {
+      const std::string identity = value_or(view->storage, source);
+      if (identity.empty() || identity.starts_with(unavailable_identity))
+        found["host/storage/" + source] =
+            view->name + " cannot reach " + (source == pool_source ? "Ceph" : source);
+    }
+  }
+  const auto require = [&](Capability capability, const std::string& name) {
+    if (!view->supports(capability))
+      found["host/" + name] =
+          with_reason(view->name + " lacks " + name, view->problem_with(capability));
+  };
+  require(Capability::live_migration, "live migration");
+  require(Capability::replication, "replication");
+  if (!view->filter.error.empty())
+    found["host/filter"] = view->name + " lacks its packet filter: " + view->filter.error;
+  return found;
+}
+
+HostDrain drain_of(const jobs::Upgrade& upgrade) {
+  return upgrade.options().new_disks() ? HostDrain::all : HostDrain::keep_disks;
+}
+
+Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host) {
+  Findings found = check_hosts(facts, host);
+  if (!host.report) return found;
+  if (const std::string& why = host.report->program_problem(); !why.empty())
+    found.obstacles.push_back(host.name + " cannot run its upgrade program: " + why);
+  if (const std::string& why = host.report->reboot_problem();
+      !why.empty() && upgrade.options().reboot() != jobs::Upgrade::NEVER)
+    found.obstacles.push_back(host.name + " cannot reboot: " + why);
+  ClusterState then = facts.cluster;
+  HostView* view = find_by(then.hosts, &HostView::id, host.id);
+  if (!view) return found;  // It is a witness.
+  for (const std::uint32_t id : upgrade.hosts()) {
+    if (id == host.id.value) break;
+    HostView* earlier = find_by(then.hosts, &HostView::id, HostId{id});
+    if (earlier && facts.find(id)->is_drained_by_upgrade) earlier->drain = HostDrain::no;
+  }
+  if (host.is_drained && !host.is_drained_by_upgrade) {
+    found.warnings.push_back(host.name + " was drained before the upgrade, and stays drained");
+  } else {
+    view->drain = drain_of(upgrade);
+  }
+  if (!view->foreign_vms.empty()) {
+    found.warnings.push_back("a reboot of " + host.name +
+                             " stops these VMs, which Cierzo does not manage: " +
+                             manifests::join(view->foreign_vms, ", "));
+  }
+  if (view->storage.contains(pool_source))
+    found.warnings.push_back("if " + host.name +
+                             " runs Ceph daemons, its program must wait for Ceph");
+  const api::DrainView drain = check_drain(then, plan(then), host, found);
+  std::vector<std::string> lost;
+  if (!drain.snapshots_weakened().empty()) lost = find_snapshots_lost_later(then, upgrade, host.id);
+  for (const std::string& text : drain.snapshots_left_behind()) lost.push_back(text);
+  for (const std::string& text : lost) {
+    if (upgrade.options().abandon_snapshots()) {
+      found.warnings.push_back(text);
+    } else {
+      found.obstacles.push_back(text + "; delete them, or pass --abandon-snapshots");
+    }
+  }
+  for (const std::string& text : drain.snapshots_weakened()) found.warnings.push_back(text);
+  found.waits.clear();
+  return found;
+}
+
+Findings check_outage(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host) {
+  Findings found = check_hosts(facts, host);
+  const Plan planned = plan(facts.cluster);
+  check_drain(facts.cluster, planned, host, found);
+  check_vms(instances_to_run(facts.cluster, planned), upgrade, found);
+  if (!host.busy_with.empty()) found.waits.push_back("waiting for the " + host.busy_with);
+  return found;
+}
+
+Findings check_health(const Facts& facts, const jobs::Upgrade& upgrade) {
+  Findings found;
+  for (const std::uint32_t id : upgrade.hosts()) {
+    const Host* host = facts.find(id);
+    if (std::string fault = host ? host_fault(facts, *host) : ""; !fault.empty())
+      found.obstacles.push_back(std::move(fault));
+  }
+  const auto instances = instances_to_run(facts.cluster, plan(facts.cluster));
+  check_vms(instances, upgrade, found);
+  for (const InstanceStatus& one : instances) {
+    const std::string& name = one.name.value;
+    const auto& disk = one.redundancy;
+    if (!disk || disk->state == ReplicationState::in_sync) continue;
+    const std::string text = with_reason("the disk of " + name + " is not in sync", disk->reason);
+    if (disk->blocked && std::ranges::count(upgrade.faulty(), replica_key(one)) == 0)
+      found.obstacles.push_back(text);
+    if (!disk->blocked && (one.serves || disk->target != HostId{})) found.waits.push_back(text);
+  }
+  return found;
+}
+
+Faults find_instance_faults(const ClusterState& cluster) {
+  Faults found;
+  for (const InstanceStatus& one : instances_to_run(cluster, plan(cluster))) {
+    if (!one.serves) found[vm_key(one)] = one.name.value + " was not healthy";
+    const auto& disk = one.redundancy;
+    if (disk && disk->blocked && disk->state != ReplicationState::in_sync)
+      found[replica_key(one)] = one.name.value + " lacked a replica";
+  }
+  return found;
+}
+
+}  // namespace cierzo::upgrade

@@ -1,0 +1,85 @@
+// The conditions of the steps of a host upgrade. The dry run and the job use the same ones. Pure.
+// (docs/design/UPGRADES.md)
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/proto/jobs/records.hpp"
+#include "election/membership/members.hpp"
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo::upgrade {
+
+// A report counts for this long after its order was sent.
+inline constexpr Duration report_lifetime = std::chrono::seconds(2);
+
+// A member of the cluster, which may be a witness.
+struct Host {
+  HostId id;
+  std::string name;
+  HostState state = HostState::online;
+  bool is_stopping = false;  // The catalog records a shutdown of the host, or a stop of its agent.
+  bool is_drained = false;
+  bool is_drained_by_upgrade = false;  // By this job or an earlier one, and not by a user.
+  std::string busy_with{};             // Another job that has a task there: "backup 3fa9c1d2".
+  std::optional<jobs::UpgradeReport> report{};  // None unless it is within report_lifetime.
+};
+
+// Everything that an upgrade may know.
+struct Facts {
+  ClusterState cluster;
+  election::Members members;
+  std::vector<Host> hosts;  // Ordered by ID.
+
+  // Returns null unless the host is a member.
+  [[nodiscard]] const Host* find(std::uint32_t id) const {
+    return find_by(hosts, &Host::id, HostId{id});
+  }
+};
+
+// Each text is a clause that names its object. A step needs `obstacles` and `waits` to be empty.
+struct Findings {
+  std::vector<std::string> obstacles{};  // These need an administrator, if they last.
+  std::vector<std::string> waits{};      // These end by themselves, however long that takes.
+  std::vector<std::string> warnings{};
+  std::uint32_t vms = 0;  // The number of VMs that have yet to leave the host.
+
+  void add(const Findings& more);
+};
+
+// Returns all hosts in the default order: drained ones, the others, the leader, and then `last`.
+[[nodiscard]] std::vector<HostId> default_order(const Facts& facts, HostId leader,
+                                                const std::string& last);
+
+// Returns why the host is not fully in service, apart from a drain; usually empty.
+[[nodiscard]] std::string host_fault(const Facts& facts, const Host& host);
+
+// The texts of faults, by the key under which Upgrade.faulty lists those that are tolerated.
+using Faults = std::map<std::string, std::string>;
+
+// Returns the storage and the features that the host lacks, as "host/...". It may never have had
+// them.
+[[nodiscard]] Faults find_host_deficits(const ClusterState& cluster, HostId id);
+
+// Returns how the upgrade drains a host.
+[[nodiscard]] HostDrain drain_of(const jobs::Upgrade& upgrade);
+
+// Checks whether the host could be drained and upgraded, once those before it are undrained. It has
+// no `waits`. This and the following functions each compute a plan.
+[[nodiscard]] Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host);
+
+// Checks whether the drained host can go down now, without a VM, quorum or the only copy of a disk.
+// The VMs must serve too. This and the next check tolerate the faults in Upgrade.faulty.
+[[nodiscard]] Findings check_outage(const Facts& facts, const jobs::Upgrade& upgrade,
+                                    const Host& host);
+
+// Checks that the upgrade's hosts are in service, that the VMs serve, and that their disks are in
+// sync.
+[[nodiscard]] Findings check_health(const Facts& facts, const jobs::Upgrade& upgrade);
+
+// Returns the instances that do not serve, as "vm/NAME", or cannot get a replica, as "disk/NAME".
+[[nodiscard]] Faults find_instance_faults(const ClusterState& cluster);
+
+}  // namespace cierzo::upgrade

@@ -1,0 +1,123 @@
+#include "agent/leader/upgrade/upgrades.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/proto/codec.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr const char* upgrade_mark_prefix = "upgrade-drain/";
+constexpr Duration upgrade_round_interval = std::chrono::milliseconds(250);
+
+// A scrub can take days, and is repeated by itself, so it does not count.
+std::string describe_job_on(const JobRecords& records, HostId host) {
+  for (const auto& [id, job] : records) {
+    const auto is_there = [&](const auto& part) { return part.host() == host.value; };
+    if (!has_ended(job.state()) && !job.has_scrub() && std::ranges::any_of(job.parts(), is_there))
+      return kind_name(job.kind()) + " " + id;
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string upgrade_mark_key(HostId host) {
+  return upgrade_mark_prefix + std::to_string(host.value);
+}
+
+const jobs::Job* find_open_upgrade(const JobRecords& records) {
+  for (const auto& [id, job] : records) {
+    if (job.has_upgrade() && !has_ended(job.state())) return &job;
+  }
+  return nullptr;
+}
+
+void Upgrades::catalog_changed(const election::Catalog& catalog) {
+  marks_.clear();
+  for (const CatalogEntry& entry : entries_under(catalog, upgrade_mark_prefix))
+    marks_[upgrade_mark_prefix + entry.name] = entry.value;
+}
+
+std::string Upgrades::describe_unfinished(const JobRecords& records, HostId host) const {
+  const std::string* id = find_value(marks_, upgrade_mark_key(host));
+  const jobs::Job* open = find_open_upgrade(records);
+  if (!id || (open && open->id() == *id) || !deps_.desired.maintenance().drained.contains(host))
+    return {};
+  const jobs::Job* job = find_value(records, *id);
+  return "its upgrade has stopped" + (job ? ": " + job->message() : "");
+}
+
+void Upgrades::received(HostId from, const jobs::UpgradeReport& report) {
+  const bool is_plausible = report.sent_at() <= deps_.executor.now() / std::chrono::milliseconds(1);
+  const jobs::UpgradeReport* known = find_value(reports_, from);
+  if (is_plausible && report.sent_at() >= (known ? known->sent_at() : 0)) reports_[from] = report;
+}
+
+upgrade::Facts Upgrades::collect_facts(const JobRecords& records) const {
+  upgrade::Facts facts{deps_.cluster(), deps_.election->members(), {}};
+  const HostMaintenance& stored = deps_.desired.maintenance();
+  for (const HostFacts& member : deps_.election->all_hosts()) {
+    upgrade::Host host{member.id, member.name, member.state};
+    host.is_stopping =
+        stored.shutdowns.contains(host.id) || deps_.election->is_recorded_stopped(host.id);
+    host.is_drained = stored.drained.contains(host.id);
+    host.is_drained_by_upgrade = host.is_drained && marks_.contains(upgrade_mark_key(host.id));
+    host.busy_with = describe_job_on(records, host.id);
+    const jobs::UpgradeReport* report = find_value(reports_, host.id);
+    const Time oldest = facts.cluster.now - upgrade::report_lifetime;
+    if (report && std::chrono::milliseconds(report->sent_at()) >= oldest) host.report = *report;
+    facts.hosts.push_back(std::move(host));
+  }
+  return facts;
+}
+
+void Upgrades::send_orders(const jobs::Job& job, const upgrade::Decision& decision) const {
+  jobs::Message message;
+  jobs::UpgradeOrder& order = *message.mutable_upgrade_order();
+  order.set_job(job.id());
+  order.set_boot(job.upgrade().boot());
+  order.set_sent_at(deps_.executor.now() / std::chrono::milliseconds(1));
+  for (const HostFacts& host : deps_.election->all_hosts()) {
+    order.set_action(host.id == decision.host ? decision.action : jobs::UpgradeOrder::INSPECT);
+    deps_.peers.send(host.id, JobMessage{message.SerializeAsString()});
+  }
+}
+
+void Upgrades::advance(JobRound& round) {
+  auto obsolete = marks_;
+  for (const auto& [host, drain] : deps_.desired.maintenance().drained)
+    obsolete.erase(upgrade_mark_key(host));
+  for (const auto& [key, id] : obsolete) round.changes[key] = std::nullopt;
+  if (const jobs::Job* job = find_open_upgrade(round.coordinator.records())) follow(round, *job);
+}
+
+void Upgrades::follow(JobRound& round, const jobs::Job& job) {
+  if (deps_.executor.now() < next_round_) return;
+  next_round_ = deps_.executor.now() + upgrade_round_interval;
+  if (std::exchange(timed_job_, job.id()) != job.id()) timers_ = {};
+  const std::string canceled = job.cluster() == deps_.cluster_id
+                                   ? round.coordinator.cancel_reason(job)
+                                   : "the cluster was recovered";
+  const upgrade::Facts facts = collect_facts(round.jobs);
+  upgrade::Decision decision = upgrade::decide(facts, job, canceled, timers_);
+  round.coordinator.live(job).note = decision.note;
+  round.coordinator.live(job).progress = decision.progress;
+  if (deps_.may_act()) send_orders(job, decision);  // The plans may have outlasted the lease.
+  if (decision.drain == HostDrain::no) {
+    round.changes[drain_key(decision.host)] = std::nullopt;
+  } else if (decision.drain) {
+    round.changes[drain_key(decision.host)] = encode_drain(*decision.drain);
+    round.changes[upgrade_mark_key(decision.host)] = job.id();
+  }
+  if (!decision.job) return;
+  jobs::Job& next = *decision.job;
+  if (next.started_at() == 0) next.set_started_at(deps_.wall_seconds());
+  if (next.output().end() > job.output().end())
+    deps_.events.add("job", facts.members.name(decision.host), "upgrade of " + decision.note);
+  if (!has_ended(next.state())) return round.put(next);
+  round.finish(next, next.state(), next.message());
+}
+
+}  // namespace cierzo

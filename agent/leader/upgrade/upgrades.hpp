@@ -1,0 +1,46 @@
+// The leader's part of host upgrades: it collects the facts, and carries out the decisions of
+// steps.hpp. Main loop only. (docs/design/UPGRADES.md)
+#pragma once
+#include <map>
+#include <string>
+
+#include "agent/leader/jobs/coordinator.hpp"
+#include "agent/leader/upgrade/steps.hpp"
+
+namespace cierzo {
+
+class Upgrades {
+ public:
+  explicit Upgrades(const JobDependencies& dependencies) : deps_(dependencies) {}
+
+  void catalog_changed(const election::Catalog& catalog);
+  void received(HostId from, const jobs::UpgradeReport& report);
+  void advance(JobRound& round);
+
+  // Asks every host for a report. `job` and `decision` are empty for a dry run.
+  void send_orders(const jobs::Job& job = {}, const upgrade::Decision& decision = {}) const;
+  // Returns the present state, with the reports that have arrived lately.
+  [[nodiscard]] upgrade::Facts collect_facts(const JobRecords& records) const;
+  // Returns a reason for the status if a failed upgrade has left the host drained; usually empty.
+  [[nodiscard]] std::string describe_unfinished(const JobRecords& records, HostId host) const;
+  // Returns the value for Job.cluster.
+  [[nodiscard]] const std::string& cluster_id() const { return deps_.cluster_id; }
+
+ private:
+  void follow(JobRound& round, const jobs::Job& job);
+
+  const JobDependencies& deps_;
+  std::map<std::string, std::string> marks_;  // The ID of a job, by upgrade_mark_key().
+  Time next_round_{};  // A round costs plans, so a burst of commits must not cause one each.
+  std::map<HostId, jobs::UpgradeReport> reports_;
+  std::string timed_job_;  // The ID of the job that `timers_` belong to.
+  upgrade::Timers timers_;
+};
+
+// Returns the key of the entry that marks the host's drain as made by an upgrade.
+[[nodiscard]] std::string upgrade_mark_key(HostId host);
+
+// Returns the upgrade that has not ended, or null. There is at most one.
+[[nodiscard]] const jobs::Job* find_open_upgrade(const JobRecords& records);
+
+}  // namespace cierzo
