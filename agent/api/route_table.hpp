@@ -79,6 +79,7 @@ void exec_in_guest(const Call&, const ExecRequest&);
 void read_guest_logs(const Call&, const LogsRequest&);
 void use_console(const Call&, const ConsoleRequest&);
 std::optional<InstanceHost> locate_running_vm(const Call&, Leader&);
+std::optional<InstanceHost> locate_console(const Call&, Leader&);
 std::optional<InstanceHost> locate_vm_or_disk(const Call&, Leader&);
 
 // disks.cpp
@@ -305,7 +306,7 @@ inline constexpr Route route_table[] = {
      locate_vm_or_disk},
     {"POST", "/v1/instances/{instance}/console", "Use the serial console or VNC.", Role::operating,
      ServedBy::instance_host, Mutates::yes, adapt<use_console, Body::optional>, Query::none,
-     locate_running_vm},
+     locate_console},
     {"GET", "/v1/disks", "List retained disks.", Role::reader, ServedBy::leader, Mutates::no,
      adapt<list_disks>},
     {"POST", "/v1/disks/restore", "Restore a retained disk.", Role::operating, ServedBy::leader,

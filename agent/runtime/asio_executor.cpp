@@ -48,6 +48,8 @@ struct AsioExecutor::State {
       return planning ? *planning : planning.emplace(planning_threads);
     if (strand.starts_with("cloud ")) return clouds ? *clouds : clouds.emplace(cloud_threads);
     if (strand.starts_with("login ")) return logins ? *logins : logins.emplace(login_threads);
+    if (strand.starts_with("console "))  // Typing must not wait for VMs that are starting.
+      return consoles ? *consoles : consoles.emplace(console_threads);
     if (strand.starts_with("notify "))
       return notifications ? *notifications : notifications.emplace(notify_threads);
     if (strand.starts_with("usage ")) return usage ? *usage : usage.emplace(usage_threads);
@@ -89,7 +91,8 @@ struct AsioExecutor::State {
   std::map<std::string, Strand> strands;
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
-  std::optional<asio::thread_pool> clouds, logins, planning, snapshots, notifications, usage;
+  std::optional<asio::thread_pool> clouds, consoles, logins, planning, snapshots, notifications,
+      usage;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -101,6 +104,7 @@ AsioExecutor::~AsioExecutor() {
     pool->join();
   if (s.clouds) s.clouds->join();
   if (s.logins) s.logins->join();
+  if (s.consoles) s.consoles->join();
   if (s.notifications) s.notifications->join();
   if (s.planning) s.planning->join();
   if (s.snapshots) s.snapshots->join();

@@ -19,9 +19,9 @@ namespace cierzo {
 // each for hashing, writing and reading. Of the threads for usage figures, at most two wait for
 // libvirtd, which still leaves it a worker for the poll, and two for files.
 inline constexpr unsigned pool_threads = 8, guest_threads = 8, fence_threads = 2, hook_threads = 2,
-                          image_threads = 3, storage_threads = 4, cloud_threads = 8,
-                          planning_threads = 3, snapshot_threads = 4, notify_threads = 10,
-                          usage_threads = 5, login_threads = 4;
+                          image_threads = 3, storage_threads = 4, console_threads = 4,
+                          cloud_threads = 8, planning_threads = 3, snapshot_threads = 4,
+                          notify_threads = 10, usage_threads = 5, login_threads = 4;
 
 class AsioExecutor : public Executor {
  public:

@@ -25,6 +25,10 @@ constexpr Duration console_deadline = 8s;  // For one hypervisor call.
 constexpr Duration console_poll = 20ms;    // How often to check for new output.
 constexpr Duration console_wait = 200ms;   // How long a request waits for output.
 constexpr Duration vnc_wait = 40ms;        // The same; the pointer cannot move meanwhile.
+constexpr Duration console_long_wait = 2s;  // The same for ConsoleRequest.long_poll.
+// A console without data for `console_quiet` is checked less often.
+constexpr Duration console_quiet = 5s, console_quiet_poll = 100ms;
+constexpr int status_locked = 423;
 constexpr Duration vnc_idle = 5s;
 constexpr Duration console_idle = 30s;  // An idle session is closed after this time.
 
@@ -228,61 +232,80 @@ void GuestSessions::console(const InstanceName& instance, const api::ConsoleRequ
     return answer(api::refused(cloud_console_text, {},
                                "use: agentctl exec " + name.vm.value + " -- COMMAND"));
   }
-  if (request.session().empty()) return open_console(name, request.force(), answer);
+  if (request.session().empty()) return open_console(name, request, answer);
   if (!is_open(name, request.session())) return answer(session_lost(name));
   sessions_.at(name).last_request = executor_.now();
   if (!request.close()) {
-    const Time until = executor_.now() + (name.is_vnc ? vnc_wait : console_wait);
+    const Duration wait = request.long_poll() ? console_long_wait
+                          : name.is_vnc       ? vnc_wait
+                                              : console_wait;
+    const auto until = request.input_only() ? std::nullopt : std::optional(executor_.now() + wait);
     return relay(name, request.session(), request.input(), until, answer);
   }
   close_console(name);
   answer(console_response(request.session(), host_, {}));
 }
 
-void GuestSessions::open_console(const ConsoleName& name, bool take, const api::Answer& answer) {
+void GuestSessions::open_console(const ConsoleName& name, const api::ConsoleRequest& request,
+                                 const api::Answer& answer) {
+  const auto current = sessions_.find(name);
+  const bool is_used = current != sessions_.end();
+  const bool take = request.force() || (is_used && !request.client().empty() &&
+                                        request.client() == current->second.client);
+  // The old session ends first, or its pending request would read the output of the new one.
+  if (take && is_used) close_console(name);
   offload<Outcome>(
       executor_, console_strand(name.vm), console_deadline,
       [consoles = consoles_, name, take] {
         return consoles ? consoles->open(name, take) : no_consoles;
       },
-      [this, name, answer](std::optional<Outcome> outcome) {
+      [this, name, client = request.client(), answer](std::optional<Outcome> outcome) {
         if (!outcome)
           return answer(api::refused("the hypervisor of " + host_ + " is not responding", {}));
         if (!outcome->ok()) {
           const bool taken = outcome->kind == FailureKind::already_exists;
           const std::string hint = "take it over: agentctl console --force " + name.vm.value +
                                    (name.is_vnc ? " --vnc SOCKET" : "");
-          return answer(api::refused(outcome->text, {}, taken ? hint : ""));
+          return answer(taken ? api::failure(status_locked, outcome->text, hint)
+                              : api::refused(outcome->text, {}));
         }
         const std::string id = random_id_();
-        sessions_[name] = {id, executor_.now()};
+        sessions_[name] = {id, client, executor_.now(), executor_.now()};
         close_idle(name, id);
         answer(console_response(id, host_, {}));
       });
 }
 
 void GuestSessions::relay(const ConsoleName& name, const std::string& session,
-                          const std::string& input, Time until, const api::Answer& answer) {
+                          const std::string& input, std::optional<Time> until,
+                          const api::Answer& answer) {
   struct Written {
     Outcome outcome;
     std::string output;
   };
   offload<Written>(
       executor_, console_strand(name.vm), console_deadline,
-      [consoles = consoles_, name, input] {
+      [consoles = consoles_, name, input, reads = until.has_value()] {
         Written result;
-        result.outcome = consoles->exchange(name, input, result.output);
+        result.outcome = consoles->exchange(name, input, reads ? &result.output : nullptr);
         return result;
       },
-      [this, name, session, until, answer](std::optional<Written> result) {
+      [this, name, session, until, has_input = !input.empty(),
+       answer](std::optional<Written> result) {
         if (!result)
           return answer(api::refused("the console of " + name.vm.value + " is not responding", {}));
         if (!result->outcome.ok()) return answer(api::refused(result->outcome.text, {}));
-        if (result->output.empty() && executor_.now() < until) {
-          return executor_.after(console_poll, [this, name, session, until, answer] {
-            if (!is_open(name, session)) return answer(session_lost(name));
-            relay(name, session, {}, until, answer);
-          });
+        if (!is_open(name, session)) return answer(session_lost(name));
+        const Time now = executor_.now();
+        Time& last_data = sessions_.at(name).last_data;
+        if (has_input || !result->output.empty()) last_data = now;
+        if (result->output.empty() && until && now < *until) {
+          const Duration poll = now - last_data < console_quiet ? console_poll : console_quiet_poll;
+          return executor_.after(std::min(poll, *until - now),
+                                 [this, name, session, until, answer] {
+                                   if (!is_open(name, session)) return answer(session_lost(name));
+                                   relay(name, session, {}, until, answer);
+                                 });
         }
         answer(console_response(session, host_, std::move(result->output)));
       });

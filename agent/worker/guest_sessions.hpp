@@ -39,13 +39,17 @@ class GuestSessions {
   // One client's console session. Each request is answered as soon as there is output.
   struct Session {
     std::string id;
+    std::string client;  // ConsoleRequest.client
     Time last_request{};
+    Time last_data{};  // In either direction.
   };
 
   void script_logs(const api::LogsRequest& request, api::LogsView view, const api::Answer& answer);
-  void open_console(const ConsoleName& name, bool take, const api::Answer& answer);
+  void open_console(const ConsoleName& name, const api::ConsoleRequest& request,
+                    const api::Answer& answer);
+  // Without `until`, it only writes the input.
   void relay(const ConsoleName& name, const std::string& session, const std::string& input,
-             Time until, const api::Answer& answer);
+             std::optional<Time> until, const api::Answer& answer);
   void close_console(const ConsoleName& name);
   [[nodiscard]] bool is_open(const ConsoleName& name, const std::string& session) const;
   void close_idle(const ConsoleName& name, const std::string& session);

@@ -36,9 +36,10 @@ class Console {
                                              std::optional<std::uint64_t> from) = 0;
   // Opens the console for one user at a time. With `take`, the current user loses it.
   [[nodiscard]] virtual Outcome open(const ConsoleName& console, bool take) = 0;
-  // Types `input` and gets the new output, without waiting. Fails when the console is closed.
+  // Types `input` and gets the new output, without waiting. A null `output` leaves it for the next
+  // call. Fails when the console is closed.
   [[nodiscard]] virtual Outcome exchange(const ConsoleName& console, const std::string& input,
-                                         std::string& output) = 0;
+                                         std::string* output) = 0;
   virtual void close(const ConsoleName& console) = 0;
 };
 

@@ -67,6 +67,19 @@ std::optional<InstanceHost> locate_running_vm(const Call& call, Leader& leader) 
   return locate(call, leader, true);
 }
 
+// locate() makes a plan, which is too much work for each keystroke. A wrong host does no harm,
+// because a host accepts only its own session of that instance.
+std::optional<InstanceHost> locate_console(const Call& call, Leader& leader) {
+  const auto request = read_body<ConsoleRequest>(call, Body::optional);
+  if (!request) return std::nullopt;
+  if (!request->session().empty()) {
+    for (const HostFacts& host : call.cluster.hosts()) {
+      if (host.name == request->host()) return InstanceHost{call.target.name, host};
+    }
+  }
+  return locate(call, leader, true);
+}
+
 std::optional<InstanceHost> locate_vm_or_disk(const Call& call, Leader& leader) {
   return locate(call, leader, false);
 }

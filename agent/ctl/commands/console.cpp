@@ -71,10 +71,11 @@ std::optional<Refusal> exchange_data(Context& context, const std::string& path,
 
 // Relays input and output until Ctrl-] is pressed or a request fails permanently.
 std::optional<Refusal> relay_console(Context& context, const std::string& path,
-                                     const std::string& session) {
+                                     const api::ConsoleView& opened) {
   const RawTerminal raw;
   api::ConsoleRequest request;
-  request.set_session(session);
+  request.set_session(opened.session());
+  request.set_host(opened.host());
   std::string& keys = *request.mutable_input();
   auto last_answer = std::chrono::steady_clock::now();
   while (true) {
@@ -118,7 +119,7 @@ int run_console(Context& context, const ConsoleOptions& given) {
   const auto view = api_post<api::ConsoleView>(context, path, request);
   context.err << "connected to " << options.name << " on " << view.host()
               << "; press Enter for a prompt, Ctrl-] to disconnect\n";
-  const auto refusal = relay_console(context, path, view.session());
+  const auto refusal = relay_console(context, path, view);
   context.err << "\n";
   return refusal ? fail(context, *refusal) : exit_done;
 }

@@ -32,6 +32,7 @@ class VncSession {
     const auto view = api_post<api::ConsoleView>(context_, path_, request_);
     request_.set_force(false);
     request_.set_session(view.session());
+    request_.set_host(view.host());
     host = view.host();
   }
   VncSession(const VncSession&) = delete;

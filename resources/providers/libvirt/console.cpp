@@ -71,7 +71,7 @@ Outcome LibvirtConsole::open(const ConsoleName& console, bool take) {
 }
 
 Outcome LibvirtConsole::exchange(const ConsoleName& console, const std::string& input,
-                                 std::string& output) {
+                                 std::string* output) {
   const InstanceName& name = console.vm;
   const std::lock_guard guard(mutex_);
   const auto found = open_.find(console);
@@ -89,14 +89,14 @@ Outcome LibvirtConsole::exchange(const ConsoleName& console, const std::string& 
     if (sent > 0) device.unsent.erase(0, static_cast<std::size_t>(sent));
   }
   std::array<char, 16 * 1024> part;
-  while (output.size() < console_part_max) {
+  while (output != nullptr && output->size() < console_part_max) {
     const ssize_t got = ::read(device.fd.get(), part.data(), part.size());
     if (got > 0) {
-      output.append(part.data(), static_cast<std::size_t>(got));
+      output->append(part.data(), static_cast<std::size_t>(got));
       continue;
     }
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return {};
-    if (!output.empty()) return {};  // The next call reports the end.
+    if (!output->empty()) return {};  // The next call reports the end.
     open_.erase(found);
     return {FailureKind::not_found,
             name.value + (console.is_vnc ? " has closed the connection" : " has stopped")};

@@ -25,7 +25,7 @@ class LibvirtConsole : public Console {
   ConsoleText read_log(const InstanceName& name, std::optional<std::uint64_t> from) override;
   Outcome open(const ConsoleName& console, bool take) override;
   Outcome exchange(const ConsoleName& console, const std::string& input,
-                   std::string& output) override;
+                   std::string* output) override;
   void close(const ConsoleName& console) override;
 
  private:

@@ -139,7 +139,7 @@ TEST_F(GuestsTest, AConsoleIsExclusiveUntilTakenOver) {
                 .output(),
             "ls\r");
   const auto refused = call({});
-  EXPECT_EQ(refused.status, 409);
+  EXPECT_EQ(refused.status, 423);
   EXPECT_NE(refused.body.find("agentctl console --force shop-app-1"), std::string::npos);
   const auto other =
       read<api::ConsoleView>(call(test::make<api::ConsoleRequest>("", "", true, false)));
@@ -149,6 +149,34 @@ TEST_F(GuestsTest, AConsoleIsExclusiveUntilTakenOver) {
   EXPECT_EQ(call({}).status, 200) << "it was closed";
   executor_.run_for(60s);
   EXPECT_EQ(call({}).status, 200) << "an idle session is closed";
+}
+
+TEST_F(GuestsTest, AClientReplacesOnlyItsOwnConsole) {
+  boot();
+  api::ConsoleRequest request;
+  request.set_client("ana");
+  EXPECT_EQ(ask(request).status, 200);
+  EXPECT_EQ(ask(request).status, 200);
+  request.set_client("ben");
+  EXPECT_EQ(ask(request).status, 423);
+}
+
+TEST_F(GuestsTest, TheEchoOfInputGoesToTheRequestThatWaitsForOutput) {
+  boot();
+  api::ConsoleRequest poll;
+  poll.set_session(read<api::ConsoleView>(ask(poll)).session());
+  api::ConsoleRequest keys = poll;
+  poll.set_long_poll(true);
+  std::string output;
+  guests_->console(app1, poll, [&](const api::ApiResponse& response) {
+    output = read<api::ConsoleView>(response).output();
+  });
+  executor_.run_for(1s);
+  keys.set_input("ls");
+  keys.set_input_only(true);
+  EXPECT_EQ(read<api::ConsoleView>(ask(keys)).output(), "");
+  executor_.run_for(200ms);
+  EXPECT_EQ(output, "ls");
 }
 
 }  // namespace

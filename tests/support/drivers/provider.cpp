@@ -651,21 +651,22 @@ Outcome FakeProvider::open(const ConsoleName& console, bool take) {
   if (call.failed()) return call.failure();
   if (find(name) == nullptr)
     return {FailureKind::not_found, "VM " + name.value + " does not exist on this host"};
-  if (!consoles_.insert(console).second && !take) {
+  if (!consoles_.try_emplace(console).second && !take) {
     return {FailureKind::already_exists, "the console of " + name.value + " is in use"};
   }
   return {};
 }
 
 Outcome FakeProvider::exchange(const ConsoleName& console, const std::string& input,
-                               std::string& output) {
+                               std::string* output) {
   const InstanceName& name = console.vm;
   const Call call(*this, "console_talk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) == nullptr || !consoles_.contains(console)) {
     return {FailureKind::not_found, "the console of " + name.value + " is closed"};
   }
-  output = input;
+  consoles_[console] += input;
+  if (output != nullptr) *output = std::exchange(consoles_[console], {});
   return {};
 }
 

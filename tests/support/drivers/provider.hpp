@@ -122,7 +122,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome open(const ConsoleName& console, bool take) override;
   // Echoes what is typed.
   [[nodiscard]] Outcome exchange(const ConsoleName& console, const std::string& input,
-                                 std::string& output) override;
+                                 std::string* output) override;
   void close(const ConsoleName& console) override;
   void listen(std::function<void(VmEvent)> listener) override;
 
@@ -320,7 +320,7 @@ class FakeProvider : public ComputeDriver,
   std::map<InstanceName, Faults> faults_;
   std::map<ScriptKey, ScriptResult> scripts_;
   std::set<InstanceName> names_taken_;
-  std::set<ConsoleName> consoles_;
+  std::map<ConsoleName, std::string> consoles_;  // The open ones, with their unread echo.
   std::uint64_t foreign_memory_kib_ = 0;
   int foreign_vcpus_ = 0;
   bool hypervisor_answers_ = true;
