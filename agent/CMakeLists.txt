@@ -48,7 +48,7 @@ cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader
   DEPENDS autoscale cluster ec2 notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
-cierzo_library(api api api/access api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
+cierzo_library(api api api/access api/console api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
   DEPENDS leader links login metrics status ui usage_service worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http images libvirt net store telemetry

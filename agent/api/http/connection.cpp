@@ -2,9 +2,11 @@
 
 #include <sys/socket.h>
 
+#include <boost/beast/websocket/rfc6455.hpp>
 #include <sstream>
 #include <utility>
 
+#include "agent/api/http/console_socket.hpp"
 #include "agent/api/http/server.hpp"
 #include "agent/ui/assets.hpp"
 
@@ -74,6 +76,7 @@ void Connection::on_header(error_code error) {
   if (error) return on_request(error);
   const std::shared_ptr<const Service> service = service_.lock();
   if (!service) return close();
+  if (service->consoles && beast::websocket::is_upgrade(parser_->get())) return upgrade(*service);
   Authorization authorized = service->authorize(caller_, web_request());
   if (auto* refusal = std::get_if<ApiResponse>(&authorized)) return refuse(std::move(*refusal));
   identity_ = std::get<Identity>(std::move(authorized));
@@ -198,6 +201,36 @@ void Connection::write(ApiResponse response, bool keep_alive, std::string_view a
                         !error && self->unread_ ? self->discard_body() : self->close();
                       });
   });
+}
+
+// A console's WebSocket stands for POST requests to its path, and is authorized like them. Its
+// credential arrives in the first message, so only the host and the origin are checked here.
+void Connection::upgrade(const Service& service) {
+  WebRequest request = web_request();
+  request.method = "POST";
+  const auto target = parse_target(request.method, request.target);
+  const auto* known = std::get_if<Target>(&target);
+  if (known == nullptr || known->route->path != "/v1/instances/{instance}/console")
+    return refuse(not_found("this path has no WebSocket", "use /v1/instances/NAME/console"));
+  const auto self = shared_from_this();
+  auto check = [self, request](const std::string& credential) mutable -> Authorization {
+    const auto current = self->service_.lock();
+    if (!current) return failure(status_unavailable, "the agent is stopping", "try again");
+    request.authorization = credential;
+    Authorization result = current->authorize(self->caller_, request);
+    if (auto* identity = std::get_if<Identity>(&result)) identity->source = self->client_;
+    return result;
+  };
+  const Authorization first = check({});
+  if (const auto* refusal = std::get_if<ApiResponse>(&first); refusal && refusal->status != 401)
+    return refuse(*refusal);
+  const auto leave_server = [self] {
+    if (const auto closed = std::exchange(self->closed_, nullptr)) closed(self);
+  };
+  active_at_ = std::chrono::steady_clock::now();
+  serve_console_socket(
+      {stream_, tls_ ? &*tls_ : nullptr, check, leave_server, [self] { self->close(); }},
+      service.consoles, parser_->get());
 }
 
 // ---- The live view: an endless response

@@ -1,5 +1,5 @@
 // One client connection of the Server. It serves one request at a time, or streams the live view
-// until either side closes. Only server.cpp uses it.
+// until either side closes. It can also become the WebSocket of a console.
 #pragma once
 #include <boost/beast/core/basic_stream.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
@@ -21,12 +21,15 @@ namespace cierzo::api {
 
 using Stream = asio::generic::stream_protocol;  // A Unix or TCP socket.
 
+struct ConsoleHub;
+
 // The state that all connections of a server share. A connection may outlive it.
 struct Service {
   Handler handler;
   std::function<Authorization(const Caller&, const WebRequest&)> authorize;
   std::shared_ptr<EventStream> feed;          // Null if there is no live view.
   std::shared_ptr<asio::ssl::context> tls{};  // Null without TLS.
+  std::shared_ptr<ConsoleHub> consoles{};     // Null if there are no WebSockets.
 };
 
 class Connection : public std::enable_shared_from_this<Connection> {
@@ -64,6 +67,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void answer(std::uint64_t request, ApiResponse response);
   // `asset` names the file of the web console that the response contains, if any.
   void write(ApiResponse response, bool keep_alive, std::string_view asset = {});
+  void upgrade(const Service& service);
   void live(EventStream& feed);
   void push(const EventStream::Text& text);
   void write_next();

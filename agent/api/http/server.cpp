@@ -262,12 +262,14 @@ Server::Server(asio::io_context& io, std::string path, Access access, Handler ha
 }
 
 Server::Server(asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
-               std::shared_ptr<EventStream> feed) {
+               std::shared_ptr<EventStream> feed, std::shared_ptr<ConsoleHub> consoles) {
   const auto refused = [access = std::move(access)](const Caller&, const WebRequest& request) {
     return authorize(access, request, wall_seconds());
   };
   state_ = std::make_shared<State>(
-      io, Service{std::move(handler), refused, std::move(feed), make_tls(place)}, address_of);
+      io,
+      Service{std::move(handler), refused, std::move(feed), make_tls(place), std::move(consoles)},
+      address_of);
   state_->factor = tcp_limit_factor;
   listen_on(state_->acceptor, place);
   state_->accept();

@@ -41,6 +41,7 @@ inline constexpr auto request_timeout = std::chrono::seconds(30);
 inline constexpr std::size_t unsent_max = 8 * 1024 * 1024;
 
 class EventStream;
+struct ConsoleHub;
 
 // A TCP address to listen on. Port 0 means any free port.
 struct TcpEndpoint {
@@ -55,9 +56,9 @@ class Server {
   // Unauthorized requests get status 403 and never reach the handler. Throws std::runtime_error if
   // another process listens there or the path is unusable.
   Server(boost::asio::io_context& io, std::string path, Access access, Handler handler);
-  // Listens on TCP. `feed` serves the live view and may be null.
+  // Listens on TCP. `feed` serves the live view and `consoles` the WebSockets. Both may be null.
   Server(boost::asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
-         std::shared_ptr<EventStream> feed);
+         std::shared_ptr<EventStream> feed, std::shared_ptr<ConsoleHub> consoles = nullptr);
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;

@@ -3,6 +3,7 @@
 #include <thread>
 #include <utility>
 
+#include "agent/api/console/relay.hpp"
 #include "agent/api/http/event_stream.hpp"
 #include "agent/api/http/request_queue.hpp"
 #include "agent/api/http/server.hpp"
@@ -108,14 +109,27 @@ struct TcpListener::State {
     if (cost > RateLimiter::cost_min) limiter.spend(steady_now(), cost);
   }
 
+  // Open consoles pace themselves, so they neither wait for the rate limit nor use it up.
+  std::shared_ptr<api::ConsoleHub> console_hub() {
+    const auto direct = [this](api::ApiRequest request, api::Answer answer) {
+      const api::Answer back = [own = std::weak_ptr(io), answer](api::ApiResponse response) {
+        if (const auto here = own.lock())
+          asio::post(*here, std::bind_front(answer, std::move(response)));
+      };
+      asio::post(main_loop, std::bind_front(main_handler, std::move(request), back));
+    };
+    return std::make_shared<api::ConsoleHub>(
+        api::ConsoleHub{queueing_handler(), direct, std::bind_front(&State::after, this)});
+  }
+
   void serve() {
     const std::string where = config.address + ":" + std::to_string(config.port);
     try {
       api::WebAccess access{config.anonymous, &tokens, config.names, &logins.sessions,
                             !config.certificate.empty()};
       const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
-      server =
-          std::make_unique<api::Server>(*io, place, std::move(access), queueing_handler(), feed);
+      server = std::make_unique<api::Server>(*io, place, std::move(access), queueing_handler(),
+                                             feed, console_hub());
       asio::post(main_loop,
                  [&shown = logins.fingerprint,
                   loaded = login::certificate_fingerprint(config.certificate)] { shown = loaded; });
