@@ -63,7 +63,7 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
              deps_.network),
       notifier_({deps_.executor, events_, config_.name, deps_.send_notification,
                  deps_.autoscale.wall_seconds, [this] { return deps_.process.random_id(); }},
-                [this] { return api_backend_.explain_no_leader(); }),
+                deps_.store, [this] { return api_backend_.explain_no_leader(); }),
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
                   {deps_.executor,
                    config_,
@@ -148,7 +148,7 @@ void Agent::start() {
   });
   deps_.network.set_members(node_.members());
   shared_.tokens = api_tokens(node_.local_view());  // Until a leader sends them.
-  shared_.notify_targets = notify_target_records(node_.local_view());
+  shared_.notify_targets = notifier_.stored_targets();
   if (!shared_.tokens.empty() || !shared_.notify_targets.empty())
     worker_.set_shared_digest("unconfirmed");
   use_shared_state();

@@ -28,6 +28,7 @@ constexpr const char* key_record = "record";  // encode_record
 constexpr const char* key_catalog_stamp = "catalog_stamp";
 constexpr const char* key_command_high_water = "command_mark";
 constexpr const char* key_last_boot = "last_boot";
+constexpr std::string_view note_prefix = "note/";
 
 constexpr const char* tables = R"(
 CREATE TABLE meta(key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -194,6 +195,11 @@ StoredState Database::read() {
                                             entries.getColumn(1).getString());
     }
     state.command_high_water = stamp_of(get(key_command_high_water));
+    SQLite::Statement meta(database_, "SELECT key, value FROM meta");
+    while (meta.executeStep()) {
+      if (const std::string key = meta.getColumn(0).getString(); key.starts_with(note_prefix))
+        state.notes[key.substr(note_prefix.size())] = meta.getColumn(1).getString();
+    }
     SQLite::Statement commands(database_, "SELECT command FROM unfinished");
     while (commands.executeStep()) {
       state.unfinished.push_back(
@@ -235,6 +241,11 @@ void Database::write(const Batch& batch) {
                       bits(id.sequence));
     // The high-water mark never falls, whatever the order of the commands. (rule 17)
     if (stamp_of(get(key_command_high_water)) < id) set(key_command_high_water, to_string(id));
+  }
+  for (const auto& [name, value] : batch.notes) {
+    const std::string key = std::string(note_prefix) + name;
+    value.empty() ? execute(database_, "DELETE FROM meta WHERE key=?", key)
+                  : set(key.c_str(), value);
   }
   for (const Stamp& id : batch.finished) {
     execute(database_, "DELETE FROM unfinished WHERE counter=? AND owner=? AND number=?",

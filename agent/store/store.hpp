@@ -2,6 +2,7 @@
 // agentd uses SQLite (sqlite_store.hpp). The simulation's store can lose unsynced writes.
 #pragma once
 #include <functional>
+#include <map>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -18,12 +19,16 @@ struct StoreError : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+// Small values that parts of the agent keep on this host, by key. An empty value is deleted.
+using Notes = std::map<std::string, std::string>;
+
 struct StoredState {
   bool created = false;   // The host had no state before this run. (rule 22)
   std::string last_boot;  // The boot ID of the previous run, or empty.
   election::Durable durable;
   Stamp command_high_water;         // No further command up to this ID is accepted. (rule 17)
   std::vector<Command> unfinished;  // Sorted by ID.
+  Notes notes{};
 };
 
 // Changes that are stored atomically.
@@ -31,6 +36,7 @@ struct Batch {
   election::Persist persist;
   std::vector<Command> received;  // Stored as unfinished; raises the high-water mark. (rule 17)
   std::vector<Stamp> finished;    // Removed from the unfinished commands.
+  Notes notes{};                  // Only those that change.
 };
 
 class Store {

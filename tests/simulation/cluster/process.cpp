@@ -79,6 +79,10 @@ void SimulatedStore::apply(const Batch& batch, StoredState& state) {
     state.command_high_water = std::max(state.command_high_water, command.id);
     state.unfinished.push_back(command);
   }
+  for (const auto& [key, value] : batch.notes) {
+    state.notes[key] = value;
+    if (value.empty()) state.notes.erase(key);
+  }
   for (const Stamp& id : batch.finished) {
     std::erase_if(state.unfinished, [&](const Command& command) { return command.id == id; });
   }
