@@ -40,6 +40,7 @@ std::string encode_ledger(const Ledger& ledger) {
     made.set_instance(instance);
     made.set_from(from);
   }
+  record.set_unnamed_failovers(ledger.unnamed_failovers);
   record.set_last_sent(ledger.last_sent);
   return record.SerializeAsString();
 }
@@ -57,6 +58,7 @@ Ledger decode_ledger(const std::string& bytes) {
   }
   for (const auto& failover : record.failovers())
     ledger.failovers[failover.instance()] = failover.from();
+  ledger.unnamed_failovers = record.unnamed_failovers();
   ledger.last_sent = record.last_sent();
   return ledger;
 }

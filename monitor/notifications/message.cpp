@@ -24,12 +24,14 @@ std::string one_line(const std::string& text) {
 }
 
 template <class Item, class ToText>
-std::string text_section(const std::string& heading, const std::vector<Item>& items, ToText text) {
-  if (items.empty()) return {};
+std::string text_section(const std::string& heading, const std::vector<Item>& items, ToText text,
+                         std::size_t unnamed = 0) {
+  if (items.empty() && unnamed == 0) return {};
   std::string out = heading + ":\n";
-  for (std::size_t i = 0; i < std::min(items.size(), listed_max); ++i)
-    out += "- " + text(items[i]) + "\n";
-  if (items.size() > listed_max) out += fmt::format("- and {} more\n", items.size() - listed_max);
+  const std::size_t listed = std::min(items.size(), listed_max);
+  for (std::size_t i = 0; i < listed; ++i) out += "- " + text(items[i]) + "\n";
+  if (const std::size_t more = items.size() - listed + unnamed; more > 0)
+    out += fmt::format("- and {} more\n", more);
   return out + "\n";
 }
 
@@ -112,18 +114,19 @@ std::string render_json(const Message& message, const Envelope& envelope) {
                        quoted(one.subject.title), one.lasted / std::chrono::seconds(1));
   });
   const std::string text = title_of(message) + "\n\n" + text_of(message, envelope);
-  return fmt::format(R"({{"kind":"{}","time":"{}","host":{},"title":{},"text":{},)"
-                     R"("problems":{},"failovers":{},"resolved":{},"open":{}}})",
-                     kind_of(message), CivilTime(envelope.time).rfc3339(), quoted(envelope.host),
-                     quoted(title_of(message)), json_string(without_chat_markup(text)), problems,
-                     failovers, resolved, message.open.size());
+  return fmt::format(
+      R"({{"kind":"{}","time":"{}","host":{},"title":{},"text":{},)"
+      R"("problems":{},"failovers":{},"failover_count":{},"resolved":{},"open":{}}})",
+      kind_of(message), CivilTime(envelope.time).rfc3339(), quoted(envelope.host),
+      quoted(title_of(message)), json_string(without_chat_markup(text)), problems, failovers,
+      message.failover_count(), resolved, message.open.size());
 }
 
 }  // namespace
 
 std::string kind_of(const Message& message) {
   if (message.is_test) return "test";
-  if (!message.failovers.empty()) return "failover";
+  if (message.failover_count() > 0) return "failover";
   return message.problems.empty() ? "recovery" : "problem";
 }
 
@@ -135,8 +138,8 @@ std::string title_of(const Message& message) {
     for (const Problem& problem : message.problems) count += problem.subjects.size();
     parts.push_back(and_more(message.problems.front().subjects.front().title, count));
   }
-  if (!message.failovers.empty())
-    parts.push_back("failover of " + counted(message.failovers.size(), "VM"));
+  if (message.failover_count() > 0)
+    parts.push_back("failover of " + counted(message.failover_count(), "VM"));
   if (!message.ended.empty()) {
     parts.push_back("resolved: " +
                     and_more(message.ended.front().subject.title, message.ended.size()));
@@ -152,9 +155,12 @@ std::string text_of(const Message& message, const Envelope& envelope) {
   text += text_section("Problems", message.problems, [](const Problem& one) {
     return one_line(one.text) + (one.hint.empty() ? "" : "\n  " + one_line(one.hint));
   });
-  text += text_section("Failover", message.failovers, [](const Message::Failover& one) {
-    return one_line(one.instance + " from " + one.from + ": " + one.state);
-  });
+  text += text_section(
+      "Failover", message.failovers,
+      [](const Message::Failover& one) {
+        return one_line(one.instance + " from " + one.from + ": " + one.state);
+      },
+      message.unnamed_failovers);
   text += text_section("Resolved", message.ended, [](const Message::Ended& one) {
     return one_line(one.subject.title) + " (lasted " + format_duration(one.lasted) +
            (one.was_sent ? ")" : ", and ended before it could be sent)");

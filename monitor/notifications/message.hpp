@@ -28,6 +28,9 @@ struct Message {
   std::vector<Ended> ended{};
   std::vector<std::string> open{};  // The titles of the earlier problems that still last.
   bool is_test = false;
+  std::size_t unnamed_failovers = 0;  // As in Ledger.
+
+  [[nodiscard]] std::size_t failover_count() const { return failovers.size() + unnamed_failovers; }
 };
 
 // Who sends a message, and when.

@@ -22,7 +22,8 @@ constexpr Duration aftermath = 10min;
 constexpr Duration health_check_lag = 30s;
 constexpr Duration clear_min = 10s, clear_max = 1min, flapping_clear_max = 30min;
 constexpr Duration relapse_window = 1h;
-// Beyond this, a target that is down is not told of failovers and of problems that have ended.
+// Beyond this, a target that is down is told only the number of failovers, and nothing of problems
+// that have ended.
 constexpr std::size_t backlog_max = 4096;
 constexpr std::size_t stored_max = 400, from_bytes_max = 80;
 
@@ -34,7 +35,10 @@ Duration clear_time(Duration after, int relapses) {
 }  // namespace
 
 Tracker::Tracker(const Ledger& ledger, Moment start)
-    : failovers_(ledger.failovers), last_sent_(ledger.last_sent), observed_at_(start.now) {
+    : failovers_(ledger.failovers),
+      unnamed_failovers_(ledger.unnamed_failovers),
+      last_sent_(ledger.last_sent),
+      observed_at_(start.now) {
   for (const auto& [key, entry] : ledger.entries) {
     Track& track = tracks_[key];
     static_cast<Ledger::Entry&>(track) = entry;
@@ -57,13 +61,17 @@ Tracker::Tracker(const Ledger& ledger, Moment start)
   busy_until_ = start.now + settle_time;
 }
 
-void Tracker::add_failovers(const Failovers& failovers, Time now) {
+void Tracker::add_failovers(const Failovers& failovers, Time now, std::size_t unnamed) {
+  unnamed_failovers_ += unnamed;
   if (now >= hold_until_) outage_since_ = now;
   if (failovers_.empty()) hold_until_ = now + hold_for_boot;
   busy_until_ = now + settle_time;
   aftermath_until_ = now + aftermath;
   for (const auto& [instance, from] : failovers) {
-    if (failovers_.size() >= backlog_max) break;
+    if (failovers_.size() >= backlog_max) {
+      ++unnamed_failovers_;
+      continue;
+    }
     std::string& hosts = failovers_[instance];
     if (hosts.size() < from_bytes_max) hosts += (hosts.empty() ? "" : ", then ") + from;
   }
@@ -81,7 +89,7 @@ std::optional<Message> Tracker::observe(const Observation& observation, Duration
   if (now < std::min(hold_until_, busy_until_)) return std::nullopt;
   if (now < next_message_ && failovers_.empty()) return std::nullopt;
   Message message = compose(observation, now);
-  if (message.problems.empty() && message.failovers.empty() && message.ended.empty())
+  if (message.problems.empty() && message.failover_count() == 0 && message.ended.empty())
     return std::nullopt;
   return message;
 }
@@ -174,7 +182,7 @@ void Tracker::note_ends(Duration after, Moment moment) {
 }
 
 Message Tracker::compose(const Observation& observation, Time now) const {
-  Message message;
+  Message message{.unnamed_failovers = unnamed_failovers_};
   for (const auto& [instance, from] : failovers_) {
     const InstanceProgress* progress = find_value(observation.instances, instance);
     message.failovers.push_back({instance, from, progress ? progress->state : "deleted"});
@@ -235,6 +243,7 @@ void Tracker::delivered(const Message& message, Moment moment) {
   for (const Message::Failover& sent : message.failovers) {
     if (value_or(failovers_, sent.instance) == sent.from) failovers_.erase(sent.instance);
   }
+  unnamed_failovers_ -= std::min(unnamed_failovers_, message.unnamed_failovers);
   last_sent_ = moment.wall;
   next_message_ = moment.now + message_gap;
   ++revision_;
@@ -257,6 +266,7 @@ Ledger Tracker::ledger() const {
   for (const auto& failover : failovers_) {
     if (made.failovers.size() < stored_max) made.failovers.insert(failover);
   }
+  made.unnamed_failovers = unnamed_failovers_ + failovers_.size() - made.failovers.size();
   return made;
 }
 

@@ -34,6 +34,7 @@ struct Ledger {
   std::map<std::string, Entry> entries{};  // By Subject::key.
   Failovers failovers{};                   // Those that were not sent yet.
   std::int64_t last_sent = 0;
+  std::size_t unnamed_failovers = 0;  // The number of further ones, whose names did not fit.
 };
 
 // A reading of both clocks. Only the age of a problem that is handed over depends on `wall`.
@@ -51,11 +52,13 @@ class Tracker {
   // message that is due. It is returned again, brought up to date, until delivered() is called.
   [[nodiscard]] std::optional<Message> observe(const Observation& observation, Duration after,
                                                Moment moment);
-  void add_failovers(const Failovers& failovers, Time now);
+  // `unnamed` counts further failovers, whose names are not known.
+  void add_failovers(const Failovers& failovers, Time now, std::size_t unnamed = 0);
   // Notes that the target has accepted a message. observe() may have been called meanwhile.
   void delivered(const Message& message, Moment moment);
 
-  // Returns at most 400 problems, those of hosts first, and 400 failovers. The catalog is small.
+  // Returns at most 400 problems, those of hosts first, because the catalog is small. It names 400
+  // failovers, and counts the others.
   [[nodiscard]] Ledger ledger() const;
   [[nodiscard]] std::int64_t last_sent() const { return last_sent_; }
   // Increases whenever ledger() is worth storing again. A passing problem does not change it.
@@ -86,6 +89,7 @@ class Tracker {
 
   std::map<std::string, Track> tracks_;
   Failovers failovers_;
+  std::size_t unnamed_failovers_ = 0;
   std::int64_t last_sent_ = 0;
   std::uint64_t revision_ = 0;
   Time observed_at_{};
