@@ -51,6 +51,7 @@ void CommandDispatcher::issue(const Action& action) {
   }
   Command command;
   command.action = action;
+  command.failovers = failovers_;
   if (auto* start = std::get_if<StartVm>(&command.action.work)) {
     start->incarnation = ledger_.next_incarnation();
   } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {

@@ -42,6 +42,8 @@ class CommandDispatcher {
 
   [[nodiscard]] Incarnation next_incarnation() { return ledger_.next_incarnation(); }
   [[nodiscard]] Incarnation upcoming_incarnation() const { return ledger_.upcoming_incarnation(); }
+  // Sets Command::failovers for all further commands.
+  void attach_failovers(std::string bytes) { failovers_ = std::move(bytes); }
   [[nodiscard]] bool is_lost(HostId host) const { return lost_.contains(host); }
   // Returns whether the last plan had actions for a host that has no lease of this term yet.
   [[nodiscard]] bool awaits_lease(HostId host) const { return awaiting_lease_.contains(host); }
@@ -78,6 +80,7 @@ class CommandDispatcher {
   std::map<ActionKey, Failure> failures_;  // resources/reconciler/backoff.hpp
   // The next incarnation of each paused VM whose circuit breakers are being stored under it.
   std::map<InstanceName, Incarnation> renewed_;
+  std::string failovers_;
   std::set<HostId> lost_, awaiting_lease_, awaiting_report_;
 };
 

@@ -22,6 +22,8 @@ class Controller {
   // Adds the controller's knowledge to the planner's input, also for dry runs. The hosts and the
   // desired resources are filled in already.
   virtual void observe(ClusterState& /*cluster*/) const {}
+  // Called before the plan's commands are sent. A write would delay the plan's disk records.
+  virtual void before_dispatch(const ClusterState& /*cluster*/, const Plan& /*plan*/) {}
   // Called after the plan's commands were sent.
   virtual void after_plan(const ClusterState& /*cluster*/, const Plan& /*plan*/) {}
   // Called twice a second.

@@ -315,6 +315,7 @@ void Leader::converge() {
   observe(cluster_);
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   const Plan planned = plan(cluster_);
+  for (const auto& controller : controllers_) controller->before_dispatch(cluster_, planned);
   dispatcher_.dispatch(planned);
   for (const auto& controller : controllers_) controller->after_plan(cluster_, planned);
   auto status = cierzo::status(cluster_, planned);

@@ -132,6 +132,9 @@ class Leader {
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
   // Returns the state of each notification target, by name. Only their controller changes it.
   [[nodiscard]] std::map<std::string, notify::DeliveryStatus>& deliveries() { return deliveries_; }
+  [[nodiscard]] Term term() const { return term_; }
+  // Sets Command::failovers for all further commands.
+  void attach_failovers(std::string bytes) { dispatcher_.attach_failovers(std::move(bytes)); }
   [[nodiscard]] JobCoordinator& jobs() const { return *jobs_; }
   [[nodiscard]] BackupCoordinator& backups() const;
 

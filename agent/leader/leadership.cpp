@@ -29,10 +29,11 @@ void Leadership::begin(Term term) {
   leader_->add(make_outage_controller(context_, *leader_));
   leader_->add(make_voter_promotion_controller(context_, next_promotion_));
   leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
-  leader_->add(make_cloud_controller(context_, *leader_));
-  leader_->add(make_lab_expiry_controller(context_, *leader_));
+  // A failover into a cloud has no command, so its record must precede that of its launch.
   if (context_.notify.outlet != nullptr)
     leader_->add(make_notification_controller(context_, *leader_));
+  leader_->add(make_cloud_controller(context_, *leader_));
+  leader_->add(make_lab_expiry_controller(context_, *leader_));
   leader_->start(context_.node.committed());
 }
 

@@ -54,9 +54,9 @@ void Notifier::set_targets(const std::vector<Target>& targets,
   }
 }
 
-void Notifier::add_failovers(const Failovers& failovers) {
+void Notifier::add_failovers(const Failovers& failovers, std::size_t unnamed) {
   for (auto& [name, channel] : channels_)
-    channel.tracker.add_failovers(failovers, outlet_.executor.now());
+    channel.tracker.add_failovers(failovers, outlet_.executor.now(), unnamed);
 }
 
 void Notifier::observe(const Observation& observation) {

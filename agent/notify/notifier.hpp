@@ -52,7 +52,7 @@ class Notifier {
                    const std::function<Ledger(const std::string&)>& stored);
   // Passes the observation to each tracker, and sends the messages that are due.
   void observe(const Observation& observation);
-  void add_failovers(const Failovers& failovers);
+  void add_failovers(const Failovers& failovers, std::size_t unnamed);
 
   [[nodiscard]] const std::map<std::string, Channel>& channels() const { return channels_; }
 

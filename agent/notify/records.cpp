@@ -3,6 +3,23 @@
 #include "agent/proto/api.pb.h"
 
 namespace cierzo::notify {
+namespace {
+
+void write_failovers(const Failovers& failovers, auto& record) {
+  for (const auto& [instance, from] : failovers) {
+    api::NotifyLedger::Failover& made = *record.add_failovers();
+    made.set_instance(instance);
+    made.set_from(from);
+  }
+}
+
+Failovers read_failovers(const auto& record) {
+  Failovers failovers;
+  for (const auto& one : record.failovers()) failovers[one.instance()] = one.from();
+  return failovers;
+}
+
+}  // namespace
 
 Target target_of(const api::NotifyTargetRequest& request) {
   Target target{
@@ -35,11 +52,7 @@ std::string encode_ledger(const Ledger& ledger) {
     made.set_outage(entry.is_outage);
     made.set_ended(entry.ended);
   }
-  for (const auto& [instance, from] : ledger.failovers) {
-    api::NotifyLedger::Failover& made = *record.add_failovers();
-    made.set_instance(instance);
-    made.set_from(from);
-  }
+  write_failovers(ledger.failovers, record);
   record.set_unnamed_failovers(ledger.unnamed_failovers);
   record.set_last_sent(ledger.last_sent);
   return record.SerializeAsString();
@@ -56,11 +69,34 @@ Ledger decode_ledger(const std::string& bytes) {
     ledger.entries[entry.key()] = {entry.title(), entry.began(), phase, entry.outage(),
                                    entry.ended()};
   }
-  for (const auto& failover : record.failovers())
-    ledger.failovers[failover.instance()] = failover.from();
+  ledger.failovers = read_failovers(record);
   ledger.unnamed_failovers = record.unnamed_failovers();
   ledger.last_sent = record.last_sent();
   return ledger;
+}
+
+std::string encode_journal(const std::vector<JournalEntry>& entries) {
+  api::FailoverEntries record;
+  for (const JournalEntry& entry : entries) {
+    api::FailoverEntries::Entry& made = *record.add_entries();
+    made.set_term(entry.id.term.counter);
+    made.set_leader(entry.id.term.owner.value);
+    made.set_sequence(entry.id.sequence);
+    write_failovers(entry.failovers, made);
+    made.set_unnamed(entry.unnamed);
+  }
+  return record.SerializeAsString();
+}
+
+std::vector<JournalEntry> decode_journal(const std::string& bytes) {
+  std::vector<JournalEntry> entries;
+  api::FailoverEntries record;
+  if (!record.ParseFromString(bytes)) return entries;
+  for (const api::FailoverEntries::Entry& one : record.entries()) {
+    const Stamp id{{one.term(), HostId{one.leader()}}, one.sequence()};
+    entries.push_back({id, read_failovers(one), one.unnamed()});
+  }
+  return entries;
 }
 
 }  // namespace cierzo::notify

@@ -318,6 +318,7 @@ void describe(Table<Command>& table) {
   table.add("boot", &Command::boot);
   table.add("state_id", &Command::state_id);
   table.add("lease_epoch", &Command::lease_epoch);
+  table.add("failovers", &Command::failovers);
 }
 
 }  // namespace cierzo::codec

@@ -20,7 +20,7 @@ struct Hello {
   std::string software;       // "0.1.0"
   std::string process;        // Random for each start of the process.
   bool answer = false;        // This is the answer to a Hello.
-  std::uint32_t link = 0;  // The link that carried the Hello. An answer repeats the number.
+  std::uint32_t link = 0;     // The link that carried the Hello. An answer repeats the number.
 };
 
 // A link that does not connect the reporting host with `host`, although another link does.
@@ -53,6 +53,9 @@ struct Command {
   std::string boot, state_id;
   std::uint64_t lease_epoch = 0;  // The host's lease epoch when the command was sent.
   Action action;
+  // The failovers that the catalog does not have yet; usually empty. The host stores and reports
+  // these bytes until its next command, and does not read them. (NOTIFICATIONS.md, N8)
+  std::string failovers{};
 };
 
 // Host to leader: the result of a command. It is only a hint; the next report is authoritative.
@@ -73,7 +76,7 @@ struct ReportRequest {
   std::vector<std::string> marked{};
   // The UUIDs of the originals of running resources, sorted. The host keeps them from starting.
   std::vector<std::string> originals{};
-  std::string shared{};  // See agent/cluster/shared_state.hpp.
+  std::string shared{};                     // See agent/cluster/shared_state.hpp.
   std::vector<Requirement> requirements{};  // To check, sorted.
   bool operator==(const ReportRequest&) const = default;
 };
@@ -87,7 +90,7 @@ struct Forward {
   Term term{};
   Time heartbeat_at{};  // Heartbeat::at of the sender's newest heartbeat from the leader.
   Duration valid{};
-  std::string user{};  // api::ApiRequest::user
+  std::string user{};                   // api::ApiRequest::user
   std::string role = "admin", token{};  // Those of api::Identity.
 };
 struct ForwardAnswer {

@@ -93,6 +93,8 @@ election::CommandHeader header(const Command& command) {
           command.lease_epoch};
 }
 
+constexpr const char* failovers_note = "failovers";
+
 }  // namespace
 
 Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
@@ -113,6 +115,7 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       gateway_(deps_.executor, config_.gateway, deps_.guard, *this, checks_.function()),
       hangs_(deps_.executor, activity_, network_.health(), *this,
              std::bind_front(&Worker::find_local, this)) {
+  failovers_ = value_or(deps_.store.loaded().notes, failovers_note);
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
     unfinished_.emplace(command.id, without_secrets(command.action));
@@ -189,6 +192,8 @@ void Worker::command(const Command& command) {
   locals_[command.action.instance].queue_of(command.action).push_back({command});
   Batch batch;
   batch.received.push_back(command);
+  if (std::exchange(failovers_, command.failovers) != command.failovers)
+    batch.notes[failovers_note] = failovers_;
   deps_.store.commit(std::move(batch), [this, name = command.action.instance, id = command.id] {
     Local& local = locals_[name];
     for (std::deque<Queued>* queue : {&local.queue, &local.replication_queue}) {
@@ -701,6 +706,7 @@ Report Worker::report() const {
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
   report.gateway = gateway_.report(config_.self);
+  report.failovers = failovers_;
   report.shared_digest = shared_digest_;
   report.software = CIERZO_VERSION;
   return report;

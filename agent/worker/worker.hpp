@@ -182,6 +182,7 @@ class Worker final : private MigratorOwner {
   std::vector<std::string> images_asked_, images_looked_for_;
   std::vector<std::string> originals_asked_;
   std::string shared_digest_;
+  std::string failovers_;  // Report::failovers
   bool retired_ = false;
   bool polled_ = false, hypervisor_answers_ = false, disks_unreadable_ = false;
   bool disks_polled_ = false;  // The disks were listed after a boot; see fresh_boot.

@@ -45,6 +45,7 @@ struct Report : HostInventory {
   std::vector<Observed> instances;
   std::string software;           // The version of the agent, for display: "0.1.0".
   std::int64_t wall_seconds = 0;  // Since 1970, when the report was sent.
+  std::string failovers{};  // Command::failovers of the last command that the host has accepted.
   std::string shared_digest{};  // That of the last ReportRequest::shared; empty if that was empty.
   // Identifies the content. Every heartbeat acknowledgment carries the digest of the host's current
   // report, so the leader notices a missed one. The leader only compares the two.

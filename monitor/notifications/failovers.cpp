@@ -1,6 +1,7 @@
 #include "monitor/notifications/failovers.hpp"
 
 #include <set>
+#include <utility>
 
 #include "manifests/join.hpp"
 
@@ -17,6 +18,10 @@ bool is_stuck(ReasonCode code) {
 }
 
 }  // namespace
+
+void FailoverDetector::inherit(const Failovers& failovers) {
+  for (const auto& [instance, from] : failovers) inherited_.insert({instance});
+}
 
 void FailoverDetector::update_homes(const ClusterState& cluster) {
   std::map<InstanceName, HostId> homes;
@@ -38,6 +43,9 @@ void FailoverDetector::update_homes(const ClusterState& cluster) {
     const bool is_unknown = home != homes.end() && home->second == HostId{};
     const bool runs = seen.presence == Presence::present && seen.arrival == Arrival::no;
     if (runs || (is_unknown && seen.overlay)) homes[seen.name] = seen.host;
+  }
+  for (const InstanceName& name : std::exchange(inherited_, {})) {
+    if (value_or(homes, name) == HostId{}) homes.erase(name);
   }
   homes_ = std::move(homes);
   is_first_ = false;

@@ -1,6 +1,7 @@
 // Recognizes failovers in the leader's plans. Pure.
 #pragma once
 #include <map>
+#include <set>
 
 #include "monitor/notifications/tracker.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -14,6 +15,9 @@ class FailoverDetector {
   // Takes every plan of a term from some point on, and returns each failover once. The first one
   // from a lost host comes with all instances of that host, also those that must wait.
   [[nodiscard]] Failovers take(const ClusterState& cluster, const Plan& plan);
+  // Notes failovers that an earlier leader has found, so that take() does not return them again
+  // when this leader starts the rest of their VMs. Call it before take().
+  void inherit(const Failovers& failovers);
 
  private:
   void update_homes(const ClusterState& cluster);
@@ -21,6 +25,7 @@ class FailoverDetector {
   // The host on which each instance last ran. Zero means that it has not run under this leader, so
   // it was on a host that has not reported, such as that of the last leader.
   std::map<InstanceName, HostId> homes_;
+  std::set<InstanceName> inherited_;  // Since the last take().
   bool is_first_ = true;
 };
 

@@ -73,6 +73,7 @@ void Tracker::add_failovers(const Failovers& failovers, Time now, std::size_t un
       continue;
     }
     std::string& hosts = failovers_[instance];
+    if (hosts == from) continue;  // A new leader finds it again if the VM has yet to start.
     if (hosts.size() < from_bytes_max) hosts += (hosts.empty() ? "" : ", then ") + from;
   }
   ++revision_;

@@ -1,6 +1,7 @@
 // What a target is told and when, and how the messages look.
 #include <gtest/gtest.h>
 
+#include "monitor/notifications/journal.hpp"
 #include "monitor/notifications/tracker.hpp"
 #include "resources/common/base64.hpp"
 
@@ -145,6 +146,42 @@ TEST_F(Notifications, frequent_changes_of_leader_neither_starve_nor_repeat_a_pro
     messages += run(4s).size() + run(16s, {{failed("a")}}).size();
   }
   EXPECT_EQ(messages, 1U);
+}
+
+Failovers many_failovers(int count) {
+  Failovers made;
+  for (int i = 0; i < count; ++i) made[std::to_string(i)] = "node2";
+  return made;
+}
+
+TEST_F(Notifications, failovers_beyond_all_limits_are_counted) {
+  tracker_.add_failovers(many_failovers(5000), now_);
+  change_leader();
+  change_leader();
+  EXPECT_EQ(run(10min), Titles{"failover of 5000 VMs"});
+}
+
+TEST(FailoverJournal, takes_each_entry_once_even_from_a_host_that_reports_late) {
+  const Term first{1, HostId{1}}, second{2, HostId{2}};
+  FailoverJournal journal;
+  EXPECT_TRUE(journal.add({{first, 1}}));
+  EXPECT_TRUE(journal.add({journal.next_id(second)}));
+  FailoverJournal next(journal.marks());
+  EXPECT_FALSE(next.add({{first, 1}}));
+  EXPECT_FALSE(next.add({{second, 1}}));
+  EXPECT_TRUE(next.add({{first, 2}}));
+}
+
+TEST(FailoverJournal, keeps_a_bounded_list_of_what_the_catalog_lacks) {
+  const Term term{1, HostId{1}};
+  FailoverJournal journal;
+  EXPECT_TRUE(journal.add({journal.next_id(term), many_failovers(150)}));
+  const auto written = journal.marks();
+  EXPECT_TRUE(journal.add({journal.next_id(term), many_failovers(150)}));
+  journal.note_stored(written);
+  ASSERT_EQ(journal.unstored().size(), 1U);
+  EXPECT_EQ(journal.unstored()[0].failovers.size(), 50U);
+  EXPECT_EQ(journal.unstored()[0].unnamed, 100U);
 }
 
 Target mail_target() {

@@ -18,7 +18,9 @@ class NotificationController final : public Controller {
   NotificationController(const ControllerContext& context, Leader& leader)
       : context_(context),
         leader_(leader),
-        notifier_(*context.notify.outlet, [this] { store(); }) {}
+        notifier_(*context.notify.outlet, [this] { store(); }),
+        journal_(notify::decode_journal(
+            value_or(context.node.committed().entries, notify::journal_key))) {}
 
   void catalog_changed(const election::Catalog& catalog) override {
     std::vector<std::string> records = notify_target_records(catalog);
@@ -33,12 +35,22 @@ class NotificationController final : public Controller {
     publish();
   }
 
-  void after_plan(const ClusterState& cluster, const Plan& plan) override {
+  // A command replaces the entries that its host keeps, so all reports are read first.
+  void before_dispatch(const ClusterState& cluster, const Plan& plan) override {
     if (records_.empty()) return;
+    for (const HostView& host : cluster.hosts) {
+      const Report* report = leader_.report_of(host.id);
+      if (report == nullptr || report->failovers.empty()) continue;
+      for (const notify::JournalEntry& entry : notify::decode_journal(report->failovers)) {
+        if (add(entry)) detector_.inherit(entry.failovers);
+      }
+    }
     const notify::Failovers failovers = detector_.take(cluster, plan);
-    if (failovers.empty()) return;
-    notifier_.add_failovers(failovers);
-    store();
+    if (!failovers.empty()) add({journal_.next_id(leader_.term()), failovers});
+  }
+
+  void after_plan(const ClusterState& /*cluster*/, const Plan& /*plan*/) override {
+    if (std::exchange(has_new_failovers_, false)) store();
   }
 
   void tick() override {
@@ -55,6 +67,15 @@ class NotificationController final : public Controller {
   }
 
  private:
+  // Returns false if the entry is known.
+  bool add(const notify::JournalEntry& entry) {
+    if (!journal_.add(entry)) return false;
+    notifier_.add_failovers(entry.failovers, entry.unnamed);
+    leader_.attach_failovers(notify::encode_journal(journal_.unstored()));
+    has_new_failovers_ = true;
+    return true;
+  }
+
   void publish() {
     auto& deliveries = leader_.deliveries();
     deliveries.clear();
@@ -65,18 +86,26 @@ class NotificationController final : public Controller {
   void store() {
     publish();
     std::vector<election::CatalogChange> changes;
+    std::vector<notify::JournalEntry> marks;  // They cover the ledgers of all targets.
+    if (!journal_.unstored().empty()) marks = journal_.marks();
     for (const auto& [name, channel] : notifier_.channels()) {
       // The ledger of a target that is being removed must not come back.
-      if (context_.catalog.is_writing_key(notify::target_key(name))) continue;
+      if (context_.catalog.is_writing_key(notify::target_key(name))) {
+        marks.clear();
+        continue;
+      }
       const std::uint64_t revision = channel.tracker.revision();
       if (std::exchange(stored_[name], revision) == revision) continue;
       changes.push_back(
           {notify::ledger_key(name), notify::encode_ledger(channel.tracker.ledger())});
     }
     if (changes.empty()) return;
+    if (!marks.empty()) changes.push_back({notify::journal_key, notify::encode_journal(marks)});
     context_.catalog.write(std::move(changes),
-                           lifetime_.bind([this](WriteOutcome outcome, const std::string&) {
-                             if (outcome != WriteOutcome::committed) stored_.clear();
+                           lifetime_.bind([this, marks](WriteOutcome outcome, const std::string&) {
+                             if (outcome != WriteOutcome::committed) return stored_.clear();
+                             journal_.note_stored(marks);
+                             leader_.attach_failovers(notify::encode_journal(journal_.unstored()));
                            }));
   }
 
@@ -85,6 +114,8 @@ class NotificationController final : public Controller {
   std::vector<std::string> records_;
   notify::Notifier notifier_;
   notify::FailoverDetector detector_;
+  notify::FailoverJournal journal_;
+  bool has_new_failovers_ = false;               // In the current plan.
   std::map<std::string, std::uint64_t> stored_;  // The last revision written, by target.
   Time next_observation_{};
   Lifetime lifetime_;

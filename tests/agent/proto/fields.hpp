@@ -65,10 +65,11 @@ auto all(T& x) {
                     x.removed, x.renamed_from, x.former_names,
                     x.leases);
   } else if constexpr (std::is_same_v<Plain, Report>) {
-    static_assert(n == 17);
+    static_assert(n == 18);
     return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
                     x.term, x.lease_epoch, x.executed, x.unfinished, x.polled, x.disks_unreadable,
-                    x.instances, x.software, x.wall_seconds, x.shared_digest, x.digest);
+                    x.instances, x.software, x.wall_seconds, x.failovers, x.shared_digest,
+                    x.digest);
   } else
   CIERZO_BIND(1, a)
   CIERZO_BIND(2, a, b)
