@@ -28,6 +28,7 @@ api::ApplyRequest to_request(const Declarations& from) {
   to.set_new_disks(from.new_disks);
   to.set_allow_restart(from.allow_restart);
   for (const std::string& name : from.stopped) to.add_stopped(name);
+  to.mutable_manifests()->insert(from.manifests.begin(), from.manifests.end());
   to.mutable_rollback()->insert(from.rollback.begin(), from.rollback.end());
   return to;
 }
@@ -54,6 +55,7 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
   to.new_disks = from.new_disks();
   to.allow_restart = from.allow_restart();
   to.stopped.insert(from.stopped().begin(), from.stopped().end());
+  to.manifests.insert(from.manifests().begin(), from.manifests().end());
   to.rollback.insert(from.rollback().begin(), from.rollback().end());
   return to;
 }

@@ -33,6 +33,8 @@ struct Declarations {
   bool allow_restart = false;
   // Instances of `resources` that are stopped in the same write, as those of an exported catalog.
   std::set<std::string> stopped{};
+  // The stored manifest texts of an exported catalog, as encoded ManifestRecords by resource.
+  std::map<std::string, std::string> manifests{};
 };
 
 [[nodiscard]] api::ApplyRequest to_request(const Declarations& declarations);

@@ -147,7 +147,6 @@ struct Admission {
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
   HostQuestions questions{};             // What the hosts must report on.
   std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
-  std::string manifest_record{};         // The source, as the catalog stores it.
 
   void run() {
     for (const auto& [name, stored] : desired.resources()) seen.push_back(stored.resource);
@@ -157,6 +156,10 @@ struct Admission {
       errors = find_client_errors(requested, desired, source->keep_disks);
       warnings = source->warnings;
     }
+    // Nothing proves that such a text declares its resource, and an admin may apply it later.
+    if (identity.role != Role::admin && !std::exchange(requested.manifests, {}).empty())
+      warnings.emplace_back(
+          "the texts of the manifests are left out; only an admin may import them");
     renames = admit_renames(requested, desired, cluster, errors, warnings);
     for (const Rename& rename : renames) {
       if (rename.from != rename.to && !is_in_scope(identity, rename.from.value))
@@ -181,7 +184,7 @@ struct Admission {
       const DesiredResource& only = made.resources.front();
       StoredManifest manifest = source->manifest;
       manifest.digest = declaration_digest(*only.resource, *only.type);
-      manifest_record = encode_manifest(manifest);
+      requested.manifests[only.resource->name.value] = encode_manifest(manifest);
     }
     questions = storage_to_probe(requested, desired);
     for (const DesiredResource& resource : made.resources)
@@ -295,10 +298,10 @@ void store_declared(const Call& call, Leader& leader, const Admission& admission
       if (row.change() != ChangeKind::unchanged && catalog.entries.contains(key))
         values[key] = std::nullopt;
     }
+    const std::string* text = find_value(requested.manifests, resource.name.value);
     if (const std::string key = manifest_key(resource.name);
-        admission.source &&
-        (values.contains(key) || value_or(catalog.entries, key) != admission.manifest_record)) {
-      values[key] = admission.manifest_record;
+        text && (values.contains(key) || value_or(catalog.entries, key) != *text)) {
+      values[key] = *text;
     }
     if (row.change() == ChangeKind::unchanged) continue;
     if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
@@ -543,11 +546,15 @@ void export_catalog(const Call& call, Leader& leader) {
     resource.removed.clear();
     all.types[resource.type_digest] = desired.type->files;
     all.resources.push_back(std::move(resource));
+    if (const auto* text = find_value(call.cluster.committed().entries, manifest_key(name)))
+      all.manifests[name.value] = *text;
     for (const Instance& one : desired.instances) {
       if (leader.desired().stopped_instances().contains(one.name))
         all.stopped.insert(one.name.value);
     }
   }
+  for (const std::string& record : notify_target_records(call.cluster.committed()))
+    view.add_notify_targets()->ParseFromString(record);
   *view.mutable_declared() = to_request(all);
   call.reply(view);
 }

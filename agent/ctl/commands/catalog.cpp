@@ -21,7 +21,10 @@ constexpr std::size_t catalog_file_max = 64 * 1024 * 1024;  // Base64 of a full 
 std::string describe_contents(const api::CatalogExport& view) {
   return counted(view.declared().resources().size(), "resource") + " with secrets, " +
          counted(view.declared().types().size(), "type") + ", " +
-         counted(view.hosts().size(), "host");
+         counted(view.hosts().size(), "host") +
+         (view.notify_targets().empty()
+              ? ""
+              : ", " + counted(view.notify_targets().size(), "notification target"));
 }
 
 // An import does not add hosts, because each must be reachable and have its key. This prints the
@@ -44,11 +47,14 @@ void report_other_resources(Context& context, const Declarations& declared,
   }
 }
 
-// Returns a resource with its stopped instances, and those of its types that are not in `known`.
+// Returns a resource with its text and its stopped instances, and those of its types that are not
+// in `known`.
 Declarations with_types(const Resource& resource, const Declarations& catalog,
                         const Declarations& known) {
   Declarations more;
   more.resources.push_back(resource);
+  if (const std::string* text = find_value(catalog.manifests, resource.name.value))
+    more.manifests[resource.name.value] = *text;
   for (const auto& [role, spec] : resource.roles) {
     for (const Slot& slot : spec.slots) {
       if (catalog.stopped.contains(slot.vm.value)) more.stopped.insert(slot.vm.value);
@@ -63,7 +69,7 @@ Declarations with_types(const Resource& resource, const Declarations& catalog,
 
 // Splits the catalog into parts that each fit into one request.
 std::vector<Declarations> split_catalog(const Declarations& catalog) {
-  std::vector<Declarations> parts(1);
+  std::vector<Declarations> parts(catalog.resources.empty() ? 0 : 1);
   std::size_t bytes = 0;
   for (const Resource& resource : catalog.resources) {
     Declarations more = with_types(resource, catalog, parts.back());
@@ -78,8 +84,32 @@ std::vector<Declarations> split_catalog(const Declarations& catalog) {
     parts.back().resources.push_back(resource);
     parts.back().types.merge(more.types);
     parts.back().stopped.merge(more.stopped);
+    parts.back().manifests.merge(more.manifests);
   }
   return parts;
+}
+
+// A target that exists stays as it is, because its password may be newer than the file.
+void import_notify_targets(Context& context, const CatalogOptions& options,
+                           const api::CatalogExport& view, api::ApplyAnswer& all) {
+  if (view.notify_targets().empty()) return;
+  const auto now = api_get<api::NotifyTargetsView>(context, "/v1/notifications");
+  for (const api::NotifyTargetRequest& target : view.notify_targets()) {
+    if (find_named(now.targets(), target.name())) {
+      context.err << target.name() << ": notification target exists and stays unchanged\n";
+      continue;
+    }
+    if (!options.yes) {
+      require_terminal(context, "", "catalog import --yes " + quote_argument(options.file));
+      try {
+        require_confirmation(context, "Add the notification target " + target.name() + "?");
+      } catch (const Declined&) {
+        continue;
+      }
+    }
+    api::append(*all.mutable_changes(), api_post(context, "/v1/notifications", target).changes());
+    context.messages() << target.name() << ": notification target added\n";
+  }
 }
 
 int run_catalog_export(Context& context, const CatalogOptions& options) {
@@ -112,7 +142,7 @@ int run_catalog_import(Context& context, const CatalogOptions& options) {
     throw Refusal{exit_failed, options.file + ": " + error + "; nothing was changed",
                   "create the file with: agentctl catalog export FILE"};
   }
-  if (declared->resources.empty()) {
+  if (declared->resources.empty() && view.notify_targets().empty()) {
     context.err << options.file << ": contains no resources; nothing to import\n";
     return exit_done;
   }
@@ -148,6 +178,13 @@ int run_catalog_import(Context& context, const CatalogOptions& options) {
       throw;
     }
   }
+  try {
+    import_notify_targets(context, options, view, all.answer);
+  } catch (Refusal& refusal) {
+    refusal.message =
+        "the resources are imported, but not all notification targets: " + refusal.message;
+    throw;
+  }
   return finish_change(context, options, std::move(all.answer), all.goals, true);
 }
 
@@ -160,7 +197,7 @@ const Registration catalog_group({.name = "catalog", .summary = "Export or impor
 
 const Registration catalog_export_subcommand(
     {.name = "catalog export",
-     .summary = "Export resources, types and the host list",
+     .summary = "Export resources, types, notification targets and hosts",
      .description = R"(
 The file contains all secrets in plain text. It does not contain VM disks. Needs
 the role admin.
@@ -183,7 +220,7 @@ const Registration catalog_import_subcommand(
      .description = R"(
 Other resources and the host list are unchanged. In a new cluster, VMs start
 with empty disks. Up to 4 MiB is one atomic change; larger files are imported in
-parts. Needs confirmation.
+parts. Missing notification targets are added afterward. Needs confirmation.
 )",
      .examples = {"agentctl catalog import /root/catalog.json"}},
     declare_catalog_import, run_catalog_import);

@@ -99,6 +99,17 @@ void expect_part(const std::string& text, const std::string& part) {
   EXPECT_NE(text.find(part), text.npos) << text << "\nlacks: " << part;
 }
 
+TEST_F(ManifestTest, OnlyAnAdminImportsTheTextOfAnExport) {
+  put(shop);
+  const std::string exported =
+      api::to_json(read<api::CatalogExport>(send_as(root, "GET", "/v1/catalog")).declared());
+  put(shop + "    priority: 5\n");
+  expect_part(send_as(alice, "POST", "/v1/apply", exported).body, "only an admin may import");
+  EXPECT_FALSE(has_text());
+  EXPECT_EQ(send_as(root, "POST", "/v1/apply", exported).status, 200);
+  EXPECT_EQ(get().manifest(), shop);
+}
+
 TEST_F(ManifestTest, GetReturnsWhatPutStored) {
   EXPECT_EQ(send_as(alice, "GET", shop_path).status, 404);
   EXPECT_EQ(put(shop), "created");
