@@ -48,6 +48,7 @@ void Router::handle(const ApiRequest& request, const Answer& answer) {
   const auto parsed = parse_target(request.method, request.target);
   if (const auto* refusal = std::get_if<ApiResponse>(&parsed)) return answer(*refusal);
   Call call{deps_, request, std::get<Target>(parsed), answer};
+  call.answer = checker_.watch(call);
   call.answer = auditor_.record(call);
   if (call.target.route->served_by == ServedBy::any_host) {
     if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);

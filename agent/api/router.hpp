@@ -16,6 +16,7 @@
 #include "agent/api/access/audit.hpp"
 #include "agent/api/call.hpp"
 #include "agent/api/leader_forwarder.hpp"
+#include "agent/api/openapi/conformance.hpp"
 
 namespace cierzo::api {
 
@@ -62,6 +63,7 @@ class Router {
   const Dependencies deps_;
   LeaderForwarder forwarder_;
   Auditor auditor_;
+  ResponseChecker checker_;
   Time rests_until_{};  // After a slow handler, the main loop gets as much time for its other work.
   std::set<std::pair<HostId, std::string>> seen_;
   std::deque<std::pair<HostId, std::string>> seen_order_;

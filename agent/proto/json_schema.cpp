@@ -2,9 +2,11 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include <memory>
 #include <utility>
 
 #include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
 #include "resources/common/json_value.hpp"
 
 namespace cierzo::api {
@@ -72,12 +74,23 @@ manifests::Value message_schema(const Descriptor& message, MessageSchemas& to) {
   return json_object({{"$ref", "#/components/schemas/" + name}});
 }
 
+const Descriptor* find_api_message(std::string_view name) {
+  return ErrorView::descriptor()->file()->FindMessageTypeByName(std::string(name));
+}
+
 }  // namespace
 
 manifests::Value add_message_schema(std::string_view message, MessageSchemas& to) {
-  const Descriptor* found =
-      ErrorView::descriptor()->file()->FindMessageTypeByName(std::string(message));
+  const Descriptor* found = find_api_message(message);
   return found ? message_schema(*found, to) : manifests::Value{};
+}
+
+bool is_json_of(std::string_view message, std::string_view json) {
+  const Descriptor* found = find_api_message(message);
+  if (found == nullptr) return false;
+  const std::unique_ptr<google::protobuf::Message> parsed(
+      google::protobuf::MessageFactory::generated_factory()->GetPrototype(found)->New());
+  return !parse_json(json, *parsed, UnknownFields::refuse);
 }
 
 }  // namespace cierzo::api

@@ -16,4 +16,7 @@ using MessageSchemas = std::map<std::string, manifests::Value>;
 // reference to it, or null if api.proto has no such message. The schemas accept further fields.
 [[nodiscard]] manifests::Value add_message_schema(std::string_view message, MessageSchemas& to);
 
+// Returns whether `json` is that message, without a field or a word that the message lacks.
+[[nodiscard]] bool is_json_of(std::string_view message, std::string_view json);
+
 }  // namespace cierzo::api

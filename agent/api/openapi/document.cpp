@@ -63,10 +63,8 @@ Value operation(const Route& route, const std::string& method, const RouteBodies
                            ? "Requires no role."
                            : "Requires the role " + role_name(route.role) + "."},
        {"parameters", parameters(route)},
-       {"responses",
-        json_object({{"200", response("Success.", bodies.response)},
-                     {"default", response("An error.",
-                                          takes_manifest ? "ManifestErrorView" : "ErrorView")}})}});
+       {"responses", json_object({{"200", response("Success.", bodies.response)},
+                                  {"default", response("An error.", bodies.error())}})}});
   if (bodies.request.empty()) return made;
   Value accepted = content(bodies.request, schemas);
   if (takes_manifest)

@@ -11,6 +11,11 @@ namespace cierzo::api {
 struct RouteBodies {
   std::string_view route;  // The method and the path, as in the route table.
   std::string_view request, response;
+
+  // Returns the message of every response whose status is not 200.
+  [[nodiscard]] std::string_view error() const {
+    return request == "ManifestRequest" ? "ManifestErrorView" : "ErrorView";
+  }
 };
 
 [[nodiscard]] std::span<const RouteBodies> route_bodies();

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "agent/api/openapi/conformance.hpp"
 #include "tests/support/source_path.hpp"
 
 namespace cierzo::api {
@@ -63,6 +64,14 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
   EXPECT_EQ(refusal("POST", "/v1/instances//exec"),
             "/v1/instances//exec: the instance name is missing|");
   EXPECT_EQ(refusal("GET", "/v1/describe/"), "/v1/describe/: the name is missing|");
+}
+
+TEST(RouteTable, AResponseMustBeTheDescribedMessage) {
+  const Route& route = *std::get<Target>(parse_target("GET", "/v1/manifests")).route;
+  EXPECT_TRUE(matches_openapi(route, {200, to_json(ManifestsView{})}));
+  EXPECT_TRUE(matches_openapi(route, {404, to_json(ErrorView{})}));
+  EXPECT_FALSE(matches_openapi(route, {200, to_json(ManifestView{})}));
+  EXPECT_FALSE(matches_openapi(route, {404, to_json(ManifestsView{})}));
 }
 
 TEST(RouteTable, MatchesTheReferencePage) {

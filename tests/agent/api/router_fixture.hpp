@@ -2,6 +2,7 @@
 #pragma once
 #include <gtest/gtest.h>
 
+#include "agent/api/route_table.hpp"
 #include "agent/api/router.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/proto/json.hpp"
@@ -127,6 +128,11 @@ class RouterTest : public ::testing::Test,
       if (!*answer) *answer = response;
     });
     executor_.run_until([answer] { return answer->has_value(); }, timeout);
+    const auto parsed = api::parse_target(method, target);
+    if (const auto* known = std::get_if<api::Target>(&parsed); known && *answer) {
+      EXPECT_TRUE(api::matches_openapi(*known->route, **answer))
+          << target << ": " << (*answer)->body;
+    }
     return *answer;
   }
 

@@ -96,6 +96,7 @@ class Cluster:
                       for number in range(1, hosts + 1)]
         self._keys = {}
         self.previous = set()  # The names of hosts that run the old build in PREVIOUS.
+        self.has_run_previous = False  # Its responses can differ from those of this build.
         self._mounts = []
         try:
             for host in self.hosts:
@@ -115,7 +116,13 @@ class Cluster:
         return self
 
     def __exit__(self, *_):
-        self.close()
+        try:
+            undescribed = [line for log in self.directory.glob("*/log/agentd*.log")
+                           for line in log.read_bytes().splitlines()
+                           if b"differs from the OpenAPI document" in line]
+        finally:
+            self.close()
+        assert self.has_run_previous or not undescribed, undescribed
 
     def close(self):
         """Powers off all hosts, and removes the switch and the hosts' disks."""
@@ -195,6 +202,7 @@ types: [{", ".join(str(directory) for directory in types)}]
         file = host.directory / "cierzo" / "agentd.yaml"
         file.write_text(self.configuration(host), encoding="utf-8")
         (host.directory / "cierzo" / "state").mkdir(exist_ok=True)
+        self.has_run_previous |= host.name in self.previous
         self.start_guard(host)
         host.start("agentd", *host.clock, self.programs_of(host) / "agentd", "--config", file)
 
