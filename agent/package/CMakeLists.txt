@@ -78,10 +78,24 @@ set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, open
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 # agentd embeds these libraries. CPack has no variable for Built-Using, so the field follows another.
 set(bundled_packages
+  node-xterm
+  novnc
   libjs-codemirror
 )
-execute_process(COMMAND dpkg-query -W "-f=\${source:Package} (= \${source:Version}), " ${bundled_packages}
-  OUTPUT_VARIABLE built_using ERROR_QUIET)
+set(built_using "")
+foreach(package ${bundled_packages})
+  set(root "")
+  set(query dpkg-query --show ${package})
+  if(NOT EXISTS /usr/share/${package} AND EXISTS /var/cache/cierzo-build/${package})
+    set(root /var/cache/cierzo-build/${package})  # tests/install has unpacked it.
+    set(query dpkg-deb --show ${root}/package.deb)
+  endif()
+  list(INSERT query 1 "--showformat=\${source:Package} (= \${source:Version}), ")
+  execute_process(COMMAND ${query} OUTPUT_VARIABLE source ERROR_QUIET)
+  string(APPEND built_using "${source}")
+  file(REAL_PATH ${root}/usr/share/doc/${package}/copyright notices)
+  install(FILES ${notices} DESTINATION ${doc}/bundled RENAME ${package}.copyright)
+endforeach()
 if(built_using MATCHES "(.+), $")
   string(APPEND CPACK_DEBIAN_PACKAGE_PRIORITY "\nBuilt-Using: ${CMAKE_MATCH_1}")
 endif()
