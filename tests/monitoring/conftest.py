@@ -15,9 +15,9 @@ from harness.fixtures import TYPES  # noqa: E402
 from harness.cluster import Cluster  # noqa: E402
 
 
-@pytest.fixture(scope="session", name="cluster")
+@pytest.fixture(scope="module", name="cluster")
 def cluster_with_hook(tmp_path_factory):
-    """One cluster for all tests, with running agents and a hook that records its events."""
+    """One cluster for the tests of a module, with running agents and a hook that records its events."""
     hooks = tmp_path_factory.mktemp("hooks.d")
     hook = hooks / "write-down"
     hook.write_text(f"#!/bin/sh\ncat >>{hooks}/received\n", encoding="utf-8")
