@@ -81,6 +81,7 @@ set(bundled_packages
   node-xterm
   novnc
   libjs-codemirror
+  libjs-dygraphs
 )
 set(built_using "")
 foreach(package ${bundled_packages})
