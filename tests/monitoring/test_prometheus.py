@@ -66,6 +66,9 @@ def test_prometheus_scrapes_every_agent(cluster, prometheus):
     cluster.wait_until(lambda: value("sum(cierzo_leader)") == [1], 30, "one agent is the leader")
     running = 'cierzo_instances{type="bare",role="node",state="running"}'
     cluster.wait_until(lambda: value(running), 30, "the leader exports the instance metrics")
+    cluster.wait_until(lambda: value('count(cierzo_vm_cpu_seconds_total{resource="seen"})') == [1]
+                       and value("count(cierzo_host_memory_used_bytes)") == [3], 30,
+                       "each host exports its own usage and that of its VMs")
     groups = json.loads(get(prometheus, "/api/v1/rules"))["data"]["groups"]
     rules = [rule for group in groups for rule in group["rules"]]
     assert len(rules) > 5
