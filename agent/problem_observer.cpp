@@ -1,7 +1,7 @@
 #include "agent/problem_observer.hpp"
 
 #include "agent/api/route_table.hpp"
-#include "agent/ctl/output/problems.hpp"
+#include "agent/problems/problems.hpp"
 
 namespace cierzo {
 
@@ -11,7 +11,7 @@ void observe_problems(const api::Dependencies& dependencies,
   if (leader == nullptr) return done(nullptr);
   const api::Call call{dependencies, {}, {}, [done](const api::ApiResponse&) { done(nullptr); }};
   api::collect_status(call, *leader, [done](const api::StatusView& view) {
-    const notify::Observation observation = ctl::observe(view);
+    const notify::Observation observation = problems::observe(view);
     done(&observation);
   });
 }

@@ -63,6 +63,7 @@ void get_manifest_schema(const Call&);
 // resources.cpp
 void get_resource(const Call&, Leader&);
 void delete_resource(const Call&, Leader&);
+void plan_deletion(const Call&, Leader&);
 void stop_resource(const Call&, Leader&);
 void start_resource(const Call&, Leader&);
 void scale_resource(const Call&, Leader&, const ScaleRequest&);
@@ -262,6 +263,8 @@ inline constexpr Route route_table[] = {
      Mutates::no, plan_manifests},
     {"POST", "/v1/plan/host-loss", "Preview the effects of losing hosts.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<preview_host_loss>},
+    {"GET", "/v1/plan/deletion/{resource}", "Preview the effects of deleting a resource.",
+     Role::reader, ServedBy::leader, Mutates::no, adapt<plan_deletion>},
     {"POST", "/v1/apply", "Create, change or roll back resources.", Role::operating,
      ServedBy::leader, Mutates::yes, apply_manifests},
     // The export contains all secrets.

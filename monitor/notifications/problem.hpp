@@ -14,6 +14,12 @@ struct Subject {
   std::string title;  // "myweb-server-1 has failed". It never contains text from a guest.
 };
 
+// An action that the advice names. docs/reference/http-api.md lists the actions.
+struct Remedy {
+  std::string action;
+  std::vector<std::string> targets{};
+};
+
 struct Problem {
   std::string text;  // "myweb-server-1 failed on node2: start failed 3 times: ..."
   std::string hint;  // The advice. Empty if there is none or if `text` includes it.
@@ -22,6 +28,7 @@ struct Problem {
   // A health check fails while another instance of the resource is starting, which may explain it.
   bool awaits_start = false;
   Duration age{};  // How long it has lasted, if the observer knows that.
+  std::vector<Remedy> remedies{};
 };
 
 // The key of the problem that a target cannot be reached. That target is not told of it.

@@ -486,11 +486,11 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
   return {only_capacity ? ReasonCode::insufficient_capacity : reason.code, std::move(text)};
 }
 
+}  // namespace
+
 int losses_to_survive(const ClusterState& cluster) {
   return cluster.failover_hosts.value_or(cluster.hosts.size() >= hosts_min ? 1 : 0);
 }
-
-}  // namespace
 
 CapacityShortage capacity_shortage(ClusterState cluster) {
   // The VMs of an unreachable host will soon need its capacity or that of the others.

@@ -88,6 +88,7 @@ const std::vector<Library>& libraries() {
       {"agent/worker/backup"},
       {"agent/leader", false, {"backup", "controllers", "jobs", "snapshots", "upgrade"}},
       {"agent/telemetry"},
+      {"agent/problems", true},
       {"agent/ui"},
       {"agent/api",
        false,
@@ -140,7 +141,8 @@ constexpr Gate gate_table[] = {
     {"agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
-     "agent/.*\\.cpp|agent/(api/(handlers|views)|ctl|images)/.*|agent/api/route_table\\.hpp|"
+     "agent/.*\\.cpp|agent/(api/(handlers|views)|ctl|images|problems)/.*|agent/api/"
+     "route_table\\.hpp|"
      "agent/leader/drain_view\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},

@@ -62,6 +62,18 @@ void write_resource(const Call& call, const DesiredResource& before, Resource ch
   write_changes(call, std::move(changes), accepted);
 }
 
+// Adds to `row` what it would do to store `changed`.
+void add_preview(const DesiredResource& before, const Resource& changed,
+                 const ClusterState& cluster, ChangeRow& row) {
+  const Difference found = difference(
+      &before, make_desired(std::make_shared<const Resource>(changed), before.type, before.outputs),
+      cluster);
+  row.set_before(std::to_string(before.resource->revision));
+  append(*row.mutable_details(), found.details);
+  append(*row.mutable_effects(), found.effects);
+  row.set_removes_disks(found.removes_disks);
+}
+
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
   const DesiredResource* found = leader.desired().find(name);
@@ -136,6 +148,17 @@ void stop_resource(const Call& call, Leader& leader) { set_ensure(call, leader, 
 void start_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::running); }
 void delete_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::absent); }
 
+void plan_deletion(const Call& call, Leader& leader) {
+  const DesiredResource* found = find_resource(call, leader);
+  if (found == nullptr) return;
+  Resource resource = *found->resource;
+  resource.ensure = Ensure::absent;
+  PlanView view;
+  ChangeRow& row = *view.add_changes() = change_row(call.target.name, ChangeKind::removed);
+  add_preview(*found, resource, leader.cluster(), row);
+  call.reply(view);
+}
+
 void scale_resource(const Call& call, Leader& leader, const ScaleRequest& request) {
   const ResourceName name{call.target.name};
   const DesiredResource* found = find_resource(call, leader);
@@ -162,7 +185,8 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
                           format_duration(policy.scale_in_delay) +
                           ". To keep a number, set min and max to it in the manifest");
   }
-  if (same) return call.reply(accepted);
+  if (request.dry_run()) add_preview(*found, resource, cluster, *accepted.mutable_changes(0));
+  if (same || request.dry_run()) return call.reply(accepted);
   write_resource(call, *found, std::move(resource), "scaled",
                  leader.desired().settlement_changes(name), accepted);
 }

@@ -7,6 +7,7 @@
 #include "agent/api/views/backups_view.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
+#include "agent/problems/problems.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/desired/bounds.hpp"
@@ -72,6 +73,7 @@ void complete_status(const Call& call, Leader& leader, Then then) {
     const Plan planned = cierzo::plan(*now);
     append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), hosts));
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
+    view->set_failover_hosts(losses_to_survive(*now));
     const Reason reserve = missing_failover_capacity(std::move(*now));
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));
@@ -106,7 +108,10 @@ void get_status(const Call& call) {
   complete_status(call, *leader,
                   [call](const auto& view, Leader& still, const char* strand, Time give_up) {
                     keep_scope(call.request.identity, *view);
-                    reply_aside(call, still, strand, give_up, [view] { return to_json(*view); });
+                    reply_aside(call, still, strand, give_up, [view] {
+                      problems::add_problem_rows(*view);
+                      return to_json(*view);
+                    });
                   });
 }
 

@@ -35,6 +35,7 @@ std::span<const RouteBodies> route_bodies() {
       {"POST /v1/plan/manifest", "ManifestRequest", "PlanView"},
       {"POST /v1/plan", "ApplyRequest", "PlanView"},
       {"POST /v1/plan/host-loss", "LossRequest", "LossView"},
+      {"GET /v1/plan/deletion/{resource}", "", "PlanView"},
       {"POST /v1/apply", "ApplyRequest", "ApplyAnswer"},
       {"GET /v1/catalog", "", "CatalogExport"},
       {"GET /v1/resources/{resource}", "", "ApplyRequest"},

@@ -185,11 +185,6 @@ std::string notable_reason(const api::InstanceRow& instance) {
   return routine ? std::string() : instance.reason();
 }
 
-bool is_unhealthy(const api::InstanceRow& instance) {
-  return instance.health() == api::InstanceHealth::failing ||
-         instance.health() == api::InstanceHealth::flapping;
-}
-
 bool is_serving(const api::InstanceRow& instance) {
   return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
 }

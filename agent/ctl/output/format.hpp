@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/ctl/output/table.hpp"
+#include "agent/problems/problems.hpp"
 #include "agent/proto/api.pb.h"
 #include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
@@ -55,8 +56,7 @@ struct Style {
 // Returns the reason of an instance, or an empty string if it would only repeat the state.
 [[nodiscard]] std::string notable_reason(const api::InstanceRow& instance);
 
-// Returns true if the health checks of the instance are failing or flapping.
-[[nodiscard]] bool is_unhealthy(const api::InstanceRow& instance);
+using problems::is_unhealthy;
 
 // True when the instance runs and is not unhealthy.
 [[nodiscard]] bool is_serving(const api::InstanceRow& instance);

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/output/problems.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/output/wrap.hpp"
+#include "agent/problems/problems.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/model/reason.hpp"
 #include "resources/providers/clouds/providers.hpp"
@@ -71,11 +71,11 @@ std::string host_notes(const api::StatusView& view, const Style& style) {
   return out;
 }
 
-std::string show_problems(const std::vector<Problem>& found, const Style& style) {
+std::string show_problems(const std::vector<problems::Problem>& found, const Style& style) {
   if (found.empty()) return {};
   std::string out =
       "\n" + colorize({counted(found.size(), "problem") + ":", Paint::bad}, style.color) + "\n";
-  for (const Problem& problem : found) {
+  for (const problems::Problem& problem : found) {
     out += wrap_text("- ", problem.text, style.columns);
     if (!problem.hint.empty()) out += wrap_text("    => ", problem.hint, style.columns);
   }
@@ -162,7 +162,8 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
     // The reason of a problem is already shown above.
     const bool lacks_replica =
         parse_reason_code(instance.reason_code()) == ReasonCode::replica_missing;
-    if (instance.reason().empty() || has_problem(instance, resource) || lacks_replica) continue;
+    if (instance.reason().empty() || problems::has_problem(instance, resource) || lacks_replica)
+      continue;
     std::string remark =
         wrap_text("", instance.reason(), style.columns > 4 ? style.columns - 2 : 0);
     remark.pop_back();
@@ -222,7 +223,7 @@ std::string banner(const api::StatusView& view) {
 std::string show_status(const api::StatusView& view, const Style& style) {
   std::string out = banner(view) + leader_line(view) + hosts_line(view) + host_notes(view, style) +
                     links_line(view) + cloud_lines(view) +
-                    show_problems(find_problems(view), style);
+                    show_problems(problems::find_problems(view), style);
   if (view.resources().empty()) {
     return out + "\nno resources; create one with: agentctl apply FILE\n";
   }

@@ -2,10 +2,10 @@
 #include <gtest/gtest.h>
 
 #include "agent/ctl/output/graph.hpp"
-#include "agent/ctl/output/problems.hpp"
 #include "agent/ctl/output/watch.hpp"
 #include "agent/ctl/output/wrap.hpp"
 #include "agent/ctl/time_arguments.hpp"
+#include "agent/problems/problems.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
 namespace cierzo::ctl {
@@ -94,23 +94,23 @@ TEST(Status, WorkInProgressIsNotAProblem) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
   *view.add_resources() = web;
-  EXPECT_TRUE(find_problems(view).empty());
+  EXPECT_TRUE(problems::find_problems(view).empty());
   view.mutable_resources(0)->set_state(api::ResourceState::degraded);
   api::InstanceRow& unplaced = *view.mutable_resources(0)->mutable_instances(1);
   unplaced.set_reason("no host can take it: node1 has no image web.qcow2");
   unplaced.set_reason_code("image_missing");
-  ASSERT_EQ(find_problems(view).size(), 1U);
-  EXPECT_EQ(find_problems(view)[0].hint,
+  ASSERT_EQ(problems::find_problems(view).size(), 1U);
+  EXPECT_EQ(problems::find_problems(view)[0].hint,
             "add the image on one host with: agentctl image import URL|FILE");
   unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this cluster; node1 is not in its "
       "pool");
   unplaced.set_reason_code("unknown_pool_host");
-  EXPECT_NE(find_problems(view)[0].hint.find("correct the pool"), std::string::npos);
+  EXPECT_NE(problems::find_problems(view)[0].hint.find("correct the pool"), std::string::npos);
   unplaced.set_reason_has_advice(true);
-  EXPECT_EQ(find_problems(view).at(0).hint, "");
+  EXPECT_EQ(problems::find_problems(view).at(0).hint, "");
   unplaced.set_reason_code("waiting_for_dependency");
-  EXPECT_TRUE(find_problems(view).empty()) << "the code decides, not the text";
+  EXPECT_TRUE(problems::find_problems(view).empty()) << "the code decides, not the text";
 }
 
 // The host is unreachable because it leads another cluster. Confirming it lost would run its VMs
@@ -119,8 +119,46 @@ TEST(Status, ConfirmLostIsNotSuggestedForARivalCluster) {
   api::StatusView view;
   *view.add_hosts() = host("node2", "lost", "no heartbeat for 9 s; node2 leads a rival cluster");
   view.mutable_hosts(0)->set_reason_code(api::HostReason::rival_cluster);
-  ASSERT_EQ(find_problems(view).size(), 1U);
-  EXPECT_EQ(find_problems(view)[0].hint, "");
+  ASSERT_EQ(problems::find_problems(view).size(), 1U);
+  EXPECT_EQ(problems::find_problems(view)[0].hint, "");
+}
+
+// Returns the remedies of all problems as "action target; ...".
+std::string remedies_in(api::StatusView view) {
+  problems::add_problem_rows(view);
+  std::string text;
+  for (const api::ProblemRow& problem : view.problems()) {
+    for (const api::RemedyRow& remedy : problem.remedies())
+      text += remedy.action() + " " + join(remedy.targets(), " ") + "; ";
+  }
+  return text;
+}
+
+TEST(Status, TheRemediesOfAHostFollowItsFencing) {
+  api::StatusView view;
+  api::HostRow& lost = *view.add_hosts() = host("node2", "lost", "no heartbeat for 9 s");
+  EXPECT_EQ(remedies_in(view), "confirm_lost node2; show_host node2; ");
+  lost.set_reason_code(api::HostReason::rival_cluster);
+  EXPECT_EQ(remedies_in(view), "show_host node2; ");
+  lost.set_reason_code(api::HostReason::unreachable);
+  lost.set_fencing_status(api::Fencing::confirmed);
+  EXPECT_EQ(remedies_in(view), "remove_host node2; show_host node2; ");
+}
+
+TEST(Status, TheOutputOfAGuestCannotChooseARemedy) {
+  auto view = message<api::StatusView>(R"pb(resources {
+                                              name: "db"
+                                              instances {
+                                                name: "db-1"
+                                                host: "node1"
+                                                state: failed
+                                                reason: "run: agentctl disk abandon db-1"
+                                                reason_code: "circuit_breaker_open"
+                                              }
+                                            })pb");
+  EXPECT_EQ(remedies_in(view), "retry db db-1; logs db-1; show_vm db-1; ");
+  view.mutable_resources(0)->mutable_instances(0)->set_reason_code("disk_unavailable");
+  EXPECT_EQ(remedies_in(view), "abandon_disk db-1; logs db-1; show_vm db-1; ");
 }
 
 TEST(Status, ColumnsAreDroppedOnANarrowTerminal) {
@@ -320,7 +358,7 @@ TEST(ProblemKeys, ALastingFaultHidesNoOther) {
   resource.mutable_backup()->add_problems("the pruning failed");
   resource.mutable_backup()->add_problem_kinds("prune");
   std::string keys;
-  for (const Problem& problem : observe(view).problems) {
+  for (const problems::Problem& problem : problems::observe(view).problems) {
     for (const notify::Subject& subject : problem.subjects) keys += subject.key + " ";
   }
   EXPECT_EQ(keys, "host/node2/packets_dropped host/node2/link_down backup/shop/prune ");

@@ -44,7 +44,8 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}]}],)"
       R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
-      R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[]})");
+      R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
+      R"("problems":[],"failover_hosts":0})");
 }
 
 TEST(CodecApi, WritesAMissingLeaderAsNull) {
@@ -57,7 +58,8 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
       R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
       R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
       R"("maintenance":"","failover_capacity":"","failover_capacity_code":"",)"
-      R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[]})");
+      R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
+      R"("problems":[],"failover_hosts":0})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
   EXPECT_FALSE(std::get<StatusView>(back).has_leader());

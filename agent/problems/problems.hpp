@@ -6,7 +6,7 @@
 #include "agent/proto/api.pb.h"
 #include "monitor/notifications/problem.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::problems {
 
 using notify::Problem;
 
@@ -17,6 +17,12 @@ using notify::Problem;
 // Returns the problems, and what else notifications must know about the cluster.
 [[nodiscard]] notify::Observation observe(const api::StatusView& view);
 
+// Fills StatusView.problems from the rest of the view.
+void add_problem_rows(api::StatusView& view);
+
+// Returns true if the health checks of the instance are failing or flapping.
+[[nodiscard]] bool is_unhealthy(const api::InstanceRow& instance);
+
 [[nodiscard]] bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource);
 
-}  // namespace cierzo::ctl
+}  // namespace cierzo::problems

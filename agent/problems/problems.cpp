@@ -1,24 +1,30 @@
-#include "agent/ctl/output/problems.hpp"
-#include "agent/proto/json.hpp"
-#include "resources/model/reason.hpp"
+#include "agent/problems/problems.hpp"
 
 #include <algorithm>
 #include <map>
 #include <span>
 #include <utility>
 
-#include "agent/ctl/output/format.hpp"
+#include "agent/problems/remedies.hpp"
+#include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/text.hpp"
+#include "resources/model/reason.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::problems {
 namespace {
 
 constexpr std::size_t named_max = 5;         // Names in a problem that affects many objects.
 constexpr std::size_t listed_hosts_max = 3;  // More hosts in one state form a single problem.
 
+std::string appended(const char* separator, const std::string& text) {
+  return text.empty() ? text : separator + text;
+}
+
 template <class Element, class ToText = std::identity>
 std::string abbreviated_list(const std::vector<Element>& all, ToText name = {}) {
-  if (all.size() <= named_max) return join(all, ", ", name);
-  return join(std::span(all).first(named_max), ", ", name) + " and " +
+  if (all.size() <= named_max) return manifests::join(all, ", ", name);
+  return manifests::join(std::span(all).first(named_max), ", ", name) + " and " +
          std::to_string(all.size() - named_max) + " more";
 }
 
@@ -78,6 +84,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
       offline[api::word(host.state())].push_back(&host);
     } else if (!host.reason().empty() && !host.healthy()) {
       found.push_back({host.name() + ": " + host.reason(), {}, host_subjects(host)});
+      found.back().remedies = host_remedies(host);
     }
   }
   for (const auto& [state, hosts] : offline) {
@@ -88,13 +95,15 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
       found.push_back({counted(hosts.size(), "host") + " are " + state + ": " +
                            abbreviated_list(hosts, &api::HostRow::name),
                        "see: agentctl hosts", subjects, true});
+      found.back().remedies = outage_remedies(view);
       continue;
     }
     for (std::size_t i = 0; i < hosts.size(); ++i) {
-      found.push_back({subjects[i].title + prefixed(": ", hosts[i]->reason()),
+      found.push_back({subjects[i].title + appended(": ", hosts[i]->reason()),
                        host_advice(*hosts[i]),
                        {subjects[i]},
                        true});
+      found.back().remedies = host_remedies(*hosts[i]);
     }
   }
 }
@@ -131,7 +140,7 @@ std::string placement_advice(const std::string& reason_code) {
 Problem instance_problem(const std::string& resource,
                          const std::vector<const api::InstanceRow*>& instances) {
   const api::InstanceRow& first = *instances.front();
-  const std::string reason = prefixed(": ", first.reason());
+  const std::string reason = appended(": ", first.reason());
   Problem problem;
   for (const api::InstanceRow* instance : instances) {
     const bool only_runs = state_of(first) == api::word(api::InstanceState::running);
@@ -141,7 +150,7 @@ Problem instance_problem(const std::string& resource,
   }
   if (instances.size() == 1) {
     problem.text =
-        first.name() + state_phrase(first, false) + prefixed(" on ", first.host()) + reason;
+        first.name() + state_phrase(first, false) + appended(" on ", first.host()) + reason;
   } else {
     problem.text = counted(instances.size(), "instance") + " of " + resource +
                    state_phrase(first, true) + reason + " (" +
@@ -177,6 +186,7 @@ void add_degraded_disks(const api::StatusView& view, std::vector<Problem>& found
                      "a replica is made as soon as that is resolved; to do without one, set disk: "
                      "local in the manifest",
                      subjects});
+    found.back().remedies = {{"show_vm", {names.front()}}};
   }
 }
 
@@ -190,6 +200,7 @@ void add_differing_disks(const api::StatusView& view, std::vector<Problem>& foun
                            " --keep HOST",
                        {{"scrub/" + instance.name(),
                          "the copies of the disk of " + instance.name() + " differ"}}});
+      found.back().remedies = {{"scrub_disk", {instance.name()}}};
     }
   }
 }
@@ -203,9 +214,11 @@ void add_autoscaling(const api::ResourceRow& resource, std::vector<Problem>& fou
                            std::to_string(row.recommended()) + ": " + row.limit(),
                        "if capacity is short, add a host, stop other VMs, or lower autoscale.max",
                        {{"scale-out/" + name, name + " cannot scale out"}}});
+      found.back().remedies = {{"edit", {resource.name()}}};
     }
     if (row.problem().empty()) continue;
     found.push_back(titled("scale-in/" + name, name + " cannot scale in", row.problem()));
+    found.back().remedies = {{"show_resource", {resource.name()}}};
   }
 }
 
@@ -245,7 +258,38 @@ void hide_consequences(const api::ResourceRow& resource, notify::Observation& ob
   }
 }
 
+Problem mass_failure_problem(const api::StatusView& view) {
+  return {.text = view.mass_failure(),
+          .hint = {},
+          .subjects = {{"mass-failure", "mass-failure protection has stopped failover"}},
+          .remedies = outage_remedies(view)};
+}
+
+api::ProblemRow problem_row(const Problem& problem) {
+  const notify::Subject& first = problem.subjects.front();
+  const std::size_t others = problem.subjects.size() - 1;
+  api::ProblemRow row;
+  row.set_key(first.key);
+  row.set_title(first.title + (others > 0 ? " (and " + std::to_string(others) + " more)" : ""));
+  const std::string repeated = row.title() + ": ";
+  row.set_text(problem.text.substr(problem.text.starts_with(repeated) ? repeated.size() : 0));
+  row.set_hint(problem.hint);
+  row.set_critical(problem.is_outage || first.key.starts_with("failed/") ||
+                   first.key == "mass-failure");
+  for (const notify::Remedy& remedy : problem.remedies) {
+    api::RemedyRow& added = *row.add_remedies();
+    added.set_action(remedy.action);
+    api::append(*added.mutable_targets(), remedy.targets);
+  }
+  return row;
+}
+
 }  // namespace
+
+bool is_unhealthy(const api::InstanceRow& instance) {
+  return instance.health() == api::InstanceHealth::failing ||
+         instance.health() == api::InstanceHealth::flapping;
+}
 
 bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource) {
   if (instance.state() == api::InstanceState::failed ||
@@ -286,6 +330,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     found.push_back(titled(notify::failing_target_key(target.name()),
                            "notification target " + target.name() + " fails", target.error()));
     found.back().hint = "it is retried; check it with: agentctl notify test " + target.name();
+    found.back().remedies = {{"test_notification", {target.name()}}};
   }
   for (const api::ResourceRow& resource : view.resources()) {
     std::vector<std::pair<std::string, std::string>>
@@ -301,6 +346,8 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
         resource.instances(), [&](const auto& one) { return is_starting(one, resource); });
     for (const auto& key : order) {
       found.push_back(instance_problem(resource.name(), groups[key]));
+      found.back().remedies =
+          instance_remedies(view, resource, *groups[key].front(), groups[key].size() > 1);
       found.back().awaits_start = has_starting && is_unhealthy(*groups[key].front());
     }
     add_autoscaling(resource, found);
@@ -311,6 +358,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
                        "",
                        {{"backup/" + resource.name() + "/" + kind,
                          "the backups of " + resource.name() + " have a problem (" + kind + ")"}}});
+      found.back().remedies = backup_remedies(resource, kind);
     }
   }
   add_degraded_disks(view, found);
@@ -323,15 +371,16 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
   return found;
 }
 
+void add_problem_rows(api::StatusView& view) {
+  if (!view.mass_failure().empty()) *view.add_problems() = problem_row(mass_failure_problem(view));
+  for (const Problem& problem : find_problems(view)) *view.add_problems() = problem_row(problem);
+}
+
 notify::Observation observe(const api::StatusView& view) {
   notify::Observation made{find_problems(view)};
   const bool has_outage = std::ranges::any_of(made.problems, &Problem::is_outage);
   // The status shows this one above the others.
-  if (!view.mass_failure().empty()) {
-    made.problems.push_back({view.mass_failure(),
-                             {},
-                             {{"mass-failure", "mass-failure protection has stopped failover"}}});
-  }
+  if (!view.mass_failure().empty()) made.problems.push_back(mass_failure_problem(view));
   for (const api::HostRow& host : view.hosts()) {
     if (host.state() != api::HostState::online || host.reason_code() == api::HostReason::no_report)
       made.hidden.push_back("host/" + host.name() + "/");
@@ -342,7 +391,7 @@ notify::Observation observe(const api::StatusView& view) {
   }
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& instance : resource.instances()) {
-      made.instances[instance.name()] = {state_of(instance) + prefixed(" on ", instance.host()),
+      made.instances[instance.name()] = {state_of(instance) + appended(" on ", instance.host()),
                                          is_starting(instance, resource)};
       if (has_problem(instance, resource))
         made.hidden.push_back(
@@ -354,4 +403,4 @@ notify::Observation observe(const api::StatusView& view) {
   return made;
 }
 
-}  // namespace cierzo::ctl
+}  // namespace cierzo::problems
