@@ -112,6 +112,26 @@ std::string disturb_cloud(FakeCloud& cloud, const test::Command& command) {
   return {};
 }
 
+FakeUpgradeProgram upgrade_program_of(const test::Command& command) {
+  return {.is_installed = command.option("installed") != "no",
+          .needs_reboot = command.option("needs-reboot") != "no",
+          .restarts_agent = command.option("restarts-agent") == "yes",
+          .returns = command.option("returns") != "no",
+          .exit_status = std::stoi(command.option("exit", "0")),
+          .takes = parse_duration(command.option("takes", "10s"))};
+}
+
+std::string describe_upgrade(const api::UpgradeView& view) {
+  if (view.has_job()) return "job " + api::word(view.job().state()) + "\n";
+  std::string text;
+  for (const api::UpgradeRow& row : view.hosts()) {
+    text += row.host() + ": " + std::to_string(row.vms()) + " to move\n";
+    for (const std::string& obstacle : row.obstacles()) text += "  error: " + obstacle + "\n";
+    for (const std::string& warning : row.warnings()) text += "  warning: " + warning + "\n";
+  }
+  return text;
+}
+
 // Returns options without random faults or delays, so that the transcript is reproducible.
 ClusterOptions options_of(const test::Command& command) {
   ClusterOptions options;
@@ -166,6 +186,11 @@ std::string Scenario::do_command(const test::Command& command) {
   if (command.keyword == "script") return script(command);
   if (command.keyword == "metrics") return metrics(command);
   if (command.keyword == "cloud") return take_log() + disturb_cloud(cluster_->cloud(), command);
+  if (command.keyword == "upgrade-program") {
+    for (const std::string& name : command.words)
+      upgrades_.programs[host(name)] = upgrade_program_of(command);
+    return take_log();
+  }
   if (command.keyword == "mail-server") {
     mail_servers_[command.words.at(0)] = command.words.at(1);
     return take_log();
@@ -281,6 +306,7 @@ std::string Scenario::begin(const test::Command& command) {
     return ProgramCount{count, count ? "" : "the program printed " + program_prints_};
   };
   options.receive_notification = std::bind_front(&Scenario::receive_notification, this);
+  options.upgrade = [this](auto&&... given) { upgrades_.perform(*cluster_, given...); };
   only_ = command.option("events");
   cluster_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
@@ -566,6 +592,8 @@ std::string Scenario::format_response(const std::string& subcommand,
     const auto job = std::get<api::JobRow>(api::from_json<api::JobRow>(body));
     return job.kind() + " of " + job.subject() + ": " + api::word(job.state()) + "\n";
   }
+  if (subcommand == "upgrade")
+    return describe_upgrade(std::get<api::UpgradeView>(api::from_json<api::UpgradeView>(body)));
   if (subcommand == "images")
     return ctl::show_images(std::get<api::ImagesView>(api::from_json<api::ImagesView>(body)));
   if (subcommand == "disk list")
@@ -747,6 +775,8 @@ std::string Scenario::agentctl(const test::Command& command) {
     return await_response(cluster_->request(at, "POST", "/v1/cluster/shutdown", api::to_json(body)),
                           "cluster shutdown");
   }
+  if (subcommand == "job" && command.words.at(1) == "wait")
+    return await_job(parse_duration(command.option("for", "10min")));
   if (subcommand == "job") {  // job cancel
     const Leader& leader = *cluster_->agent(cluster_->leader().value())->leader();
     for (const auto& [id, job] : leader.jobs().records()) {
@@ -756,6 +786,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     return take_log() + "  no job is open\n";
   }
   if (subcommand == "notify") return notify_command(command);
+  if (subcommand == "host" && command.words.at(1) == "upgrade") return host_upgrade(command);
   if (subcommand == "host") return host_change(command);
   if (subcommand == "disk") return disk(command);
   if (subcommand == "timing") {
@@ -867,6 +898,49 @@ Outcome Scenario::receive_notification(HostId from, const notify::Target& target
   log_ += text;
   all_output_ += text;
   return {};
+}
+
+// agentctl host upgrade [HOST...] [dry-run=yes] [reboot=never] [new-disks=yes]
+std::string Scenario::host_upgrade(const test::Command& command) {
+  api::UpgradeRequest body;
+  body.mutable_hosts()->Assign(command.words.begin() + 2, command.words.end());
+  body.set_dry_run(command.option("dry-run") == "yes");
+  body.set_reboot(command.option("reboot"));
+  body.set_new_disks(command.option("new-disks") == "yes");
+  body.set_program_seconds(120);
+  body.set_reboot_seconds(120);
+  const auto send = [&] {
+    return cluster_->request(target_host(command), "POST", "/v1/hosts/upgrade", api::to_json(body));
+  };
+  if (body.dry_run()) {  // The first answer is pending.
+    send();
+    cluster_->run_for(500ms);
+  }
+  return await_response(send(), "upgrade");
+}
+
+// Prints the details of the user's last job, or its step if it has not ended within the limit.
+std::string Scenario::await_job(Duration limit) {
+  std::string text;
+  const auto has_result = [&] {
+    const auto leader = cluster_->leader();
+    if (!leader) return false;
+    const JobCoordinator& all = cluster_->agent(*leader)->leader()->jobs();
+    for (const std::string& id : all.ordered_ids()) {
+      const jobs::Job& job = all.records().at(id);
+      if (job.user().empty()) continue;
+      if (!has_ended(job.state())) {
+        text = all.progress(job).message() + ": " + all.progress(job).progress();
+        return false;
+      }
+      text = manifests::join(job.errors(), "\n") + "\n" + job.hint() + "\n";
+      for (const std::string& warning : job.warnings()) text += "warning: " + warning + "\n";
+    }
+    return true;
+  };
+  cluster_->run_until(has_result, limit);
+  cluster_->run_for(reaction_time);
+  return take_log() + indented(text);
 }
 
 // agentctl host set|remove HOST [voter=yes|no] [witness=yes]

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "tests/scenarios/fake_upgrades.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
 #include "tests/support/transcript.hpp"
 
@@ -38,6 +39,8 @@ class Scenario {
   std::string shut_down(const test::Command& command);
   std::string notify_command(const test::Command& command);
   Outcome receive_notification(HostId from, const notify::Target& target, const std::string& mail);
+  std::string host_upgrade(const test::Command& command);
+  std::string await_job(Duration limit);
   std::string host_change(const test::Command& command);
   [[nodiscard]] std::string manifest(const std::string& name) const;
   std::string disk(const test::Command& command);
@@ -50,6 +53,7 @@ class Scenario {
   [[nodiscard]] HostId host(const std::string& name) const;
   [[nodiscard]] HostId target_host(const test::Command& command) const;
 
+  FakeUpgrades upgrades_;
   std::unique_ptr<Simulator> cluster_;
   bool has_cloud_ = false;
   bool stateful_ = true;

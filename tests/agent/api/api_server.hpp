@@ -2,8 +2,6 @@
 // on a separate thread.
 #pragma once
 
-#include <stdlib.h>
-
 #include <filesystem>
 #include <future>
 #include <memory>
@@ -12,20 +10,9 @@
 
 #include "agent/api/http/server.hpp"
 #include "agent/runtime/asio.hpp"
+#include "tests/support/scratch_directory.hpp"
 
 namespace cierzo::test {
-
-struct ScratchDirectory {
-  ScratchDirectory() {
-    const auto directory = std::filesystem::temp_directory_path();
-    std::string pattern = (directory / "cierzo-XXXXXX").string();
-    path = ::mkdtemp(pattern.data());
-  }
-  ~ScratchDirectory() { std::filesystem::remove_all(path); }
-  ScratchDirectory(const ScratchDirectory&) = delete;
-  ScratchDirectory& operator=(const ScratchDirectory&) = delete;
-  std::string path;
-};
 
 class ApiServer {
  public:

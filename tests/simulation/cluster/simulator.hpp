@@ -72,6 +72,10 @@ struct ClusterOptions {
   // Stands for every mail server and webhook.
   std::function<Outcome(HostId from, const notify::Target&, const std::string& payload)>
       receive_notification{};
+  // Stands for PerformUpgradeOrder on every host.
+  std::function<void(HostId, const std::string& boot, const jobs::UpgradeOrder&,
+                     jobs::UpgradeReport&)>
+      upgrade{};
   // Returns the seconds that a host's wall clock is ahead.
   std::function<std::int64_t(HostId)> clock_error{};
   // FakeConfig::make_pool_driver of each host.

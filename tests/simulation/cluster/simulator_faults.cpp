@@ -138,6 +138,12 @@ void Simulator::start_agent(Host& host) {
     const auto& receive = options_.receive_notification;
     return receive ? receive(id, target, delivery.payload) : Outcome{};
   };
+  if (options_.upgrade) {
+    dependencies.upgrade = [this, id = host.id, boot = host.boot](const jobs::UpgradeOrder& order,
+                                                                  jobs::UpgradeReport& report) {
+      options_.upgrade(id, boot, order, report);
+    };
+  }
   dependencies.clouds = cloud_.drivers();
   dependencies.gateway = host.guard->gateway = &cloud_.add_gateway(host.id);
   host.agent =
