@@ -18,7 +18,27 @@ export const api_url = (path) => new URL("../" + path, import.meta.url);
 export async function request(method, path, body, headers = authorization()) {
   const lost = () => { throw new ApiError(0, {error: "the agent has not answered"}); };
   const answer = await fetch(api_url(path), {method, cache: "no-store", headers,
-    body: body && JSON.stringify(body), signal: AbortSignal.timeout(timeout_ms)}).catch(lost);
+    body: body instanceof Blob ? body : JSON.stringify(body), signal: AbortSignal.timeout(timeout_ms)}).catch(lost);
   if (!answer.ok) throw new ApiError(answer.status, await answer.json().catch(() => ({})));
   return answer.json().catch(lost);
 }
+
+export const get = (path) => request("GET", path);
+export const post = (path, body) => request("POST", path, body);
+
+// A template tag that escapes the names in a path: path`v1/describe/${name}`.
+export const path = (texts, ...names) => String.raw(texts, ...names.map(encodeURIComponent));
+
+export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+// Repeats a request for as long as the agent asks for that with `pending`.
+export async function post_until_answered(target, body) {
+  for (;; await pause(400)) {
+    const answer = await post(target, body);
+    if (!answer.pending) return answer;
+  }
+}
+
+// The same for a request about backups. Its ID lets the agent recognize a repetition.
+export const post_backup = (verb, body) =>
+  post_until_answered("v1/backups/" + verb, {...body, request_id: crypto.getRandomValues(new Uint32Array(4)).join("-")});

@@ -33,30 +33,42 @@ export const state = (tone, word) => make("span", {class: "state " + tone}, icon
 
 export function set_text(element, text) { if (element.textContent !== text) element.textContent = text; }
 
-const identify = (control) => control.getAttribute("href") || control.getAttribute("aria-label") || control.textContent;
+const identify = (node) => node.matches?.("a, button") && (node.getAttribute("href") || node.getAttribute("aria-label") || node.textContent);
 
-// Updates the children of `parent` to match `items`, by key. An element is built again only if the JSON of its item has
-// changed, and the keyboard focus is kept.
-export function draw(parent, items, build) {
-  const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
-  const keys = new Set(items.map((item) => item.key));
-  for (const child of [...parent.children]) {
-    if (!keys.has(child.dataset.key) || old.get(child.dataset.key) !== child) child.remove();
+// Makes `node` equal to `fresh`, and returns the one that is in the document. Nodes are kept where possible, so that an
+// update loses no click, selection or scroll position. A control never turns into another one under the user's finger.
+function patch(node, fresh) {
+  if (node.nodeName !== fresh.nodeName || identify(node) !== identify(fresh)) {
+    node.replaceWith(fresh);
+    return fresh;
   }
+  if (node.nodeValue !== fresh.nodeValue) node.nodeValue = fresh.nodeValue;
+  if (!node.attributes) return node;
+  for (const name of node.getAttributeNames()) if (!fresh.hasAttribute(name)) node.removeAttribute(name);
+  for (const {name, value} of fresh.attributes) {
+    if (name === "style") node.style.cssText = value;  // The content security policy forbids setting the attribute.
+    else if (node.getAttribute(name) !== value) node.setAttribute(name, value);
+  }
+  node.onclick = fresh.onclick;
+  const before = [...node.childNodes], after = [...fresh.childNodes];
+  after.forEach((child, index) => (before[index] ? patch(before[index], child) : node.append(child)));
+  for (const gone of before.slice(after.length)) gone.remove();
+  return node;
+}
+
+// Updates the children of `parent` to match `items`, by key. `build` runs only for an item whose JSON has changed.
+export function draw(parent, items, build) {
+  const focus = parent.contains(document.activeElement) && identify(document.activeElement);
+  const keys = new Set(items.map((item) => item.key)), old = new Map();
+  for (const child of [...parent.children]) keys.has(child.key) && !old.has(child.key) ? old.set(child.key, child) : child.remove();
   items.forEach((item, index) => {
-    const text = JSON.stringify(item);
+    const json = JSON.stringify(item);
     let element = old.get(item.key);
-    if (!element || element.drawn_from !== text) {
-      const fresh = build(item);
-      fresh.dataset.key = item.key;
-      fresh.drawn_from = text;
-      if (element) {
-        const focus = element.contains(document.activeElement) && identify(document.activeElement);
-        element.replaceWith(fresh);
-        if (focus) [...fresh.querySelectorAll("a, button")].find((one) => identify(one) === focus)?.focus({preventScroll: true});
-      }
-      element = fresh;
-    }
+    old.delete(item.key);
+    if (element?.json !== json) element = Object.assign(element ? patch(element, build(item)) : build(item), {key: item.key, json});
     if (parent.children[index] !== element) parent.insertBefore(element, parent.children[index] || null);
   });
+  if (focus && !parent.contains(document.activeElement)) {
+    [...parent.querySelectorAll("a, button")].find((one) => identify(one) === focus)?.focus({preventScroll: true});
+  }
 }

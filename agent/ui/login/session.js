@@ -15,6 +15,9 @@ export const authorization = () => (stored_token() ? {Authorization: "Bearer " +
 // Returns {user, role}, or null if nobody has signed in. The role is seat, reader, operator or admin.
 export const session = () => identity;
 
+// Whether a link was refused or a session has ended, which the next form explains.
+export const has_notice = () => Boolean(notice);
+
 function remember(token, {user, role}) {
   identity = {user, role};
   sessionStorage.setItem("token", token);

@@ -1,0 +1,155 @@
+// The actions for snapshots, backups, disks and images.
+import {ApiError, get, path, pause, post, post_backup, request} from "../lib/api.js";
+import {date, size} from "../lib/format.js";
+import {bullets, checkbox, choice, href, input, note} from "../lib/widgets.js";
+import {is_open} from "../live/states.js";
+import {find_resource, find_vm, seen} from "../live/store.js";
+
+const piece_bytes = 1 << 20;
+
+// Returns the options of a dialog for a request that takes `dry_run` and needs the name.
+const destructive = (name, send, body) => ({
+  preview: (values) => send({...body, ...values, dry_run: true}),
+  name: () => name,
+  run: (values) => send({...body, ...values}),
+});
+const to_snapshots = (resource, verb) => (body) => post(path`v1/resources/${resource}/snapshots/${verb}`, body);
+const to_disks = (verb) => (body) => post("v1/disks/" + verb, body);
+
+function ignore_transient(error) {
+  if (![0, 409, 429].includes(error.status)) throw error;
+}
+
+// Sends the input of an import, as ImageJobRequest in api.proto describes it.
+async function upload(job, files, report) {
+  let sent = 0;
+  for (const file of files) {
+    for (let offset = 0, piece; piece?.size !== 0; offset += piece_bytes, ++sent) {
+      piece = file.slice(offset, offset + piece_bytes);
+      if (file.name) report(`Uploaded ${size(Math.min(offset, file.size))} of ${size(file.size)}. Keep this tab open.`);
+      // The host refuses a piece until its task has started. Pieces are numbered, so a repeated one has no effect.
+      while (!await request("PUT", path`v1/jobs/${job.id}/input?after=${sent}`, piece).catch(ignore_transient)) {
+        if (!is_open(await get(path`v1/jobs/${job.id}`))) return;
+        await pause(300);
+      }
+    }
+  }
+}
+
+export const storage_actions = {
+  show_storage: {label: "Backups", role: "reader", href: () => href("storage")},
+
+  take_snapshot: {label: "Take snapshot", dialog: (resource, instance) => ({
+    title: `Take a snapshot of ${instance || resource}`,
+    fields: [input("name", "Name (optional)"), input("description", "Description (optional)")],
+    run: (values) => to_snapshots(resource, "create")({...values, instance}),
+  })},
+
+  roll_back_snapshot: {label: "Roll back", danger: true, dialog: (resource, name, id, instance) => ({
+    title: `Roll ${instance || resource} back to snapshot ${name}`,
+    fields: checkbox("no_undo", "Take no snapshot of the present disks first"),
+    ...destructive(instance || resource, to_snapshots(resource, "rollback"), {name, id, instance}),
+  })},
+
+  delete_snapshot: {label: "Delete", danger: true, dialog: (resource, name, id) => ({
+    title: `Delete snapshot ${name} of ${resource}`,
+    ...destructive(name, to_snapshots(resource, "delete"), {name, id}),
+  })},
+
+  back_up: {label: "Back up", async dialog(resource, instance) {
+    const usual = find_resource(resource).backup?.repository;
+    const {repositories} = await get("v1/backups/repositories").catch(() => ({repositories: []}));  // The backup then says why.
+    const names = [...new Set([usual, ...repositories.map(({name}) => name)])].filter(Boolean);
+    return {
+      title: `Back up ${instance || resource}`,
+      fields: [names.length > 0 && choice("repository", "Repository", names), checkbox("full", "Read all data, and not only the changes")],
+      run: (values) => post_backup("create", {resource, instance, ...values}),
+    };
+  }},
+
+  restore_backup: {label: "Restore", danger: true, dialog: (resource, id, repository, instance) => ({
+    title: `Restore ${instance || resource} from backup ${id}`,
+    ...destructive(instance || resource, (body) => post_backup("restore", body), {resource, id, repository, instance}),
+  })},
+
+  restore_copy: {label: "Restore a copy", dialog: (resource, id, repository) => ({
+    title: `Restore a copy of ${resource} from backup ${id}`,
+    fields: [input("name", "Name of the copy", {required: true}), input("first_address", "First of its new IP addresses")],
+    async preview(values) {
+      const answer = await post_backup("restore", {resource, id, repository, ...values, dry_run: true});
+      if (!answer.created) throw new ApiError(409, {error: "A copy needs a name that no resource has."});
+      return answer;
+    },
+    run: (values) => post_backup("restore", {resource, id, repository, ...values}),
+  })},
+
+  verify_backup: {label: "Verify", dialog: (resource, id, repository) => ({
+    title: `Verify ${id ? "backup " + id : "the newest backup"} of ${resource}`,
+    text: "The backup is booted in isolation, and must pass its health checks.",
+    run: () => post_backup("verify", {resource, id, repository}),
+  })},
+
+  prune_backups: {label: "Prune", danger: true, dialog: (resource) => ({
+    title: `Remove the expired backups of ${resource}`,
+    preview: () => post_backup("prune", {resource, dry_run: true}),
+    show: ({backups}) => bullets(backups.map(({id, time}) => `Backup ${id} of ${date(time)} will be removed.`)) || note("No backup has expired."),
+    name: ({backups}) => backups.length > 0 && resource,
+    // An empty list would confirm whatever has expired since the dry run.
+    run: (_, {backups}) => (backups.length ? post_backup("prune", {resource, confirmed: backups.map(({id}) => id)}) : {changes: []}),
+  })},
+
+  add_repository: {label: "Add repository", role: "admin", dialog: (value) => ({
+    title: "Add a backup repository",
+    text: "Keep the password outside the cluster. Nobody can restore a backup without it.",
+    fields: [input("name", "Name", {value, required: true}), input("url", "Directory or URL", {required: true, placeholder: "/mnt/nas/backups"}),
+      input("password", "Password", {type: "password", required: true, autocomplete: "new-password"}),
+      input("key", "Access key (only for S3)"), input("secret", "Secret key (only for S3)", {type: "password"})],
+    run: ({key, secret, ...values}) => post_backup("repositories",
+      {action: "add", ...values, credentials: key ? {AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret} : {}}),
+  })},
+
+  unlock_repository: {label: "Unlock", role: "admin", dialog: (name) => ({
+    text: "This removes the locks of the repository. Make sure that no other cluster or program is using it.",
+    name: () => name,
+    run: () => post_backup("repositories", {action: "unlock", name}),
+  })},
+
+  restore_disk: {label: "Restore", danger: true, dialog: (instance, id) =>
+    ({title: `Restore disk ${id} of ${instance}`, ...destructive(instance, to_disks("restore"), {instance, id})})},
+
+  purge_disk: {label: "Delete", danger: true, dialog: (instance, id) =>
+    ({title: `Delete retained disk ${id} of ${instance}`, ...destructive(instance, to_disks("purge"), {instance, id})})},
+
+  abandon_disk: {label: "Abandon disk", danger: true, dialog: (instance) =>
+    ({title: `Give up the data of ${instance}`, ...destructive(instance, to_disks("abandon"), {instance})})},
+
+  promote_disk: {label: "Promote replica", danger: true, dialog: (instance) => ({
+    title: `Continue ${instance} on its replica`,
+    fields: checkbox("force", "Accept a replica that lacks the latest writes"),
+    ...destructive(instance, to_disks("promote"), {instance}),
+  })},
+
+  scrub_disk: {label: "Scrub disk", dialog(instance) {
+    const {primary, in_sync} = find_vm(instance).vm.replication;
+    return {
+      title: `Compare and repair the disk copies of ${instance}`,
+      fields: choice("keep", "Where the copies differ and no majority decides",
+        [["", "Only report it"], ...[primary, ...in_sync].map((host) => [host, `Overwrite the others with the data on ${host}`])]),
+      name: (_, {keep}) => keep && instance,
+      run: ({keep}) => to_disks("scrub")({instance, keep}),
+    };
+  }},
+
+  import_image: {label: "Import image", role: "admin", dialog: () => ({
+    fields: [input("image", "Name", {required: true, placeholder: "debian-13.qcow2"}), input("url", "URL", {type: "url"}),
+      input("file", "Or a file of this computer", {type: "file"}), input("sha256", "SHA-256 checksum (optional)", {pattern: "[0-9a-f]{64}"})],
+    async run({image, url, file, sha256}, _, report) {
+      if (!url === !file) throw new ApiError(400, {error: "Give either a URL or a file."});
+      const job = await post("v1/images/import", {image, host: seen.agent.host});
+      // The rest of a URL may be a secret, and `source` appears in messages.
+      const header = {url, sha256, source: file ? file.name : new URL(url).host, bytes: file ? file.size : 0};
+      await upload(job, [new Blob([JSON.stringify(header)]), file].filter(Boolean), report);
+      return job;
+    },
+  })},
+};
