@@ -91,10 +91,18 @@ void Connection::on_header(error_code error) {
   }
   buffer_.max_size(2 * body_chunk_bytes);  // Nothing else limits the header of a chunk.
   buffer_.reserve(body_chunk_bytes);       // Beast would otherwise read 512 bytes at a time.
+  const auto read_rest = [self = shared_from_this()](error_code failed, std::size_t) {
+    if (failed) return self->close();
+    self->on_stream([&](auto& stream) {
+      http::async_read(stream, self->buffer_, *self->parser_,
+                       [self](error_code end, std::size_t) { self->on_request(end); });
+    });
+  };
+  if (!beast::iequals(parser_->get()[http::field::expect], "100-continue")) return read_rest({}, 0);
+  // Such a client, like `curl -T`, waits for this line before it sends the body.
+  static constexpr std::string_view proceed = "HTTP/1.1 100 Continue\r\n\r\n";
   on_stream([&](auto& stream) {
-    http::async_read(
-        stream, buffer_, *parser_,
-        [self = shared_from_this()](error_code end, std::size_t) { self->on_request(end); });
+    asio::async_write(stream, asio::buffer(proceed.data(), proceed.size()), read_rest);
   });
 }
 

@@ -90,6 +90,12 @@ def test_a_manifest_is_planned_stored_and_survives_a_change_of_leader(cluster, a
                                    for entry in audit(cluster)), 10, "the change is audited")
 
 
+def test_a_client_that_waits_is_told_to_send_its_body(api):
+    answer = api.host.run("curl", "-isS", "--unix-socket", SOCKET, "-H", "Expect: 100-continue",
+                          "--data-binary", SHOP, "http://agent/v1/plan/manifest")
+    assert re.findall(r"HTTP/1.1 (\d+)", answer) == ["100", "200"]
+
+
 def test_responses_match_the_openapi_document(api):
     api.ask("PUT", "/v1/manifests/{resource}", SHOP)
     for path, operations in api.document["paths"].items():
