@@ -21,6 +21,7 @@ std::string_view skip_comments(std::string_view text) {
 
 // YAML begins with "key:", a quote, a dash or a brace; Puppet with "type {", "Type {" or "$name =".
 bool looks_like_yaml(std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // A byte order mark.
   text = skip_comments(text);
   if (text.empty() || std::string_view("\"'-{[%").find(text[0]) != std::string_view::npos)
     return true;

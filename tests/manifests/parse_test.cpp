@@ -64,6 +64,7 @@ TEST(Parse, ColumnsCountCharacters) {
 TEST(Parse, ChoosesTheSyntaxByExtensionThenByContent) {
   EXPECT_EQ(syntax_of("web:", "a.pp"), Syntax::puppet);
   EXPECT_EQ(syntax_of("web {", "a.yaml"), Syntax::yaml);
+  EXPECT_EQ(syntax_of("\xEF\xBB\xBF# Text\r\nweb:\r\n", "-"), Syntax::yaml);
   EXPECT_EQ(syntax_of("web {", "a.yml"), Syntax::yaml);
   for (const char* text :
        {"web: {}", "# c\n\nweb:\n  a:", "---\nweb:", "{web: {}}", "\"web\": {}", ""}) {
