@@ -172,7 +172,11 @@ std::variant<ParsedManifest, ApiResponse> parse_manifest_request(
   auto manifest = decode_manifest(parse.record());
   if (!declarations || declarations->resources.empty() || !manifest) {
     if (errors.empty()) errors.push_back(error);
-    return failure(400, "the manifest is invalid; nothing was changed", "", errors);
+    const bool is_one_line = body.find('\n') == body.npos && !body.starts_with('{');
+    return failure(
+        400, "the manifest is invalid; nothing was changed",
+        is_one_line ? "the text has no line break; with curl, use --data-binary @FILE" : "",
+        errors);
   }
   return ParsedManifest{
       std::move(*declarations),
