@@ -1,8 +1,10 @@
 #include "monitor/notifications/target.hpp"
 
 #include <algorithm>
+#include <cstdint>
 #include <string_view>
 
+#include "manifests/number.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo::notify {
@@ -67,8 +69,8 @@ std::vector<std::string> find_target_errors(const Target& target) {
   const UrlParts url = split_url(target.url);
   const bool is_known = url.scheme == "smtp" || url.scheme == "smtps" || url.scheme == "http" ||
                         url.scheme == "https";
-  if (!is_known || url.authority.empty() || !is_visible_ascii(target.url) ||
-      target.url.size() > url_bytes_max) {
+  if (!is_known || url.authority.empty() || url.authority.starts_with(':') ||
+      !is_visible_ascii(target.url) || target.url.size() > url_bytes_max) {
     return {"the URL must be like smtp://HOST:587, smtps://HOST or https://HOST/PATH"};
   }
   // A password with a slash would otherwise end up in the part that is shown.
@@ -82,6 +84,9 @@ std::vector<std::string> find_target_errors(const Target& target) {
         "the URL must name only a host and a port; for a login, use --user and --password-file"};
   }
   std::vector<std::string> errors;
+  if (port != url.authority.npos &&
+      manifests::parse_number<std::uint16_t>(url.authority.substr(port + 1)).value_or(0) == 0)
+    errors.emplace_back("the port must be from 1 to 65535");
   if (target.is_mail()) {
     add_mail_errors(target, errors);
   } else if (!target.from.empty() || !target.to.empty()) {

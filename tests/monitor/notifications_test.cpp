@@ -220,6 +220,8 @@ TEST(NotificationTarget, refuses_what_is_unsafe_and_repeats_no_secret) {
       [](Target& t) { t = {.url = "https://chat", .password = "sesame\r\nHost: x"}; },
       [](Target& t) { t.to = {"a@b>\r\nDATA"}; },
       [](Target& t) { t = {.url = "http://chat", .password = "sesame"}; },
+      [](Target& t) { t.url = "smtp://:25"; },
+      [](Target& t) { t.url = "smtp://mail:99999"; },
       [](Target& t) { t.to.clear(); },
       [](Target& t) { t.from.clear(); },
       [](Target& t) { t.ca = "sesame"; },
