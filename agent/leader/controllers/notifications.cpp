@@ -12,6 +12,8 @@ namespace {
 // An observation costs as much as `agentctl status`, so a large cluster is observed less often.
 constexpr Duration observation_interval = std::chrono::seconds(2);
 constexpr Duration observation_interval_per_instance = std::chrono::milliseconds(10);
+// By then a new leader has tried each target that has missed something, even one that hangs.
+constexpr Duration first_attempt_time = std::chrono::minutes(3);
 
 class NotificationController final : public Controller {
  public:
@@ -61,7 +63,7 @@ class NotificationController final : public Controller {
       next_observation_ =
           context_.now() + observation_interval + observation_interval_per_instance * instances;
       if (observation == nullptr) return;
-      notifier_.observe(*observation);
+      notifier_.observe(hide_untried_targets(*observation));
       store();
     }));
   }
@@ -74,6 +76,16 @@ class NotificationController final : public Controller {
     leader_.attach_failovers(notify::encode_journal(journal_.unstored()));
     has_new_failovers_ = true;
     return true;
+  }
+
+  // A target that failed under the last leader is not known to work until it accepts a message.
+  [[nodiscard]] notify::Observation hide_untried_targets(notify::Observation observation) const {
+    if (context_.now() >= began_.now + first_attempt_time) return observation;
+    for (const auto& [name, channel] : notifier_.channels()) {
+      if (channel.tracker.last_sent() < began_.wall)
+        observation.hidden.push_back(notify::failing_target_key(name));
+    }
+    return observation;
   }
 
   void publish() {
@@ -111,6 +123,7 @@ class NotificationController final : public Controller {
 
   const ControllerContext& context_;
   Leader& leader_;
+  const notify::Moment began_ = context_.notify.outlet->moment();
   std::vector<std::string> records_;
   notify::Notifier notifier_;
   notify::FailoverDetector detector_;
