@@ -82,6 +82,11 @@ void UsageSampler::read_next_disks(std::int64_t time, Time began) {
       [this, time, began, name = *asked, running = Running(asked)](const auto& reading) {
         if (!reading) {
           overdue_disks_[name] = running;
+          if (overdue_disks_.size() == overdue_disks_max) {
+            log::warning("this host has no disk figures of VMs until QEMU answers for " +
+                         overdue_disks_.begin()->first.value + " or " +
+                         overdue_disks_.rbegin()->first.value);
+          }
         } else if (Subject* vm = find_value(vms_, name)) {
           vm->meter.take(*reading, vm->size, deps_.executor.now());
         }
