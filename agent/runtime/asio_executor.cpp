@@ -53,6 +53,7 @@ struct AsioExecutor::State {
     if (strand.starts_with("notify "))
       return notifications ? *notifications : notifications.emplace(notify_threads);
     if (strand.starts_with("usage ")) return usage ? *usage : usage.emplace(usage_threads);
+    if (strand == "upgrade") return upgrades ? *upgrades : upgrades.emplace(1);
     if (strand.starts_with("snapshot "))
       return snapshots ? *snapshots : snapshots.emplace(snapshot_threads);
     return strand.starts_with("guest ") ? guests : pool;
@@ -92,7 +93,7 @@ struct AsioExecutor::State {
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
   std::optional<asio::thread_pool> clouds, consoles, logins, planning, snapshots, notifications,
-      usage;
+      upgrades, usage;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -103,6 +104,7 @@ AsioExecutor::~AsioExecutor() {
        {&s.pool, &s.guests, &s.images, &s.unresponsive, &s.storage, &s.fences, &s.hooks, &s.polls})
     pool->join();
   if (s.clouds) s.clouds->join();
+  if (s.upgrades) s.upgrades->join();
   if (s.logins) s.logins->join();
   if (s.consoles) s.consoles->join();
   if (s.notifications) s.notifications->join();

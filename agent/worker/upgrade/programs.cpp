@@ -19,6 +19,8 @@ namespace cierzo {
 namespace {
 
 constexpr Duration upgrade_launch_limit = std::chrono::seconds(30);
+// An accepted reboot that has not begun by then was canceled, or is in systemd's schedule.
+constexpr Duration reboot_pending_for = std::chrono::minutes(20);
 constexpr std::streamoff upgrade_tail_bytes = 4096;
 constexpr int upgrade_tail_lines = 15;
 
@@ -90,7 +92,10 @@ class UpgradePerformer {
     };
     report.set_program_problem(problem_of(programs_.upgrade, launch_));
     report.set_reboot_problem(problem_of(programs_.reboot, reboot_));
-    report.set_is_rebooting(reboot_.job == order.job() && reboot_.outcome.ok());
+    const bool is_pending = reboot_.job && reboot_.outcome.ok() &&
+                            std::chrono::steady_clock::now() - reboot_.at < reboot_pending_for;
+    report.set_is_rebooting(is_pending || (programs_.uses_systemd &&
+                                           ::access("/run/systemd/shutdown/scheduled", F_OK) == 0));
     report.set_needs_reboot(::access(programs_.reboot_flag.c_str(), F_OK) == 0);
     report.set_boot(programs_.boot);
   }
@@ -99,6 +104,7 @@ class UpgradePerformer {
   struct Attempt {
     std::optional<std::string> job{};
     Outcome outcome{};
+    std::chrono::steady_clock::time_point at = std::chrono::steady_clock::now();
   };
 
   [[nodiscard]] std::string path_of(const char* name) const {
