@@ -149,6 +149,25 @@ std::string plain_text(const pb::Value& value) {
   return value.bool_value() ? "true" : value.string_value();
 }
 
+// Protobuf does not limit the depth of arrays, and its time grows with the square of that depth.
+bool is_nested_too_deeply(std::string_view json) {
+  constexpr int depth_max = 32;
+  int depth = 0;
+  char quote = 0;  // Protobuf also accepts strings in single quotes.
+  for (std::size_t at = 0; at < json.size() && depth <= depth_max; ++at) {
+    const char c = json[at];
+    if (quote != 0) {
+      if (c == '\\') ++at;
+      if (c == quote) quote = 0;
+    } else if (c == '"' || c == '\'') {
+      quote = c;
+    } else {
+      depth += (c == '[' || c == '{') - (c == ']' || c == '}');
+    }
+  }
+  return depth > depth_max;
+}
+
 }  // namespace
 
 void strip_texts(pb::Message& message) {
@@ -211,6 +230,7 @@ std::optional<JsonError> parse_json(std::string_view json, pb::Message& message,
   const auto parts = std::count_if(json.begin(), json.end(),
                                    [](char c) { return c == ',' || c == '{' || c == '['; });
   if (parts > json_parts_max) return JsonError{"too many elements"};
+  if (is_nested_too_deeply(json)) return JsonError{"nested too deeply"};
   pb::util::JsonParseOptions options;
   options.ignore_unknown_fields = unknown == UnknownFields::ignore;
   const auto status = pb::util::JsonStringToMessage({json.data(), json.size()}, &message, options);
