@@ -2,17 +2,11 @@
 
 #include <algorithm>
 
+#include "agent/login/network.hpp"
 #include "manifests/ascii.hpp"
-#include "resources/common/ip_address.hpp"
 
 namespace cierzo::login {
 namespace {
-
-// A listener on :: sees an IPv4 client as "::ffff:10.0.0.1", which is one address.
-std::string network_of(const std::string& address) {
-  const auto parsed = parse_address(address.substr(0, address.find('%')));
-  return parsed && address.find('.') == address.npos ? parsed->truncated(64).text() : address;
-}
 
 // Directory services ignore the case of a name.
 std::string folded(std::string user) {

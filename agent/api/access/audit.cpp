@@ -72,7 +72,8 @@ Answer Auditor::record(const Call& call) {
   const bool is_upload = route.path.ends_with("/exec") && request.body.size() > audited_body_max;
   if (call.target.new_disks) action += " new_disks=true";
   if (call.target.allow_restart) action += " allow_restart=true";
-  if (!takes_declarations(route) && !is_upload && role != Role::none)
+  // Parsing an arbitrary body is work that only an operator may cause.
+  if (!takes_declarations(route) && !is_upload && role >= Role::operating)
     action += select_fields(request.body, audited_fields);
   action = audited_text(action);
   const Client client{request.identity.user, request.identity.source};

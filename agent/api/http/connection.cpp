@@ -1,5 +1,6 @@
 #include "agent/api/http/connection.hpp"
 
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <boost/beast/websocket/rfc6455.hpp>
@@ -8,6 +9,7 @@
 
 #include "agent/api/http/console_socket.hpp"
 #include "agent/api/http/server.hpp"
+#include "agent/login/network.hpp"
 #include "agent/ui/assets.hpp"
 
 namespace cierzo::api {
@@ -43,6 +45,7 @@ Connection::Connection(Stream::socket socket, std::weak_ptr<const Service> servi
       service_(std::move(service)),
       tls_context_(service_.lock()->tls),
       client_(std::move(client)),
+      limit_key_(login::network_of(client_)),
       closed_(std::move(closed)),
       caller_(caller_of(stream_.socket().native_handle())) {
   if (tls_context_) tls_.emplace(stream_, *tls_context_);
@@ -176,7 +179,11 @@ void Connection::dispatch() {
 
 std::optional<std::chrono::steady_clock::time_point> Connection::idle_since() {
   error_code ignored;
-  const bool is_busy = waiting_ ? !is_long_poll_ : stream_.socket().available(ignored) > 0;
+  // A client that sends requests and reads no response has input waiting, but no work.
+  pollfd output{stream_.socket().native_handle(), POLLOUT, 0};
+  const bool is_busy = waiting_
+                           ? !is_long_poll_
+                           : stream_.socket().available(ignored) > 0 && ::poll(&output, 1, 0) > 0;
   return is_busy ? std::nullopt : std::optional(active_at_);
 }
 

@@ -34,7 +34,7 @@ struct Service {
 
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-  // `client` is the key for the connection limits, or empty if it is exempt. `closed` is called
+  // `client` is its user or address, or empty if it is exempt from limits. `closed` is called
   // once.
   Connection(Stream::socket socket, std::weak_ptr<const Service> service, std::string client,
              std::function<void(const std::shared_ptr<Connection>&)> closed);
@@ -42,7 +42,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Starts serving. With a `refusal`, it sends only that response and closes.
   void start(std::optional<ApiResponse> refusal);
   void close();
-  [[nodiscard]] const std::string& client() const { return client_; }
+  [[nodiscard]] const std::string& limit_key() const { return limit_key_; }
   // Returns since when it has waited for its client or for news, so that closing it interrupts no
   // work. Returns none while a request is arriving or being served.
   [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> idle_since();
@@ -77,7 +77,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::optional<asio::ssl::stream<Socket&>> tls_;
   const std::weak_ptr<const Service> service_;
   const std::shared_ptr<asio::ssl::context> tls_context_;  // It must outlive the stream.
-  const std::string client_;
+  const std::string client_, limit_key_;
   std::function<void(const std::shared_ptr<Connection>&)> closed_;
   const Caller caller_;
   Identity identity_;  // That of the current request.

@@ -2,31 +2,46 @@
 
 #include <algorithm>
 
+#include "agent/login/network.hpp"
+
 namespace cierzo::api {
+namespace {
+
+template <class Entry>
+Entry& find_or_append(std::list<Entry>& turns, const std::string& key) {
+  const auto found = std::ranges::find(turns, key, &Entry::key);
+  return found != turns.end() ? *found : turns.emplace_back(Entry{key});
+}
+
+void end_turn(auto& turns, bool has_more) {
+  has_more ? turns.splice(turns.end(), turns, turns.begin()) : turns.pop_front();
+}
+
+}  // namespace
 
 void RequestQueue::push(PendingRequest pending) {
-  const Identity& client = pending.request.identity;
-  auto own = std::ranges::find_if(users_, [&client](const auto& requests) {
-    const Identity& other = requests.front().request.identity;
-    return other.user == client.user && other.role == client.role;
-  });
-  if (own == users_.end()) own = users_.emplace(own);
-  const auto from_address = std::ranges::count_if(*own, [&client](const PendingRequest& one) {
-    return one.request.identity.source == client.source;
-  });
-  if (own->size() >= (client.role == Role::seat ? seat_requests_max : user_requests_max) ||
-      static_cast<std::size_t>(from_address) >= address_requests_max) {
-    return pending.answer(failure(429, "too many requests are waiting; nothing was changed",
-                                  "try again in a moment"));
-  }
-  own->push_back(std::move(pending));
+  const Identity client = pending.request.identity;
+  User& user = find_or_append(users_, role_name(client.role) + " " + client.user);
+  find_or_append(user.addresses, login::network_of(client.source))
+      .requests.push_back(std::move(pending));
+  if (++user.count <= (client.role == Role::seat ? seat_requests_max : user_requests_max)) return;
+  const auto busiest = std::ranges::max_element(
+      user.addresses, {}, [](const Address& one) { return one.requests.size(); });
+  const Answer answer = std::move(busiest->requests.back().answer);
+  busiest->requests.pop_back();
+  if (busiest->requests.empty()) user.addresses.erase(busiest);
+  --user.count;
+  answer(
+      failure(429, "too many requests are waiting; nothing was changed", "try again in a moment"));
 }
 
 PendingRequest RequestQueue::pop() {
-  PendingRequest next = std::move(users_.front().front());
-  users_.front().pop_front();
-  users_.splice(users_.end(), users_, users_.begin());
-  if (users_.back().empty()) users_.pop_back();
+  User& user = users_.front();
+  std::deque<PendingRequest>& requests = user.addresses.front().requests;
+  PendingRequest next = std::move(requests.front());
+  requests.pop_front();
+  end_turn(user.addresses, !requests.empty());
+  end_turn(users_, --user.count > 0);
   return next;
 }
 

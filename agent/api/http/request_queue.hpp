@@ -1,5 +1,6 @@
 // The TCP requests that wait for the main loop. Users take turns, and all strangers share one turn,
-// so that a flood of logins or one busy student delays the others by little. Pure.
+// so that a flood of logins or one busy student delays the others by little. The addresses of one
+// user take turns too. Pure.
 #pragma once
 #include <deque>
 #include <list>
@@ -8,10 +9,8 @@
 
 namespace cierzo::api {
 
-// The most requests that wait for one user, and for one user at one address. A class that logs in
-// from one address must fit.
-inline constexpr std::size_t user_requests_max = 192, address_requests_max = 96;
-inline constexpr std::size_t seat_requests_max = 8;
+// The most requests that wait for one user. A class that logs in at once must fit.
+inline constexpr std::size_t user_requests_max = 128, seat_requests_max = 8;
 
 struct PendingRequest {
   ApiRequest request;
@@ -20,14 +19,24 @@ struct PendingRequest {
 
 class RequestQueue {
  public:
-  // Answers the request with status 429 if it exceeds a limit.
+  // Beyond the limit, the newest request of the user's busiest address gets status 429.
   void push(PendingRequest pending);
   // The queue must not be empty.
   [[nodiscard]] PendingRequest pop();
   [[nodiscard]] bool empty() const { return users_.empty(); }
 
  private:
-  std::list<std::deque<PendingRequest>> users_;  // In the order of their turns. None is empty.
+  // Both lists are in the order of their turns, and have no entry without a request.
+  struct Address {
+    std::string key;
+    std::deque<PendingRequest> requests{};
+  };
+  struct User {
+    std::string key;
+    std::list<Address> addresses{};
+    std::size_t count = 0;
+  };
+  std::list<User> users_;
 };
 
 }  // namespace cierzo::api

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "agent/api/http/connection.hpp"
+#include "agent/login/network.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 
@@ -186,7 +187,7 @@ void Server::State::accept() {
 }
 
 void Server::State::take(Stream::socket socket) {
-  std::string client = identify(socket.native_handle());
+  const std::string peer = identify(socket.native_handle()), client = login::network_of(peer);
   std::optional<ApiResponse> refusal;
   if (!client.empty()) {
     const auto own_count = by_client.find(client);
@@ -198,7 +199,7 @@ void Server::State::take(Stream::socket socket) {
       refusal = too_many_connections(by_one_client, factor);
   }
   const auto connection = std::make_shared<Connection>(
-      std::move(socket), service, std::move(client),
+      std::move(socket), service, peer,
       [weak = weak_from_this()](const std::shared_ptr<Connection>& closed) {
         if (const auto self = weak.lock()) self->forget(closed);
       });
@@ -212,7 +213,7 @@ void Server::State::evict_idle(const std::string& only) {
   std::shared_ptr<Connection> victim;
   std::pair<std::size_t, std::chrono::steady_clock::duration> worst{};
   for (const auto& connection : connections) {
-    const std::string& client = connection->client();
+    const std::string& client = connection->limit_key();
     const auto since = client.empty() || (!only.empty() && client != only)
                            ? std::nullopt
                            : connection->idle_since();
@@ -226,9 +227,9 @@ void Server::State::evict_idle(const std::string& only) {
 }
 
 void Server::State::forget(const std::shared_ptr<Connection>& connection) {
-  if (connections.erase(connection) > 0 && !connection->client().empty()) {
+  if (connections.erase(connection) > 0 && !connection->limit_key().empty()) {
     --limited;
-    if (--by_client[connection->client()] == 0) by_client.erase(connection->client());
+    if (--by_client[connection->limit_key()] == 0) by_client.erase(connection->limit_key());
   }
   accept();
 }

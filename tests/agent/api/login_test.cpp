@@ -210,9 +210,10 @@ TEST(RequestQueue, AFloodOfLoginsDelaysAUserByOneRequest) {
   for (int i = 0; i < 1000; ++i) push({api::Role::none, "anonymous", "10.0.0.1"});
   push({api::Role::none, "anonymous", "10.0.0.2"});
   push({api::Role::reader, "ana", "10.0.0.1"});
-  EXPECT_EQ(refused, 1000 - api::address_requests_max);
+  EXPECT_EQ(refused, 1001 - api::user_requests_max);
   EXPECT_EQ(queue.pop().request.identity.user, "anonymous");
   EXPECT_EQ(queue.pop().request.identity.user, "ana");
+  EXPECT_EQ(queue.pop().request.identity.source, "10.0.0.2");
 }
 
 TEST(ConsoleUrl, NamesAnAddressThatABrowserCanReach) {

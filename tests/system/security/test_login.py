@@ -1,8 +1,10 @@
 """Logins over HTTPS, on a host that does not lead. The tests run in this order."""
 
 import concurrent.futures
+import contextlib
 import hashlib
 import json
+import socket
 import ssl
 
 import pytest
@@ -91,6 +93,25 @@ def test_guessing_is_limited_and_locks_out_no_other_address(host):
     assert sorted(statuses) == [401] * 5 + [429] * 25
     assert log_in(host, "admin", source="127.0.0.9")[0] == 429
     assert log_in(host, "admin")[0] == 200
+
+
+def test_a_deeply_nested_body_is_not_parsed(host):
+    nested = json.loads("[" * 100 + "]" * 100)
+    assert "too deeply" in host.ask("POST /v1/login", body={"user": nested})[1]["error"]
+    assert host.ask("POST /v1/login", body={"code": '"' + "[" * 100})[0] == 401
+
+
+def test_strangers_that_read_no_response_lock_nobody_out(host):
+    context = ssl.create_default_context(cafile=host.certificate)
+    with contextlib.ExitStack() as held:
+        for _ in range(192):  # All connections that one address may have.
+            plain = socket.socket()
+            plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1024)
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)  # Keeps buffers small.
+            stream = held.enter_context(context.wrap_socket(plain, server_hostname=host.name))
+            stream.connect(("127.0.0.1", int(host.url.rpartition(":")[2])))
+            stream.sendall(b"GET /ui/index.js HTTP/1.1\r\nHost: a\r\n\r\n" * 1500)
+        assert log_in(host, "reader")[0] == 200
 
 
 def test_a_hanging_pam_module_blocks_only_its_own_login(host):
