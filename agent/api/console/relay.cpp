@@ -24,7 +24,7 @@ ConsoleRelay::ConsoleRelay(std::shared_ptr<ConsoleHub> hub, std::weak_ptr<Consol
     : hub_(std::move(hub)), client_(std::move(client)), target_(std::move(target)) {}
 
 ConsoleRelay::~ConsoleRelay() {
-  if (is_counted_) --hub_->consoles;
+  if (is_counted_) hub_->users.extract(identity_.user);
 }
 
 void ConsoleRelay::receive(const std::string& message) {
@@ -44,17 +44,13 @@ void ConsoleRelay::open(const std::string& greeting) {
   credential_ = wanted.authorization();
   is_vnc_ = wanted.vnc();
   if (!renew_authorization()) return;
-  if (hub_->consoles >= consoles_max) {
-    return fail(failure(429,
-                        "this host already serves " + std::to_string(consoles_max) + " consoles",
-                        "close one, or use the web page of another host"));
-  }
-  if (hub_->openings.count(identity_.user) >= user_openings_max)
-    return fail(
-        failure(429, identity_.user + " is opening too many consoles at once", "try again"));
+  const bool is_seat = identity_.role == Role::seat;
+  if (hub_->users.count(identity_.user) >= (is_seat ? seat_consoles_max : user_consoles_max))
+    return fail(failure(429, identity_.user + " has too many open consoles", "close one"));
+  if (hub_->users.size() + (is_seat ? consoles_reserved : 0) >= consoles_max)
+    return fail(failure(429, "this host serves too many consoles", "use another host's web page"));
   is_counted_ = true;
-  ++hub_->consoles;
-  hub_->openings.insert(identity_.user);
+  hub_->users.insert(identity_.user);
   ConsoleRequest request;
   request.set_force(wanted.force());
   request.set_client(wanted.client());
@@ -62,7 +58,6 @@ void ConsoleRelay::open(const std::string& greeting) {
 }
 
 void ConsoleRelay::on_opened(const ApiResponse& response) {
-  hub_->openings.extract(identity_.user);
   ConsoleView view;
   if (response.status != 200 || parse_json(response.body, view)) return fail(response);
   session_ = view.session();

@@ -15,19 +15,20 @@ namespace cierzo::api {
 
 class ConsoleRequest;
 
-// A further console of one listener, or a further unanswered opening of one user, gets status 429.
-inline constexpr std::size_t consoles_max = 200, user_openings_max = 8;
+// The most consoles of one listener, one user and one seat, including those that are opening or
+// closing. Seats cannot take the last `consoles_reserved`. A further console gets status 429.
+inline constexpr std::size_t consoles_max = 200, user_consoles_max = 64, seat_consoles_max = 8,
+                             consoles_reserved = 20;
 // A console ends with status 413 if more bytes of input than this are waiting.
 inline constexpr std::size_t console_input_max = 256 * 1024;
 
 // What all consoles of one listener share.
 struct ConsoleHub {
-  Handler open;      // For openings, which cost the leader a plan. It has the usual rate limit.
+  Handler open;      // For openings, which can cost the leader a plan. It has the usual rate limit.
   Handler exchange;  // For all other requests. It has no rate limit, because the relays pause.
   std::function<void(Duration, std::function<void()>)> after;  // Schedules a callback.
-  std::size_t consoles = 0;
   int pauses = 0;                         // How many are in progress.
-  std::multiset<std::string> openings{};  // The user of each unanswered one.
+  std::multiset<std::string> users{};     // That of each console.
 };
 
 // The browser's end of a relay. The relay sends one message at a time.
@@ -85,7 +86,7 @@ class ConsoleRelay : public std::enable_shared_from_this<ConsoleRelay> {
   std::size_t forwarded_bytes_ = 0;  // Of the input request that is pending or pausing, or 0.
   std::optional<ApiResponse> failure_;
   bool is_vnc_ = false;
-  bool is_counted_ = false;  // In ConsoleHub::consoles.
+  bool is_counted_ = false;  // In ConsoleHub::users.
   bool is_sending_ = false;
   bool is_stopped_ = false;
 };

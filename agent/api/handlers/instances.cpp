@@ -61,22 +61,42 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
   return call.finish(refused("the host of " + name + " is no longer a member of the cluster", {}));
 }
 
+bool reports_running_vm(const Leader& leader, const HostFacts& host, const std::string& name) {
+  const Report* report = leader.report_of(host.id);
+  return host.state == cierzo::HostState::online && report != nullptr &&
+         std::ranges::any_of(report->instances, [&name](const Observed& vm) {
+           return vm.name.value == name && vm.presence == Presence::present &&
+                  vm.run == RunState::running;
+         });
+}
+
+bool is_declared_instance(const Leader& leader, const InstanceName& name) {
+  return std::ranges::any_of(leader.desired().resources(), [&name](const auto& entry) {
+    return find_instance_or_surplus(entry.second, name) != nullptr;
+  });
+}
+
 }  // namespace
 
 std::optional<InstanceHost> locate_running_vm(const Call& call, Leader& leader) {
   return locate(call, leader, true);
 }
 
-// locate() makes a plan, which is too much work for each keystroke. A wrong host does no harm,
-// because a host accepts only its own session of that instance.
+// locate() makes a plan, which is too much work for each keystroke, or at a student's request. A
+// wrong host does no harm, because a host accepts only its own session of that instance.
 std::optional<InstanceHost> locate_console(const Call& call, Leader& leader) {
   const auto request = read_body<ConsoleRequest>(call, Body::optional);
   if (!request) return std::nullopt;
-  if (!request->session().empty()) {
-    for (const HostFacts& host : call.cluster.hosts()) {
-      if (host.name == request->host()) return InstanceHost{call.target.name, host};
-    }
+  const std::string& name = call.target.name;
+  const bool names_host = !request->session().empty() && !request->host().empty();
+  std::vector<InstanceHost> found;
+  for (const HostFacts& host : call.cluster.hosts()) {
+    if (names_host ? host.name == request->host() : reports_running_vm(leader, host, name))
+      found.push_back({name, host});
   }
+  if (found.size() == 1 && (names_host || is_declared_instance(leader, {name}))) return found[0];
+  if (call.request.identity.role == Role::seat)
+    return call.finish(refused(name + " is not running", {}, "wait, or ask your teacher"));
   return locate(call, leader, true);
 }
 

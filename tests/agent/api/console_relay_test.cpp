@@ -118,11 +118,11 @@ TEST_F(ConsoleRelayTest, AClientThatLeavesWhileOpeningFreesTheConsole) {
   open("one")->relay->stop();
   run_for(1s);
   EXPECT_EQ(closes_, 1);
-  EXPECT_EQ(hub_->consoles, 0U);
+  EXPECT_EQ(hub_->users.size(), 0U);
 }
 
-TEST_F(ConsoleRelayTest, OneUserCannotTakeAllPlacesWithOpenings) {
-  for (std::size_t i = 0; i < user_openings_max; ++i) open("one");
+TEST_F(ConsoleRelayTest, OneUserCannotTakeAllPlaces) {
+  for (std::size_t i = 0; i < user_consoles_max; ++i) open("one");
   const auto again = open("one"), other = open("two", "ben");
   run_for(1s);
   EXPECT_EQ(again->status(), 429);
