@@ -32,6 +32,14 @@ Duration clear_time(Duration after, int relapses) {
   return Backoff{std::clamp(after, clear_min, clear_max), flapping_clear_max}.after(1 + relapses);
 }
 
+// A full ledger leaves out the highest ranks. A pending problem loses only its age, and the
+// problems of instances are those that come by the hundred.
+int storage_rank(const std::string& key, const Ledger::Entry& entry) {
+  if (entry.is_outage) return 0;
+  if (entry.phase == Phase::pending) return 3;
+  return key.starts_with("instance/") || key.starts_with("failed/") ? 2 : 1;
+}
+
 }  // namespace
 
 Tracker::Tracker(const Ledger& ledger, Moment start)
@@ -258,9 +266,9 @@ void Tracker::set_phase(Track& track, Phase phase) {
 
 Ledger Tracker::ledger() const {
   Ledger made{.last_sent = last_sent_};
-  for (const bool hosts : {true, false}) {
+  for (const int rank : {0, 1, 2, 3}) {
     for (const auto& [key, track] : tracks_) {
-      if (track.is_stored && track.is_outage == hosts && made.entries.size() < stored_max)
+      if (track.is_stored && storage_rank(key, track) == rank && made.entries.size() < stored_max)
         made.entries[key] = track;
     }
   }

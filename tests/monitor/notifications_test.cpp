@@ -84,11 +84,12 @@ TEST_F(Notifications, flapping_delays_no_other_recovery) {
 }
 
 TEST_F(Notifications, the_ledger_is_bounded_and_keeps_the_hosts) {
-  Observation state{{node2_lost}};
+  Observation state{{node2_lost, {"differs", "", {{"scrub/a", "differs"}}}}};
   for (int i = 0; i < 1000; ++i) state.problems.push_back(failed(std::to_string(i)));
   run(70s, state);
   EXPECT_EQ(tracker_.ledger().entries.size(), 400U);
   EXPECT_TRUE(tracker_.ledger().entries.contains("offline/node2"));
+  EXPECT_TRUE(tracker_.ledger().entries.contains("scrub/a"));
 }
 
 TEST_F(Notifications, a_second_failover_keeps_the_first) {
