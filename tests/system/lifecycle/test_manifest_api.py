@@ -101,7 +101,8 @@ def test_responses_match_the_openapi_document(api):
     for path, operations in api.document["paths"].items():
         if "application/json" in operations.get("get", {}).get("responses", {}).get(
                 "200", {}).get("content", {}):
-            api.ask("GET", path, expect=None if "{job}" in path or "seats" in path else 200)
+            name = api.host.name if "{host}" in path else "shop-node-1" if "{instance}" in path else "shop"
+            api.ask("GET", path, name=name, expect=None if "{job}" in path or "seat" in path else 200)
     host = api.host.name
     for path, body in [("/v1/plan", api.ask("GET", "/v1/resources/{resource}")),
                        ("/v1/apply", api.ask("GET", "/v1/resources/{resource}")),
