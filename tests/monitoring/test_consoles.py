@@ -177,7 +177,7 @@ def test_a_student_gets_from_the_card_to_their_own_shell_only(cluster, browser):
 
     def find(*selector):
         return cluster.wait_until(lambda: browser.find_elements(*selector), 30, str(selector))[0]
-    find(By.ID, "seat").send_keys(f"{card['user']}\t{card['password']}\n")
+    find(By.NAME, "seat").send_keys(f"{card['user']}\t{card['password']}\n")
     console = Console.opened_by(browser, find(By.LINK_TEXT, "Terminal").click)
     console.wait_until_connected()
     console.wait_for_prompt("login:")

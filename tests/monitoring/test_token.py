@@ -45,7 +45,7 @@ def wait_for_text(browser, text):
 
 def type_keys(browser, first_field, keys):
     """Types into the form, whose field `first_field` must have the focus."""
-    field = browser.find_element(By.ID, first_field)
+    field = browser.find_element(By.NAME, first_field)
     assert field == browser.switch_to.active_element
     field.send_keys(keys)
 
@@ -53,7 +53,7 @@ def type_keys(browser, first_field, keys):
 def sign_out(browser, agent):
     token = browser.execute_script("return sessionStorage.token")
     browser.find_element(By.XPATH, "//button[contains(., 'Sign out')]").click()
-    browser.find_element(By.ID, "password")
+    browser.find_element(By.NAME, "password")
     assert agent.ask("GET /v1/session", token)[0] == 401
 
 

@@ -28,7 +28,7 @@ export const explain = (error) => [error.message, error.body?.hint].filter(Boole
 export function draw_form(container, method, submit, error) {
   const {help, fields} = methods[method];
   const inputs = fields.map(([name, , type, autocomplete]) =>
-    make("input", {id: name, name, type, autocomplete, required: true, autocapitalize: "none", spellcheck: "false"}));
+    make("input", {name, type, autocomplete, required: true, autocapitalize: "none", spellcheck: "false"}));
   const alert = make("p", {id: "login-error", role: "alert"}, error ? explain(error) : "");
   const button = make("button", {class: "button primary"}, "Sign in");
   const value_of = ({name, value}) => [name, method === "account" && name === "password" ? value : value.trim()];
