@@ -90,7 +90,9 @@ Answer Auditor::record(const Call& call) {
                         !console.session().empty() && !console.close();
   return [this, &route, client, role, action, is_answered, is_relay,
           answer = call.answer](ApiResponse response) {
-    if (is_relay && response.status == 200) return answer(std::move(response));
+    // Status 409 ends the request that was waiting for output when its session closed.
+    if (is_relay && (response.status == 200 || response.status == 409))
+      return answer(std::move(response));
     if (!std::exchange(*is_answered, true))
       add_result(client, role, action + ": " + audited_text(describe_result(route, response)),
                  response);
