@@ -46,7 +46,12 @@ export function make_view(display, tools) {
     terminal.write(part);
   }
 
-  return {attach(opened) {
+  function erase() {
+    backlog = "";
+    terminal.write("\x1bc");  // A full reset, which includes the scrollback
+  }
+
+  return {erase, attach(opened) {
     channel = opened;
     const decoder = new TextDecoder();
     channel.onmessage = ({data}) => {

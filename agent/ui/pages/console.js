@@ -36,6 +36,7 @@ async function stay_connected(view) {
     if (force) {
       await show("in-use", "This console is open in another session.", "Take over");
     } else if (status === 401) {
+      view.erase?.();  // The next person at this computer must not read it.
       show("ended", "Sign in to use this console.");
       // Another tab may offer the refused session again at once.
       await Promise.all([sign_in(at("sign-in")), back_off(failures)]);
