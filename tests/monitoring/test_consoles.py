@@ -108,6 +108,14 @@ def next_status(socket):
     raise AssertionError("the console is still open")
 
 
+def create_token(cluster, *arguments):
+    """Returns a new token as soon as it has reached the browser's host."""
+    token = ctl(cluster, "token", "create", *arguments)
+    cluster.wait_until(lambda: next_status(connect(cluster, "none", token)) != 401, 30,
+                       "node3 knows the token")
+    return token
+
+
 def test_both_consoles_take_keys_and_only_their_opening_is_audited(cluster, browser, open_console):
     console = open_console(VM)
     check_serial(console, cluster, VM)
@@ -120,7 +128,7 @@ def test_both_consoles_take_keys_and_only_their_opening_is_audited(cluster, brow
     screenshot(browser, "screen")
 
     def audited():
-        entries = json.loads(ctl(cluster, "--output", "json", "audit"))["entries"]
+        entries = map(json.loads, ctl(cluster, "--output", "json", "audit").splitlines())
         found = [entry for entry in entries if f"{VM}/console" in entry["action"]]
         return any("vnc=true" in entry["action"] for entry in found) and found
     entries = cluster.wait_until(audited, 30, "the audit log has the opening")
@@ -153,8 +161,8 @@ def test_a_console_is_taken_over_only_on_request(cluster, open_console):
 
 def test_a_console_needs_a_valid_operator_all_the_time(cluster):
     assert next_status(connect(cluster, VM, "")) == 401
-    assert next_status(connect(cluster, VM, ctl(cluster, "token", "create", "reader"))) == 403
-    token = ctl(cluster, "token", "create", "teacher", "--role", "operator", "--resource", "class")
+    assert next_status(connect(cluster, VM, create_token(cluster, "reader"))) == 403
+    token = create_token(cluster, "teacher", "--role", "operator", "--resource", "class")
     assert next_status(connect(cluster, VM, token)) == 403
     with pytest.raises(websocket.WebSocketBadStatusException, match="403"):
         connect(cluster, SEATS[1], token, origin="https://example.org")
@@ -162,7 +170,10 @@ def test_a_console_needs_a_valid_operator_all_the_time(cluster):
     assert next_status(socket) == 200
     ctl(cluster, "token", "revoke", "teacher")
     assert next_status(socket) == 401
-    socket = connect(cluster, SEATS[1], ctl(cluster, "token", "create", "next", "--role", "operator"))
+    token = create_token(cluster, "brief", "--role", "operator", "--ttl", "10s")
+    socket = connect(cluster, SEATS[1], token)
+    assert [next_status(socket), next_status(socket)] == [200, 401]
+    socket = connect(cluster, SEATS[1], create_token(cluster, "next", "--role", "operator"))
     assert next_status(socket) == 200
     socket.close()
 
@@ -171,7 +182,6 @@ def test_a_student_gets_from_the_card_to_their_own_shell_only(cluster, browser):
     card = read_cards(cluster, cluster.host(3), "class")[0]
     guest = Instance(cluster, card["instance"])
     guest.shell("chmod 755 /")
-    serve_serial_port(guest, "respawn:/sbin/getty -L 0 ttyS0")
     browser.get(f"{cluster.url}/ui/seat.html")
     seat_page = browser.current_window_handle
 
@@ -180,7 +190,11 @@ def test_a_student_gets_from_the_card_to_their_own_shell_only(cluster, browser):
     find(By.NAME, "seat").send_keys(f"{card['user']}\t{card['password']}\n")
     console = Console.opened_by(browser, find(By.LINK_TEXT, "Terminal").click)
     console.wait_until_connected()
-    console.wait_for_prompt("login:")
+    # QEMU drops output until it notices the console, and getty drops input while it starts.
+    console.wait_until(lambda: guest.shell("echo ready >/dev/ttyS0") or "ready" in console.text(),
+                       "output arrives")
+    serve_serial_port(guest, "respawn:/sbin/getty -L 0 ttyS0")
+    console.wait_for_text("login:")
     console.type(card["user"] + "\n")
     console.wait_for_text("Password:")
     console.type(card["password"] + "\n")
@@ -192,6 +206,7 @@ def test_a_student_gets_from_the_card_to_their_own_shell_only(cluster, browser):
     browser.switch_to.window(seat_page)
     find(By.ID, "sign-out").click()
     console.wait_for_state("Sign in")
+    console.wait_until(lambda: not console.text(), "the terminal is erased", 15)
     screenshot(browser, "signed-out")
 
 
