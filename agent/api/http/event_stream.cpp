@@ -52,7 +52,11 @@ std::uint64_t EventStream::subscribe(const Sink& sink) {
 }
 
 void EventStream::ask(const std::string& target, void (EventStream::*then)(const ApiResponse&)) {
-  ask_({"GET", target, ""}, lifetime_.bind(std::bind_front(then, this)));
+  // The leader answers a long poll twice. Each answer begins a poll, so the polls would multiply.
+  const auto once = [this, then, answered = std::make_shared<bool>()](const ApiResponse& response) {
+    if (!std::exchange(*answered, true)) (this->*then)(response);
+  };
+  ask_({"GET", target, ""}, lifetime_.bind(once));
 }
 
 void EventStream::later(Duration pause, void (EventStream::*then)()) {

@@ -32,6 +32,7 @@ class EventStreamTest : public testing::Test {
     if (!view.events().empty()) return answer({200, to_json(view)});
     executor_.after(target.wait, [answer, source = source_] {
       answer({200, test::json<EventsView>(source)});
+      answer({200, test::json<EventsView>(source)});  // The leader answers a long poll twice.
     });
   }
 
@@ -72,6 +73,12 @@ TEST_F(EventStreamTest, SendsTheStatusAndThenItsChanges) {
   status_.set_mass_failure("2 of 3 hosts are lost");
   executor_.run_for(1s);
   EXPECT_EQ(count(received_, "2 of 3 hosts are lost"), 1U);
+}
+
+TEST_F(EventStreamTest, ASecondAnswerBeginsNoSecondPoll) {
+  watch(received_);
+  executor_.run_for(1min);
+  EXPECT_LE(count(asked_, "/v1/events"), 12U);
 }
 
 TEST_F(EventStreamTest, SharesOnePollAndStopsWithoutSubscribers) {
