@@ -3,67 +3,15 @@
 The tests save screenshots in build/monitoring/.
 """
 
-import contextlib
 import json
 
 import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from harness.cluster import BUILD
+from harness.replication import Instance
 from harness.samples import apply, wait_until_deleted, manifest, wait_for_state
-from browser import open_browser
-from harness.port_forward import PortForward
-
-SCREENSHOTS = BUILD / "monitoring"
-
-
-class Page:
-    """The web page of a host, in its own browser."""
-
-    def __init__(self, cluster, host):
-        self.cluster, self.host = cluster, host
-        self._forward = PortForward(host)
-        self.browser = open_browser()
-        self.browser.get(f"http://127.0.0.1:{self._forward.port}/")
-        self.browser.execute_script("window.never_loaded_again = true")
-
-    def close(self):
-        self.browser.quit()
-        self._forward.close()
-
-    def text(self, selector):
-        """Returns the visible text of the matching elements."""
-        return "\n".join(found.text
-                         for found in self.browser.find_elements(By.CSS_SELECTOR, selector))
-
-    def shows(self, selector, *words, seconds=60):
-        """Waits until the elements contain all `words`. Saves a screenshot on a timeout."""
-        try:
-            self.cluster.wait_until(lambda: all(word in self.text(selector) for word in words),
-                                    seconds,
-                                    f"{selector} contains {words}", poll=0.2)
-        except AssertionError as error:
-            self.screenshot("failed")
-            raise AssertionError(f"{self.text('main')}\n{error}") from None
-
-    def screenshot(self, name):
-        SCREENSHOTS.mkdir(exist_ok=True)
-        self.browser.save_screenshot(str(SCREENSHOTS / f"{name}.png"))
-
-
-@contextlib.contextmanager
-def page_of(cluster, host):
-    """Opens a host's page. Checks at the end that it had no script error and no reload."""
-    page = Page(cluster, host)
-    try:
-        yield page
-        assert page.browser.execute_script("return window.never_loaded_again")
-        bad = [entry["message"] for entry in page.browser.get_log("browser")
-               if entry["level"] == "SEVERE" and "net::ERR" not in entry["message"]]
-        assert not bad, bad
-    finally:
-        page.close()
+from web_page import page_of
 
 
 @pytest.fixture(scope="module", name="running")
@@ -120,6 +68,7 @@ def test_the_page_reconnects_after_an_agent_restart(running):
         host.stop("agentd", 9)
         page.shows("#headline", f"No connection to {host.name}")
         page.shows("#banners", "The page shows the state at")
+        page.shows("#link", "data is", "s old")
         page.screenshot("agent-down")
         running.start_agent(host)
         page.shows("#link", f"live from {host.name}")
@@ -138,22 +87,46 @@ def test_guest_output_is_not_interpreted_as_html(running):
         wait_until_deleted(running, "rude")
 
 
-def test_the_details_open_and_close_with_the_keyboard(running):
+def test_the_screen_of_a_vm_opens_with_the_keyboard(running):
     with page_of(running, running.hosts[0]) as page:
         page.shows("#hosts", "farm")
         def focused():
             return page.browser.switch_to.active_element
         for _ in range(20):
-            focused().send_keys(Keys.TAB)
-            if focused().get_attribute("data-kind") == "vm":
+            page.press(Keys.TAB)
+            if (fragment := focused().get_attribute("hash") or "").startswith("#/vm/"):
                 break
-        name = focused().get_attribute("data-name")
-        focused().send_keys(Keys.ENTER)
-        page.shows("#details", name, "Address", "10.77.3.")
-        page.screenshot("details")
-        focused().send_keys(Keys.ESCAPE)
-        running.wait_until(lambda: not page.text("#details"), 5, "the details are closed")
-        assert focused().get_attribute("data-name") == name, "the focus must return to the VM"
+        page.press(Keys.ENTER)
+        page.shows("#headline", fragment.removeprefix("#/vm/"))
+        page.shows("#facts", "10.77.3.")
+        page.browser.back()
+        page.wait_until(lambda: focused().get_attribute("hash") == fragment,
+                        "the focus has returned to the VM")
+
+
+def test_one_vm_is_rolled_back_and_migrated(running):
+    vm = Instance(running, "farm-node-1")
+    with page_of(running, running.leader(), "operator") as page:
+        page.go("vm/farm-node-1")
+        page.begin("take_snapshot", name="clean")
+        page.confirm()
+        page.shows("[aria-label=Snapshots]", "clean")
+        vm.shell("touch /data/unwanted; sync")
+        page.begin("roll_back_snapshot")
+        page.click("[name=no_undo]")
+        page.shows("dialog", "Everything that was written since is lost")
+        page.confirm("farm-node-1")
+        page.shows("#job-bar", "Snapshot rollback farm-node-1 succeeded", seconds=120)
+        assert "unwanted" not in vm.shell("ls /data")
+        page.begin("delete_snapshot")
+        page.confirm("clean")
+        page.shows("#job-bar", "Snapshot delete", "succeeded")
+        page.shows("[aria-label=Snapshots]", "No snapshots")
+        other = next(host.name for host in running.hosts if host.name != vm.row()["host"])
+        page.begin("migrate_vm", host=other)
+        page.confirm()
+        page.shows("#job-bar", "Migrate farm-node-1 succeeded", seconds=120)
+        page.shows("#facts", f"on {other}")
 
 
 def test_an_autoscaled_role_has_a_plot(running):

@@ -11,12 +11,11 @@ import time
 import pytest
 
 from harness.vms import retained_files
-from harness.cluster import REPOSITORY, Cluster, outcomes
+from harness.cluster import REPOSITORY, outcomes
+from harness.guestless import DRIVER, GuestlessCluster
 
 COUNT = 50
 TYPES = REPOSITORY / "tests" / "system" / "types"
-# The driver runs inside libvirtd, so that the domains survive an agent and end with their host.
-DRIVER = "test+unix:///default?socket=/run/libvirt/libvirt-sock"
 FOREIGN = "test"  # The test driver's predefined domain.
 MANIFEST = f"""\
 box:
@@ -28,21 +27,9 @@ box:
 """
 
 
-class TestDriverCluster(Cluster):
-    """A cluster whose agents use the test driver of their host's libvirtd."""
-
-    __test__ = False  # Keeps pytest from collecting this class.
-
-    def configuration(self, host):
-        text = super().configuration(host)
-        return (text.replace("qemu:///system", DRIVER)
-                .replace("{memory: 2 GiB, cpus: 8}", "{memory: 16 GiB, cpus: 64}")
-                .replace("/resources/types]", f"/resources/types, {TYPES}]"))
-
-
 @pytest.fixture(scope="module")
 def cluster():
-    with TestDriverCluster(hosts=3) as created:
+    with GuestlessCluster() as created:
         created.start_agents()
         created.leader()
         yield created

@@ -1,0 +1,164 @@
+"""The editor and the dialogs of the web console, on libvirt's test driver. The tests run in order."""
+
+import re
+import subprocess
+import urllib.request
+
+import pytest
+from selenium.webdriver.common.keys import Keys
+
+from harness import samples
+from harness.cluster import REPOSITORY
+from harness.guestless import GuestlessCluster
+from harness.web_console import ask
+from web_page import SUBMIT, page_of
+
+FARM = """box:
+  farm:
+    ensure: running
+    box: {ips: 10.77.5.1-10.77.5.3, image: mini.qcow2}
+    vm_mem: 64 MiB
+    shutdown_timeout: 5s
+"""
+
+
+@pytest.fixture(scope="module", name="cluster")
+def guestless_cluster():
+    with GuestlessCluster() as created:
+        created.start_agents()
+        created.wait_until_online()
+        yield created
+
+
+@pytest.fixture(scope="module", name="page")
+def page_of_an_admin(cluster):
+    with page_of(cluster, cluster.host(1), "admin") as page:
+        yield page
+
+
+def desired_size(cluster):
+    return samples.resource(cluster, "farm")["scale"][0]["desired"]
+
+
+def test_every_remedy_has_an_action():
+    def found(pattern, files):
+        return {name for file in REPOSITORY.glob(files)
+                for name in re.findall(pattern, file.read_text("utf-8"))}
+    remedies = found(r'\{"(\w+)"(?:, \{|\})', "agent/problems/*.cpp")
+    assert {"retry", "rebalance"} < remedies <= found(r"(\w+): \{label:", "agent/ui/actions/*.js")
+
+
+def test_the_page_may_load_only_the_files_of_the_agent(page):
+    with urllib.request.urlopen(page.url) as response:
+        policy = response.headers["Content-Security-Policy"]
+    assert policy.startswith("default-src 'none'") and "unsafe" not in policy
+    assert ask(page.url, "GET /ui/..%2Fv1%2Fcatalog")[0] == 404
+
+
+def test_the_editor_marks_an_error_and_applies_only_what_was_planned(page):
+    page.go("editor")
+    page.plan(FARM.replace("vm_mem", "vm_men"))
+    page.shows("#plan", "line 5, column 5", "vm_mem")
+    assert page.text(".diagnostic") == "vm_men"
+    page.screenshot("editor-error")
+    page.click("#plan .place")
+    page.press(Keys.DELETE * 6, "vm_mem")
+    page.click("#make-plan")
+    page.shows("#plan", "farm will be created")
+    page.click("[name=allow_restart]")
+    assert not page.find("#apply")[0].is_enabled()
+    page.click("#make-plan")
+    page.click("#apply")
+    page.shows("#facts .state", "running")
+
+
+def test_the_editor_does_not_silently_overwrite_another_change(page, cluster):
+    page.go("editor/farm")
+    page.plan(FARM + "    priority: 1\n")
+    page.shows("#plan", "priority")
+    samples.apply(cluster, page.host, FARM + "    priority: 2\n", "--no-wait")
+    page.click("#apply")
+    page.shows("#plan", "nothing was changed")
+    page.click("#make-plan")
+    page.shows("#plan", "has changed since you opened it")
+    page.click("#apply")
+    page.confirm("farm")
+
+
+def test_a_scale_in_names_its_vms_and_can_be_rolled_back(page, cluster):
+    page.go("resource/farm")
+    page.begin("scale", **{"role box": 2})
+    page.shows("dialog", "VMs to remove", "farm-box-3")
+    assert desired_size(cluster) == 3
+    page.confirm("farm")
+    assert desired_size(cluster) == 2
+    page.shows("[aria-label=History]", "scaled")
+    page.click("[aria-label='Roll back farm 1']")
+    page.confirm("farm")
+    page.shows("[aria-label=History]", "rolled back to 1")
+
+
+def test_one_vm_stops_and_starts(page):
+    page.go("vm/farm-box-1")
+    page.begin("stop_vm")
+    page.click("[name=force]")
+    page.confirm("farm-box-1")
+    page.shows("#job-bar", "Stop farm-box-1 succeeded")
+    page.begin("start_vm")
+    page.confirm()
+    page.shows("#facts .state", "running")
+
+
+def test_a_change_whose_answer_is_lost_is_not_repeated(page):
+    page.go("")
+    page.script("""const real = fetch;
+        window.fetch = (url, options) => options.method !== "POST" ? real(url, options) :
+          (window.fetch = real, real(url, options).then(() => new Response("", {status: 504})));""")
+    page.begin("begin_maintenance")
+    page.click(SUBMIT)
+    page.shows("dialog", "The outcome is unknown")
+    assert not page.find(SUBMIT)[0].is_enabled()
+    page.press(Keys.ESCAPE)
+    page.begin("end_maintenance")
+    page.confirm()
+    page.wait_until(lambda: not page.text("#banners"), "the maintenance has ended")
+
+
+def test_the_form_creates_a_vm_from_an_uploaded_image(page, cluster, tmp_path):
+    subprocess.run(["qemu-img", "create", "-qf", "qcow2", "-o", "preallocation=full",
+                    tmp_path / "disk", "3M"], check=True)
+    page.go("new-vm")
+    page.begin("import_image", image="router.qcow2", file=tmp_path / "disk")
+    page.confirm()
+    page.shows("#job-bar", "Import router.qcow2 succeeded")
+    page.shows("select", "router.qcow2")
+    page.fill(name="router", image="router", memory=64, disk=1, ip="10.77.5.9", guest="cloud",
+              key="ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me@example.org")
+    page.screenshot("new-vm")
+    page.click("[name=stateful]")
+    page.press(Keys.ENTER)
+    page.click("#apply")
+    page.shows("table", "router-vm-1", "10.77.5.9")
+    assert "router.qcow2" in cluster.agentctl(page.host, "get", "router")
+
+
+def test_a_deletion_shows_its_dry_run(page, cluster):
+    page.go("resource/farm")
+    page.begin("delete")
+    page.shows("dialog", "permanently deleted")
+    assert samples.resource(cluster, "farm")["ensure"] == "running"
+    page.screenshot("delete")
+    page.confirm("farm")
+    page.shows("#facts", "has no resource of this name")
+
+
+def test_the_buttons_of_a_lost_host_follow_its_advice(page, cluster):
+    page.go("")
+    cluster.host(2).power_cut()
+    page.shows("#wrong", "node2 is lost", "agentctl confirm-lost node2")
+    page.begin("confirm_lost")
+    page.confirm("node2")
+    page.shows("#wrong", "agentctl host remove node2")
+    page.begin("remove_host")
+    page.confirm("node2")
+    page.shows("#facts", "2 hosts")

@@ -1,0 +1,181 @@
+"""An administrator does a day's work in the browser, on three hosts with real VMs."""
+
+import contextlib
+import time
+
+from aiosmtpd.controller import Controller
+from aiosmtpd.handlers import Message
+
+from harness import backups, samples
+from harness.cluster import REPOSITORY
+from harness.replication import Instance
+from harness.web_console import ask
+from consoles import Console, check_screen, check_serial
+from web_page import page_of
+
+EXAMPLE = (REPOSITORY / "manifests" / "examples" / "web.yaml").read_text("utf-8")
+DATABASE = "myweb-database-1"
+MARKUP = "<img src=x onerror=alert(1)>"
+SECONDS = 180
+QUIET_SECONDS = 36  # A further mail would follow 30 s after the last one.
+
+
+@contextlib.contextmanager
+def mail_subjects(cluster):
+    """Runs an SMTP server outside the hosts, and yields the subjects that it receives."""
+    subjects = []
+
+    class Mailbox(Message):
+        def handle_message(self, message):
+            subjects.append(message["Subject"])
+
+    server = Controller(Mailbox(), hostname=cluster.network.control, port=2025,
+                        server_hostname="mail")
+    server.start()
+    try:
+        cluster.agentctl(cluster.leader(), "notify", "add", "ops", f"smtp://{server.hostname}:2025",
+                         "--from", "ha@example.org", "--to", "ops@example.org", "--no-tls")
+        yield subjects
+    finally:
+        server.stop()
+
+
+def vm_on_another_host(page, role=""):
+    return next(row for row in samples.resource(page.cluster, "myweb")["instances"]
+                if row["host"] != page.host.name and role in row["name"])
+
+
+def deploy_from_the_editor(page):
+    page.begin("new_resource")
+    page.plan(EXAMPLE + "    display: vnc\n")
+    page.shows("#plan", "myweb will be created")
+    page.screenshot("editor")
+    page.click("#apply")
+    page.shows("#job-bar", "myweb", "of 4 VMs running")
+    page.screenshot("deploying")
+    page.shows("#facts .state", "running", seconds=SECONDS)
+    Instance(page.cluster, DATABASE).wait_until_in_sync()
+
+
+def type_in_both_consoles(page):
+    name = vm_on_another_host(page)["name"]
+    page.go(f"vm/{name}")
+    for action, check in (("console", check_serial), ("screen", check_screen)):
+        with contextlib.closing(Console.opened_by(
+                page.browser, lambda action=action: page.begin(action))) as console:
+            check(console, page.cluster, name)
+    Instance(page.cluster, name).shell(f"echo '{MARKUP}' >/dev/ttyS0")
+    page.begin("logs")
+    page.shows("pre", MARKUP)
+    assert not page.find("img")
+    page.screenshot("logs")
+
+
+def take_a_snapshot_and_a_backup(page):
+    Instance(page.cluster, DATABASE).shell("echo morning >/data/note")
+    page.go("storage")
+    page.begin("add_repository", name="nas", url=page.cluster.directory / "nas",
+               password=backups.PASSWORD)
+    page.confirm()
+    page.go("resource/myweb")
+    page.begin("take_snapshot", name="morning")
+    page.confirm()
+    page.shows("[aria-label=Snapshots]", "morning", "available")
+    page.shows("#job-bar .warn", "does not survive a failover")
+    page.click("#job-bar .warn button")
+    page.begin("back_up")
+    page.confirm()
+    page.shows("#job-bar", "Backup myweb")
+    page.shows("[aria-label=Backups] table", "nas", seconds=SECONDS)
+    page.screenshot("resource")
+
+
+def drain_a_host(page):
+    vm = vm_on_another_host(page, "server")
+    page.go(f"host/{vm['host']}")
+    page.begin("drain")
+    page.shows("dialog", f"{vm['name']}: is live-migrated", "leaves these snapshots behind")
+    page.screenshot("drain")
+    page.confirm(vm["host"])
+    page.shows("#facts", "drained", seconds=SECONDS)
+    page.wait_until(lambda: not page.cluster.host(vm["host"]).virsh("list", "--name").split(),
+                    "the host runs no VM")
+    page.begin("undrain")
+    page.confirm()
+    page.shows("#facts", "online")
+
+
+def restore_the_backup(page):
+    database = Instance(page.cluster, DATABASE)
+    database.shell("echo evening >/data/note")
+    page.go("storage")
+    page.begin("restore_backup")
+    page.shows("dialog", f"will replace the disks of {DATABASE}")
+    page.screenshot("restore")
+    page.confirm("myweb")
+    page.shows("#job-bar", "Restore myweb succeeded", seconds=SECONDS)
+    database.wait_until_in_sync()
+    assert database.shell("cat /data/note").strip() == "morning"
+    page.shows("[aria-label='Retained disks']", DATABASE)
+    page.screenshot("storage")
+    page.click("[aria-label='Backup jobs'] a")
+    page.shows("#facts", "succeeded", "root")
+    page.screenshot("job")
+
+
+def watch_a_power_cut_heal(page):
+    samples.wait_for_state(page.cluster, "myweb", "running")
+    vm = vm_on_another_host(page)
+    victim = page.cluster.host(vm["host"])
+    page.go("")
+    with mail_subjects(page.cluster) as subjects:
+        victim.power_cut()
+        page.shows("#wrong", f"{victim.name} is lost", "Confirm lost")
+        page.wait_until(lambda: len(page.find(".host.ok .vms .ok")) == 4,
+                        "all VMs run on the other hosts", SECONDS)
+        page.screenshot("overview")
+        page.wait_until(lambda: subjects, "the failure is mailed", SECONDS)
+        page.cluster.boot(victim)
+        page.shows("#headline", "Cluster healthy", seconds=SECONDS)
+        page.wait_until(lambda: subjects[1:], "the recovery is mailed", SECONDS)
+        quiet_until = time.monotonic() + QUIET_SECONDS
+        look_at_the_graphs(page)
+        look_as_a_reader(page)
+        time.sleep(max(0, quiet_until - time.monotonic()))
+    failure, recovery = subjects
+    assert f"{victim.name} is lost" in failure and "resolved" in recovery
+
+
+def look_at_the_graphs(page):
+    for kind, name in (("vm", DATABASE), ("host", page.host.name)):
+        page.go(f"{kind}/{name}")
+        page.wait_until(lambda: page.find(".usage canvas"), "the graphs are drawn")
+        page.screenshot(kind)
+
+
+def look_as_a_reader(page):
+    page.load("reader")
+    for screen, word in (("", "myweb"), ("vms", DATABASE), ("resource/myweb", "morning"),
+                         (f"vm/{DATABASE}", "morning"), ("host/node1", "hypervisor"),
+                         ("storage", "not yet"), ("editor", "Not allowed"), ("jobs", "Restore")):
+        page.go(screen)
+        page.shows("main", word)
+        assert not page.find("[data-action], main button.button"), screen
+    assert not page.text("#banners")
+    page.screenshot("jobs")
+    token = page.script("return sessionStorage.token")
+    for request in ("POST /v1/resources/myweb/stop", "DELETE /v1/manifests/myweb",
+                    "POST /v1/hosts/drain", f"POST /v1/instances/{DATABASE}/console"):
+        assert ask(page.url, request, token)[0] == 403
+
+
+def test_a_days_work(cluster):
+    cluster.wait_until_online()
+    cluster.make_leader(cluster.host(1))
+    with page_of(cluster, cluster.host(1), "admin") as page:
+        deploy_from_the_editor(page)
+        type_in_both_consoles(page)
+        take_a_snapshot_and_a_backup(page)
+        drain_a_host(page)
+        restore_the_backup(page)
+        watch_a_power_cut_heal(page)
