@@ -4,6 +4,7 @@ All tests use one cluster of three hosts. Each has the guest write new data, har
 disk while no VM runs, and expects that data afterward.
 """
 
+import json
 import os
 import shutil
 
@@ -42,8 +43,15 @@ def disk_file(host, db):
 
 
 def truncate(file):
-    """Cuts off the end of a file, as the repair of a file system might."""
-    os.truncate(file, file.stat().st_size - (1 << 20))
+    """Cuts off the end of a file, as the repair of a file system might.
+
+    The last clusters may be free or hold bitmaps, so the cut is measured from the last data.
+    """
+    alone = {"driver": "qcow2", "backing": None, "file": {"driver": "file", "filename": str(file)}}
+    extents = json.loads(run("qemu-img", "map", "-U", "--output=json", "json:" + json.dumps(alone)))
+    end = max(extent["offset"] + extent["length"] for extent in extents if extent["data"])
+    print(f"{file.name} has {file.stat().st_size - end} bytes after its last data")
+    os.truncate(file, end - (1 << 20))
 
 
 def change_without_bitmaps(file):
