@@ -12,7 +12,7 @@ const write_manifest = ({name, image, memory, cpus, disk, ip, guest, key, statef
   "generic:", `  ${quoted(name)}:`, "    ensure: running", `    vm_mem: ${memory} MiB`, `    vm_ncpu: ${cpus}`,
   disk && `    disk_size: ${disk} GiB`, display && "    display: vnc", guest !== "agent" && "    channel: none",
   guest === "cloud-init" && ["    network: cloud-init", key && `    ssh_authorized_keys: [${quoted(key)}]`],
-  "    vm:", `      ip: ${quoted(ip || "dhcp")}`, `      image: ${quoted(image)}`, `      stateful: ${stateful}`,
+  "    vm:", `      ip: ${quoted(ip)}`, `      image: ${quoted(image)}`, `      stateful: ${stateful}`,
 ].flat().filter(Boolean).join("\n") + "\n";
 
 function onsubmit(event) {
@@ -32,7 +32,7 @@ export function new_vm_screen(view) {
     make("label", {}, "Image", view.list(make("select", {name: "image", required: true}), () => names().map((name) => ({key: name})),
       (item) => make("option", {}, item.key))),
     make("div", {class: "row"}, number("memory", "Memory (MiB)", 1024), number("cpus", "vCPUs", 1), number("disk", "Disk (GiB)")),
-    input("ip", "IP address", {placeholder: "from DHCP"}),
+    input("ip", "IP address, or dhcp if a network has dhcp_servers", {required: true}),
     choice("guest", "The guest's network is configured by",
       [["agent", "the QEMU guest agent"], ["cloud-init", "cloud-init (cloud images)"], ["image", "the guest itself (appliances)"]]), key,
     checkbox("stateful", "Stateful: replicate the disk, and never replace it with an empty one", true), checkbox("display", "Graphical console", true),
