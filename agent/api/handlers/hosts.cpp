@@ -44,6 +44,11 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   if (there == cluster.hosts.end()) {
     return call.answer(refused(request.host() + " is a witness and has no VMs to drain", {}));
   }
+  if (const std::string job = find_upgrade_of(leader.jobs().records(), host->id);
+      request.undo() && !job.empty()) {
+    return call.answer(refused(request.host() + " is being upgraded, and may reboot", {},
+                               "wait for the upgrade, or run: agentctl job cancel " + job));
+  }
   // The planner's view of a host that is shutting down has a drain that the catalog lacks.
   const HostMaintenance& stored = leader.desired().maintenance();
   const HostDrain before = stored.drained.contains(host->id) ? there->drain : HostDrain::no;

@@ -38,13 +38,16 @@ api::NetworkRow network_row(const NetworkConfig& network) {
   return row;
 }
 
-void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left) {
+void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
+                     const std::string& upgrade) {
   const HostId host{row.id()};
 
   row.set_drain(drain_mode(value_or(maintenance.drained, host, HostDrain::no)));
   if (maintenance.drained.contains(host)) {
     add_reason(row, api::HostReason::drained,
-               "drained; to accept VMs again, run: agentctl undrain " + row.name());
+               upgrade.empty()
+                   ? "drained; to accept VMs again, run: agentctl undrain " + row.name()
+                   : "drained for its upgrade, job " + upgrade + "; see: agentctl jobs");
   }
   if (maintenance.shutdowns.contains(host) && row.state() == api::HostState::online) {
     add_reason(row, api::HostReason::shutdown,

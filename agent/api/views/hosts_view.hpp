@@ -20,7 +20,9 @@ namespace cierzo {
 [[nodiscard]] api::NetworkRow network_row(const NetworkConfig& network);
 
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
-void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left);
+// `upgrade` is the ID of the job that is upgrading the host, or empty.
+void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
+                     const std::string& upgrade = {});
 
 // Returns the status line for maintenance of the whole cluster. Zero `left` means no end.
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);

@@ -34,6 +34,17 @@ const jobs::Job* find_open_upgrade(const JobRecords& records) {
   return nullptr;
 }
 
+std::string find_upgrade_of(const JobRecords& records, HostId host) {
+  const jobs::Job* job = find_open_upgrade(records);
+  if (job == nullptr) return {};
+  const jobs::Upgrade& state = job->upgrade();
+  const bool needs_drain =
+      state.step() >= jobs::Upgrade::DRAIN && state.step() <= jobs::Upgrade::RETURN;
+  const bool is_current =
+      state.done() < state.hosts_size() && state.hosts(state.done()) == host.value;
+  return needs_drain && is_current ? job->id() : "";
+}
+
 void Upgrades::catalog_changed(const election::Catalog& catalog) {
   marks_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, upgrade_mark_prefix))

@@ -42,5 +42,7 @@ class Upgrades {
 
 // Returns the upgrade that has not ended, or null. There is at most one.
 [[nodiscard]] const jobs::Job* find_open_upgrade(const JobRecords& records);
+// Returns the ID of the upgrade that needs the host drained at present; usually empty.
+[[nodiscard]] std::string find_upgrade_of(const JobRecords& records, HostId host);
 
 }  // namespace cierzo
