@@ -28,6 +28,7 @@ def test_one_of_a_thousand_vms_can_be_found(capsys):
                                        for row in resource["instances"]) >= 20,
                            120, "the first VMs run", poll=2)
         follower = next(host for host in cluster.hosts if host is not cluster.leader())
+        term = cluster.status()["leader"]["term"]
         with page_of(cluster, follower) as page:
             page.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument",
                                          {"source": STOPWATCH})
@@ -44,3 +45,4 @@ def test_one_of_a_thousand_vms_can_be_found(capsys):
             page.press("10.77.19.77")
             page.click("td a")
             page.shows("#headline", "farm9-box-77")
+        assert cluster.status()["leader"]["term"] == term
