@@ -25,10 +25,10 @@ def test_a_second_disk_is_replicated_and_migrates(cluster):
     manifest = imports.manifest(cluster, host, "db", "--ip", "10.77.6.20")
     cluster.agentctl(host, "apply", "--no-wait", manifest, seconds=samples.BOOT_SECONDS)
     vm = Instance(cluster, "db-server-1")
+    vm.wait_until_in_sync()  # Attaching the replica pauses the VM, which then refuses commands.
     assert vm.shell("head -c 3 /dev/vdb; cat /sys/block/vdb/serial /sys/block/vdb/size") == (
         "oldDATA-116385")
     vm.shell("ip addr add 10.77.6.20/16 dev eth0; ip link set eth0 up; printf new >/dev/vdb; sync")
-    vm.wait_until_in_sync()
     cluster.agentctl(host, "migrate", vm.name, seconds=samples.BOOT_SECONDS)
     assert vm.primary() != host
     assert vm.shell("echo 3 >/proc/sys/vm/drop_caches; head -c 3 /dev/vdb") == "new"
