@@ -85,7 +85,7 @@ std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed&
   if (s.instance.stateful) return "it is stateful and has a local disk";
   const HostView* home = ctx.index.host(there.host);
   const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
-  return keeps ? "it has a local disk, and the host was drained with --keep-disks" : "";
+  return keeps ? "it has a local disk, which this drain must keep" : "";
 }
 
 std::string why_unsafe_to_move(const Context& ctx, const Subject& s) {
