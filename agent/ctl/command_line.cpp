@@ -110,6 +110,12 @@ void bind_option(CLI::App& app, const Option& option) {
   if (option.range) bound->check(CLI::Range(option.range->first, option.range->second));
   if (option.positive) bound->check(CLI::PositiveNumber);
   if (option.directory) bound->check(CLI::ExistingDirectory);
+  if (option.url) {
+    bound->check([](const std::string& value) -> std::string {
+      if (value.starts_with("https://") || value.starts_with("http://")) return {};
+      return value + " does not begin with https:// or http://";
+    });
+  }
   if (!option.environment.empty()) bound->envname(option.environment);
   if (!option.needs.empty()) bound->needs(option.needs);
   for (const std::string& other : option.excludes) bound->excludes(other);

@@ -45,6 +45,7 @@ struct Option {
   Option& accept_range(int least, int most) { return set(range, std::pair{least, most}); }
   Option& accept_positive() { return set(positive, true); }
   Option& accept_directory() { return set(directory, true); }
+  Option& accept_url() { return set(url, true); }
   Option& show_default(std::string_view text) { return set(default_text, text); }
   Option& read_environment(std::string_view variable) { return set(environment, variable); }
   Option& need(std::string_view option) { return set(needs, option); }
@@ -68,6 +69,7 @@ struct Option {
   std::optional<std::pair<int, int>> range;  // Inclusive.
   bool positive = false;
   bool directory = false;    // The value must be an existing directory.
+  bool url = false;          // The value must be an HTTP or HTTPS URL.
   std::string default_text;  // Only shown. The real default is the variable's initial value.
   std::string environment;   // The environment variable to read if the option is not given.
   std::string needs;         // This and `excludes` name options that were declared earlier.

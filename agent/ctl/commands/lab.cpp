@@ -50,7 +50,8 @@ std::vector<Option> declare_lab_cards(CardsOptions& options) {
                  "html or csv (default: html, or csv if FILE ends with .csv)")
               .accept({"html", "csv"}),
           Option("--url URL", &options.url,
-                 "Address at which students reach the web console (default: the leader's)"),
+                 "Address at which students reach the web console (default: the leader's)")
+              .accept_url(),
           Option("--out FILE", &options.file, "Write to this file, with mode 0600")};
 }
 

@@ -31,7 +31,8 @@ std::vector<Option> declare_ui(UiOptions& options) {
   return {Option("--role ROLE", &options.role, "reader, operator or admin (default: your role)")
               .accept({"reader", "operator", "admin"}),
           Option("--url URL", &options.url,
-                 "Address at which your browser reaches this host (default: detected)")};
+                 "Address at which your browser reaches this host (default: detected)")
+              .accept_url()};
 }
 
 const Registration ui_subcommand(

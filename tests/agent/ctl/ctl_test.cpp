@@ -283,6 +283,12 @@ TEST_F(Ctl, RefusalsCarryTheirReasonsAndCodes) {
   EXPECT_EQ(apply({500, "<html>"}), exit_failed);
 }
 
+TEST_F(Ctl, ALinkNeedsAWebAddress) {
+  EXPECT_EQ(run({"ui", "--url", "javascript:x"}), exit_usage);
+  EXPECT_NE(err_.find("does not begin with https://"), std::string::npos) << err_;
+  EXPECT_EQ(run({"lab", "cards", "mine", "--url", "node1:7480"}), exit_usage);
+}
+
 TEST_F(Ctl, ApplyTimesOut) {
   script("POST /v1/apply", api::ApplyAnswer{});
   script("GET /v1/status", cluster("converging", "running", "absent", "no host can take it"));
