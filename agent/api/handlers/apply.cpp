@@ -447,6 +447,10 @@ class Submission : public std::enable_shared_from_this<Submission> {
       view->Clear();
       if (dry_run) {
         *view = plan_view(cierzo::plan(*after), hosts);
+        const bool has_effects = std::ranges::any_of(
+            admitted.changes, [](const auto& change) { return !change.effects().empty(); });
+        if (has_effects && view->actions().empty() && view->blocked().empty())
+          view->set_summary("no action is due yet");
         add_lab_capacity(*after, admitted.resources, *view);
         for (const DesiredResource& one : admitted.resources) {
           if (one.resource->imported_from.empty() || one.instances.empty()) continue;
