@@ -93,6 +93,7 @@ def test_an_isolated_follower_rejects_changes_while_the_quorum_continues(running
 
 
 def test_an_isolated_leader_steps_down_and_another_host_is_elected(running):
+    declared = {row["name"] for row in running.status()["resources"]}
     with VmWatcher() as watch:
         alone = running.leader()
         others = [host for host in running.hosts if host is not alone]
@@ -110,7 +111,7 @@ def test_an_isolated_leader_steps_down_and_another_host_is_elected(running):
             running.switch.link(alone.number, True)
         running.wait_until(lambda: not running.status(alone)["local_view"], 30,
                            "the isolated host has rejoined")
-        for name in ("old", "meanwhile", "after"):
+        for name in {"old", "after"} | declared:
             wait_until_each_runs_once(running, name, 2)
         # Pending commands of the old term must not have started anything.
         assert watch.starts("after-node-1") == watch.starts("after-node-2") == 1
