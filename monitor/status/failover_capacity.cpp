@@ -198,7 +198,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   if (!on) return;
   put(placed, *on, 1);
   if (fails_over(*placed.instance)) placed_[*on].push_back(placed);
-  if (needs_standby_host(instance)) add_replicated(placed, *on, false);
+  if (needs_replica_host(instance)) add_replicated(placed, *on, false);
 }
 
 bool LossSimulation::settle() {
@@ -234,7 +234,7 @@ bool LossSimulation::settle() {
     ledger_.take(host->id, *placed.instance);
     put(placed, host->id, 1);
     if (fails_over(*placed.instance)) placed_[host->id].push_back(placed);
-    if (needs_standby_host(*placed.instance)) add_replicated(placed, host->id, true);
+    if (needs_replica_host(*placed.instance)) add_replicated(placed, host->id, true);
   }
   return true;
 }
@@ -283,7 +283,7 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
     if (overflow_of(placed)) continue;
     // The result is unknown until all hosts have reported on the image.
     if (!has_choice(*placed.instance) || !awaited(*placed.instance, ledger_).empty()) continue;
-    if (needs_standby_host(*placed.instance)) {
+    if (needs_replica_host(*placed.instance)) {
       const Reason why = promote(*placed.instance, for_promotions);
       if (!why.empty() && unplaced.empty()) reason = why;
       if (!why.empty()) unplaced.push_back(placed);
@@ -418,7 +418,7 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
       if (!has_local_data(instance) || find_surviving_replica(record)) continue;
       effect.kind = LossEffect::Kind::unavailable;
       effect.reason = "it is stopped, and no other host has a current copy of its disk";
-    } else if (needs_standby_host(instance)) {
+    } else if (needs_replica_host(instance)) {
       fail_over_to_replica(placed, for_promotions, effect);
       if (effect.kind == LossEffect::Kind::restart) promoted.push_back(&instance);
     } else {

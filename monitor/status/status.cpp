@@ -252,7 +252,7 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
-    if (needs_standby_host(instance)) add_redundancy(copy, status);
+    if (needs_replica_host(instance)) add_redundancy(copy, status);
     if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
   }

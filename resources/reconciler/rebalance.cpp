@@ -235,7 +235,7 @@ class Balance {
       why += ", " + to.host->name + " runs " + std::to_string(siblings[there]);
     if (aim == Aim::fullness)
       why += ", " + to.host->name + " is " + percent(fullness(to)) + " full";
-    if (needs_standby_host(*placed.instance)) {
+    if (needs_replica_host(*placed.instance)) {
       why += "; its replica is synced again afterward";
     }
     moves_.push_back({{placed.instance->name, placed.copy, placed.on, there},

@@ -140,7 +140,7 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
   const Copies copies = index.copies(now);
   if (copies.launch) return {};
   if (!copies.live.empty() || !copies.disks.empty()) {
-    std::vector<HostId> hosts = ledger.standby_hosts(now, nullptr);
+    std::vector<HostId> hosts = ledger.replica_hosts(now, nullptr);
     hosts.insert(hosts.begin(), (copies.live.empty() ? copies.disks : copies.live)[0]->host);
     for (const HostId host : hosts) {
       FreeCapacity& home = *ledger.of(host);

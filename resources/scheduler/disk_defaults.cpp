@@ -190,7 +190,7 @@ std::string find_image_mismatch(const Instance& instance, const ReplicationPool&
 
 std::string find_copies_problem(const Instance& instance, const ReplicationPool& pool) {
   if (instance.replication.copies == ReplicationPolicy{}.copies) return {};
-  if (!needs_standby_host(instance)) {
+  if (!needs_replica_host(instance)) {
     return "they have disk: " + std::string(storage_traits(instance.disk).name) +
            ". Set disk: replicated";
   }
@@ -259,7 +259,7 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
              is_new || earlier->replication.copies != vm->replication.copies});
         break;
       }
-      if (!needs_standby_host(*vm)) continue;
+      if (!needs_replica_host(*vm)) continue;
       std::string why = pool.shortage.empty() ? find_image_mismatch(*vm, pool)
                                               : pool.shortage + ". Add a host to the pool";
       if (why.empty() && is_new) why = take_replica_space(*vm, pool, cluster, free);

@@ -136,7 +136,7 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
 // Returns why the host cannot be the destination of a live migration, regardless of its image.
 std::string live_problem(const PlacementRequest& request, const HostView& host) {
   if (!request.live_from) return {};
-  if (needs_standby_host(*request.instance) && !host.supports(Capability::replication))
+  if (needs_replica_host(*request.instance) && !host.supports(Capability::replication))
     return "cannot keep the replica that the VM would migrate onto";
   if (host.supports(Capability::live_migration)) return {};
   const std::string why = host.problem_with(Capability::live_migration);
@@ -300,7 +300,7 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
-      if (!needs_standby_host(instance) || cluster.stopped.contains(instance.name)) continue;
+      if (!needs_replica_host(instance) || cluster.stopped.contains(instance.name)) continue;
       const DiskRecord& record = records_.of(instance);
       reserve_unreported_replica(instance, record);
       // A VM that is to leave its host may need that memory for its live migration.
@@ -314,7 +314,7 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
         reserve_for_promotion(record.replication.replica, instance);
         continue;
       }
-      for (const HostId host : standby_hosts(instance, index.in_flight(instance.name))) {
+      for (const HostId host : replica_hosts(instance, index.in_flight(instance.name))) {
         const std::uint64_t memory_kib = std::min(of(host)->memory_free_kib, instance.memory_kib);
         if (leaves) leaving_[instance.name].push_back({host, memory_kib});
         reserve_for_promotion(host, instance);
@@ -334,7 +334,7 @@ void CapacityLedger::reserve_unreported_replica(const Instance& instance,
   }
 }
 
-std::vector<HostId> CapacityLedger::standby_hosts(const Instance& instance,
+std::vector<HostId> CapacityLedger::replica_hosts(const Instance& instance,
                                                   const InFlight* command) const {
   const auto* migrate = command ? std::get_if<MigrateVm>(&command->action.work) : nullptr;
   std::vector<HostId> hosts;

@@ -68,7 +68,7 @@ class CapacityLedger {
   void reserve_for_promotion(HostId id, const Instance& instance);
   // The hosts that need that reservation: those of its replicas, except the destination of
   // `command` if that is a live migration.
-  [[nodiscard]] std::vector<HostId> standby_hosts(const Instance& instance,
+  [[nodiscard]] std::vector<HostId> replica_hosts(const Instance& instance,
                                                   const InFlight* command) const;
   // Ends the reservations if the VM is to leave its host, so that it can migrate onto a replica.
   // Returns whether it did. The caller renews the reservation before it plans another instance.

@@ -37,7 +37,7 @@ class SeatSimulation {
     result.fitting = result.seats - incomplete.size();
     if (result.problem.empty()) {
       result.problem = replica_problem_;
-    } else if (std::ranges::any_of(resource.instances, needs_standby_host)) {
+    } else if (std::ranges::any_of(resource.instances, needs_replica_host)) {
       result.problem += replica_memory_advice;
     }
     return result;
@@ -76,9 +76,9 @@ class SeatSimulation {
   }
 
   void reserve_replica(const Instance& instance, const HostView& primary) {
-    if (!needs_standby_host(instance)) return;
+    if (!needs_replica_host(instance)) return;
     ReplicaRequest request{&instance, &primary, instance.image, declared_disk_bytes(instance)};
-    for (const HostId host : ledger_.standby_hosts(instance, nullptr)) request.taken.insert(host);
+    for (const HostId host : ledger_.replica_hosts(instance, nullptr)) request.taken.insert(host);
     while (std::ssize(request.taken) + 1 < instance.replication.copies) {
       const ReplicaPlacement replica = place_replica(request, ledger_);
       if (!replica.host && replica_problem_.empty()) {

@@ -20,7 +20,7 @@ namespace cierzo {
 }
 
 // True when the instance fails over by a promotion, and so needs a second host with memory for it.
-[[nodiscard]] inline bool needs_standby_host(const Instance& instance) {
+[[nodiscard]] inline bool needs_replica_host(const Instance& instance) {
   return storage_traits(instance.disk).replicated;
 }
 

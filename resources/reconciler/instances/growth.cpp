@@ -81,7 +81,7 @@ Reason why_disks_lack_space(Context& ctx, const Subject& s, const ResizeVm& work
     if (value_or(s.instance.volumes, volume).thin) continue;
     added += bytes - std::min(bytes, value_or(s.vm->spec.disk_sizes, volume));
   }
-  std::vector<HostId> hosts = ctx.ledger().standby_hosts(s.instance, nullptr);
+  std::vector<HostId> hosts = ctx.ledger().replica_hosts(s.instance, nullptr);
   hosts.push_back(s.vm->host);
   for (const HostId host : hosts) {
     const Reason lack = disk_space_problem(*ctx.ledger().of(host), added);

@@ -64,7 +64,7 @@ RequestProblem check_start_on(Context& ctx, const Subject& s, const HostView& to
              !replica || !replica->in_sync) {
     return {
         "its disk is on " + ctx.index.host_name(home) +
-            (needs_standby_host(s.instance) ? ", and " + to.name + " has no replica in sync" : ""),
+            (needs_replica_host(s.instance) ? ", and " + to.name + " has no replica in sync" : ""),
         "a running VM moves with its disk: agentctl migrate " + s.name.value + " --to " + to.name};
   } else {
     why = to.drain != HostDrain::no ? describe_drain(to) : why_cannot_start(ctx, s, to);

@@ -577,7 +577,7 @@ void Redundancy::finish(const Subject& s) {
     const bool has_acted = !actions.empty() && actions.back().instance == s.name;
     const InFlight planned{has_acted ? actions.back() : Action{}, {}};
     const InFlight* command = ctx_.index.in_flight(s.name);
-    for (const HostId host : ctx_.ledger().standby_hosts(s.instance, command ? command : &planned))
+    for (const HostId host : ctx_.ledger().replica_hosts(s.instance, command ? command : &planned))
       ctx_.ledger().reserve_for_promotion(host, s.instance);
     if (replication.state == ReplicationState::promoting)
       ctx_.ledger().reserve_for_promotion(replication.replica, s.instance);

@@ -81,7 +81,7 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
 
 std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {
   if (storage_traits(there.disk).survives_host_loss) return {};
-  if (needs_standby_host(s.instance)) return "it has no replica that could take over";
+  if (needs_replica_host(s.instance)) return "it has no replica that could take over";
   if (s.instance.stateful) return "it is stateful and has a local disk";
   const HostView* home = ctx.index.host(there.host);
   const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;

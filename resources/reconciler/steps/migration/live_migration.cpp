@@ -276,7 +276,7 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
   if (!find_migration_request(ctx_, s) && ctx_.requeue_retry(last.failure)) {
     return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);
   }
-  if (needs_standby_host(s.instance)) {
+  if (needs_replica_host(s.instance)) {
     if (std::string why = why_replica_is_unready(ctx_, s, to); !why.empty()) return why;
   }
   for (const HostId host : {s.vm->host, to.id}) {
@@ -296,9 +296,9 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     request.leaves = vm.host;
     if (asked->to != HostId{}) request.only = asked->to;
   }
-  if (needs_standby_host(s.instance)) prefer_replica(ctx_, s, request);
+  if (needs_replica_host(s.instance)) prefer_replica(ctx_, s, request);
   const Placement there = place(request, ctx_.ledger());
-  if (there.host && needs_standby_host(s.instance)) {
+  if (there.host && needs_replica_host(s.instance)) {
     if (std::string why = redundancy_.prepare_migration(s, *there.host); !why.empty())
       return {std::nullopt, std::move(why)};
   }

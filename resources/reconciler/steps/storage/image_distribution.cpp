@@ -216,7 +216,7 @@ Decision ImageDistribution::spread(const Subject& s) {
 }
 
 Decision ImageDistribution::spread(const Subject& s, const std::string& image) {
-  if (needs_standby_host(s.instance)) {
+  if (needs_replica_host(s.instance)) {
     // A failover starts the declared image, which may be newer than that of the replica.
     for (const RecordedReplica& replica : ctx_.record(s).replication.replicas) {
       const HostView* to = ctx_.index.host(replica.host);
