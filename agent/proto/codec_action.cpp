@@ -112,6 +112,17 @@ void describe(Table<StartVm>& table) {
   table.add("existing_disk", &StartVm::existing_disk);
   table.add("replica", &StartVm::replica);
   table.add("unsaved_variables", &StartVm::unsaved_variables);
+  table.add("standby", &StartVm::standby);
+}
+
+void describe(Table<StartStandby>& table) {
+  table.add("instance", &StartStandby::instance, required);
+  table.add("incarnation", &StartStandby::incarnation, required);
+}
+
+void describe(Table<StopStandby>& table) {
+  table.add("incarnation", &StopStandby::incarnation, required);
+  table.add("failed", &StopStandby::failed);
 }
 
 void describe(Table<StopVm>& table) {

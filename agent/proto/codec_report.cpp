@@ -26,6 +26,7 @@ static_assert(has_same_order(GatewayState::silent, wire::GatewayState_MAX, 0));
 static_assert(has_same_order(PoolAccess::timed_out, wire::PoolAccess_MAX, 0));
 static_assert(has_same_order(Capability::replication, wire::Capability_MAX));
 static_assert(has_same_order(RequirementAnswer::Verdict::unmet, wire::Verdict_MAX, 0));
+static_assert(has_same_order(Standby::State::failed, wire::StandbyState_MAX, 0));
 
 void describe(Table<Failure>& table) {
   table.add("count", &Failure::count, not_negative);
@@ -262,6 +263,16 @@ void describe(Table<SnapshotHolder>& table) {
   table.add("is_rolling_back", &SnapshotHolder::is_rolling_back);
 }
 
+void describe(Table<Standby>& table) {
+  table.add("instance", &Standby::instance, required);
+  table.add("incarnation", &Standby::incarnation);
+  table.add("spec", &Standby::spec);
+  table.add("address", &Standby::address);
+  table.add("mac", &Standby::mac);
+  table.add("state", &Standby::state);
+  table.add("error", &Standby::error);
+}
+
 void describe(Table<HostInventory>& table) {
   table.add("hypervisor_answers", &HostInventory::hypervisor_answers);
   table.add("hypervisor_error", &HostInventory::hypervisor_error);
@@ -285,6 +296,7 @@ void describe(Table<HostInventory>& table) {
   table.add("snapshot_holders", &HostInventory::snapshot_holders);
   table.add("foreign_vms", &HostInventory::foreign_vms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables);
+  table.add("standbys", &HostInventory::standbys);
 }
 
 void describe(Table<Unfinished>& table) {

@@ -70,6 +70,7 @@ void describe(Table<VmSettings>& table) {
   table.add("access", &VmSettings::access);
   table.add("firmware", &VmSettings::firmware);
   table.add("tpm", &VmSettings::tpm);
+  table.add("standby", &VmSettings::standby);
   table.add("display", &VmSettings::display);
   table.add("cdroms", &VmSettings::cdroms);
 }

@@ -157,6 +157,8 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
   // The migration has found it in the queue, and has ended by now.
   void begin(const CancelMigration&) { finish({}); }
+  void begin(const StartStandby&) { finish({}); }
+  void begin(const StopStandby&) { finish({}); }
   void begin(const Replicate& step) { context_.replicate(step, finisher()); }
   void begin(const SetGateway& settings) { context_.set_gateway(settings, finisher()); }
 

@@ -68,6 +68,7 @@ struct InstanceStatus {
   bool serves = false;                         // It runs, and its health checks have passed.
   bool is_faulty = false;  // It has failed, or lacks something that waiting does not bring.
   std::vector<InterfaceStatus> interfaces{};
+  std::optional<StandbyStatus> standby{};  // Set if it is to run with a standby.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

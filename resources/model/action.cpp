@@ -130,6 +130,13 @@ struct ActionWording {
     return {"cancel-migration", "canceling its live migration",
             "cancel the live migration of " + vm_on_host};
   }
+  ActionTexts operator()(const StartStandby&) const {
+    return {"start-standby", "starting its standby on " + host, "boot a standby of " + vm_on_host};
+  }
+  ActionTexts operator()(const StopStandby&) const {
+    return {"stop-standby", "removing its standby on " + host,
+            "remove the standby of " + vm_on_host};
+  }
   ActionTexts operator()(const Replicate& replicate) const {
     const ReplicationWords words = words_of(replicate);
     const bool sends = replicate.step == Replicate::Step::copy;

@@ -30,6 +30,9 @@ struct StartVm {
   DiskSamples replica{};       // The start fails if the disk is behind this replica. (rule 25.10)
   // The patches that other hosts have in HostInventory::unsaved_variables.
   std::vector<std::string> unsaved_variables{};
+  // The host's standby that takes over in place of a boot, or zero. If that standby cannot, the
+  // host boots the VM as usual. (rule 29)
+  Incarnation standby{};
 };
 
 // Shuts down the VM with this incarnation by ACPI, destroys it after `grace` (0: at once), and
@@ -195,11 +198,27 @@ struct CancelMigration {
   Incarnation incarnation;
 };
 
+// Boots a standby on a new root disk, in place of any other that the host has of the instance. It
+// fails if the host has a VM of the instance. (rule 29)
+struct StartStandby {
+  static constexpr bool loads_host = true;
+  Instance instance;
+  Incarnation incarnation;
+};
+
+// Destroys the standby with this incarnation and deletes its disk. It succeeds if there is none.
+struct StopStandby {
+  static constexpr bool loads_host =
+      false;  // It frees memory for other actions, so it never waits.
+  Incarnation incarnation;
+  bool failed = false;  // The leader counts the failure, which delays the next standby there.
+};
+
 // Each alternative has the constant `loads_host`, and its texts in action.cpp.
-using ActionSpec =
-    std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate,
-                 PauseVm, SetGateway, DeleteSnapshot, RollBackDisk, ResizeVm, CancelMigration>;
+using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
+                                SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
+                                Replicate, PauseVm, SetGateway, DeleteSnapshot, RollBackDisk,
+                                ResizeVm, CancelMigration, StartStandby, StopStandby>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the
@@ -216,6 +235,11 @@ using ActionSpec =
 [[nodiscard]] inline bool is_promotion(const ActionSpec& work) {
   const auto* replicate = std::get_if<Replicate>(&work);
   return replicate != nullptr && replicate->step == Replicate::Step::promote;
+}
+
+// True when the action concerns only a standby. It neither blocks nor describes its instance.
+[[nodiscard]] inline bool is_for_standby(const ActionSpec& work) {
+  return std::holds_alternative<StartStandby>(work) || std::holds_alternative<StopStandby>(work);
 }
 
 struct Action {

@@ -11,6 +11,7 @@
 #include "resources/model/capacity.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/observed.hpp"
+#include "resources/model/standby.hpp"
 #include "resources/model/storage/original_vm.hpp"
 #include "resources/model/storage/snapshot.hpp"
 
@@ -81,6 +82,7 @@ struct HostInventory {
   // By instance: a patch with the UEFI variables that an ended VM has left unsaved. It is empty
   // until a poll has seen the end of the VM. (docs/design/FIRMWARE.md)
   std::map<std::string, std::string> unsaved_variables{};
+  std::vector<Standby> standbys{};  // By instance, and at most one of each.
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);

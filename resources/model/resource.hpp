@@ -163,6 +163,7 @@ struct VmSettings {
   bool tpm = false;
   Display display = Display::none;
   std::vector<std::string> cdroms{};  // The names of ISO images in the image directory.
+  bool standby = false;               // Each instance has a second, booted VM (standby.hpp).
   bool operator==(const VmSettings&) const = default;
 };
 

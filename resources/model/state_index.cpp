@@ -166,7 +166,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
     // An image transfer to one host must not block the instance's VM on another. Replication runs
     // beside the instance's other commands, but a promotion changes its disk.
     const ActionSpec& work = command.action.work;
-    if (!on || std::holds_alternative<CopyImage>(work)) continue;
+    if (!on || std::holds_alternative<CopyImage>(work) || is_for_standby(work)) continue;
     if (std::holds_alternative<CancelMigration>(work)) continue;  // It must not hide the migration.
     if (std::holds_alternative<Replicate>(work)) {
       replicating_.emplace(command.action.instance.value, &command.action);

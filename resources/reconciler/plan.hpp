@@ -86,8 +86,8 @@ struct RequestOutcome {
 };
 
 struct Plan {
-  // The actions to send now, in order, at most one per instance. The leader assigns the new
-  // incarnations when it issues the commands.
+  // The actions to send now, in order, at most one per instance besides those for standbys. The
+  // leader assigns the new incarnations when it issues the commands.
   std::vector<Action> actions;
   std::vector<Blocked> blocked;
   // The time of the next plan at the latest, when a backoff or a timeout ends.
@@ -114,6 +114,7 @@ struct Plan {
   CloudPlan cloud;
   std::map<InstanceName, RequestOutcome> requests;  // Those of ClusterState::requests that ended.
   std::map<ResourceName, Leases> new_leases{};  // Each replaces Resource::leases in the catalog.
+  std::map<InstanceName, StandbyStatus> standbys{};  // Of the instances that are to have one.
 };
 
 // The same state always gives the same plan. Nothing is done to an unknown instance, and no

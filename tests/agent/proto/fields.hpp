@@ -45,9 +45,9 @@ auto all(T& x) {
   using Plain = std::remove_const_t<T>;
   constexpr int n = count_initializers<Plain>();
   if constexpr (std::is_same_v<Plain, StartVm>) {  // `replaces` is not sent.
-    static_assert(n == 7);
+    static_assert(n == 8);
     return std::tie(x.instance, x.incarnation, x.new_disk, x.existing_disk, x.replica,
-                    x.unsaved_variables);
+                    x.unsaved_variables, x.standby);
   } else if constexpr (std::is_same_v<Plain, RunScript>) {  // `repairs` is not sent.
     static_assert(n == 8);
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
@@ -93,7 +93,9 @@ auto all(T& x) {
   CIERZO_BIND(20, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u)
   CIERZO_BIND(21, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v)
   CIERZO_BIND(22, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w)
+  CIERZO_BIND(23, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y)
   CIERZO_BIND(24, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z)
+  CIERZO_BIND(25, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A)
   CIERZO_BIND(35, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K)
   CIERZO_BIND(36, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,

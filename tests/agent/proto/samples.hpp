@@ -78,6 +78,8 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(CopyImage{});
   add_work(MigrateVm{});
   add_work(CancelMigration{});
+  add_work(StartStandby{});
+  add_work(StopStandby{});
   add_work(RestoreDisk{});
   add_work(Replicate{});
   add_work(DeleteSnapshot{});
