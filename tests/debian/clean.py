@@ -85,6 +85,10 @@ def clean_host(number, directory, switch, images):
 def power_on(host):
     """Powers a host on and starts libvirt's daemons."""
     host.power_on()
+    # On Debian, QEMU's user may use KVM. If only root may, libvirt probes QEMU again at every start.
+    if pathlib.Path("/dev/kvm").exists():
+        host.run("sh", "-c", "cp --archive /dev/kvm /run/kvm && chmod 0666 /run/kvm && "
+                 "mount --bind /run/kvm /dev/kvm")
     host.start("virtlogd", "virtlogd")
     host.start_libvirtd()
 

@@ -157,6 +157,7 @@ HostPoll LibvirtCompute::poll() {
     poll.images = images_.list();
     add_blank_image(poll.images);
     memory_.fill(poll, hypervisor_.link, connection, rows);
+    if (!test_driver_) (void)guarded([&] { qemu_probe_.refresh(hypervisor_.link); });
   });
   if (poll.outcome.ok()) return poll;
   firewall_.restore();  // The VMs run on without libvirtd.

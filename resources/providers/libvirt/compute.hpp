@@ -14,6 +14,7 @@
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/import/originals.hpp"
 #include "resources/providers/libvirt/network/ports.hpp"
+#include "resources/providers/libvirt/qemu_probe.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/providers/storage_drivers.hpp"
@@ -97,6 +98,7 @@ class LibvirtCompute : public ComputeDriver {
   // The value of Link::opened() when libvirt was found to support live migration.
   std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;
+  QemuProbe qemu_probe_;
   RequirementChecker requirements_;
   FirmwareKeepers keepers_;
   Originals originals_;
