@@ -33,6 +33,7 @@
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
+#include "resources/reconciler/steps/storage/failover_images.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
@@ -46,6 +47,7 @@ namespace {
 struct Steps {
   Context& ctx;
   ImageDistribution& images;
+  FailoverImages& failover_images;
   LiveMigration& migrations;
   Redundancy& redundancy;
   int& evacuating;
@@ -186,6 +188,7 @@ constexpr Step step_table[] = {
     {When::answering, stateless<report_missing_outputs>},
     // Housekeeping follows once the instance serves.
     {When::running_on_host, [](Steps& x, auto& s) { return x.images.spread(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.failover_images.prepare(s); }},
     {When::running_on_host, remove_unneeded_disk},
     {When::answering, stateless<retain_disk_left_on_host>},
     {When::running_on_host, stateless<report_original_autostart>},
@@ -221,6 +224,7 @@ void plan_resource(Steps& steps, std::size_t resource) {
 Plan make_plan(const ClusterState& cluster) {
   Context ctx(cluster);
   ImageDistribution images(ctx);
+  FailoverImages failover_images(ctx, images);
   Redundancy redundancy(ctx, images);
   LiveMigration migrations(ctx, images, redundancy);
   requeue_for_fencing(ctx);
@@ -240,7 +244,7 @@ Plan make_plan(const ClusterState& cluster) {
       grant_claims(ctx, images);
       reserve_homes(ctx, priority);
     }
-    Steps steps{ctx, images, migrations, redundancy, evacuating};
+    Steps steps{ctx, images, failover_images, migrations, redundancy, evacuating};
     plan_resource(steps, resource);
   }
   collect_replicas(ctx);

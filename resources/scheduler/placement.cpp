@@ -625,11 +625,13 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
   return {best, due(*failure), {ReasonCode::backoff, failure->error}};
 }
 
-const HostView* place_copy(const PlacementRequest& request, const CapacityLedger& ledger) {
+const HostView* place_copy(const PlacementRequest& request, const CapacityLedger& ledger,
+                           const std::function<bool(const HostView&)>& allows) {
   const Instance& instance = *request.instance;
   using Key = std::optional<std::tuple<bool, bool, int, Preference>>;
   return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
     const HostView& host = *capacity.host;
+    if (allows && !allows(host)) return std::nullopt;
     const std::string image = next_image_to_copy(host, instance);
     if (image.empty() || !unusable_image(host, image).empty() || !closed(host, &request).empty() ||
         !live_problem(request, host).empty() || !uplink_problem(request, host).empty() ||

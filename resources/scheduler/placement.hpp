@@ -1,6 +1,7 @@
 // Chooses the host for a VM, and explains why other hosts are not eligible. Pure.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -133,9 +134,10 @@ struct Placement {
 
 // Chooses where to copy the instance's image, among the hosts that lack only that. It prefers a
 // host that already receives it, then one that receives no other image, then the fewest failed
-// transfers, then as place() does. Returns nullptr if there is none.
+// transfers, then as place() does. Returns nullptr if there is none. `allows` narrows the choice.
 [[nodiscard]] const HostView* place_copy(const PlacementRequest& request,
-                                         const CapacityLedger& ledger);
+                                         const CapacityLedger& ledger,
+                                         const std::function<bool(const HostView&)>& allows = {});
 
 // True when the host could run the instance if it were empty and had the image.
 [[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);

@@ -6,6 +6,7 @@
 //   a running instance is updated to another image  -> to the host where it runs
 //   the host of a disk or of a replica lacks it     -> to that host
 //   only one host has a running instance's image    -> to a second host, to survive a host loss
+//   no host that has it could take a VM over        -> see failover_images.hpp
 //
 // The command only begins the transfer. The receiving host reports its progress and its failure, so
 // a new leader can continue it and no command lasts for an hour.
@@ -34,6 +35,12 @@ class ImageDistribution {
 
   // True when an online host can send the image.
   bool has_source(const std::string& image) { return !sources(image).hosts.empty(); }
+  // Returns the bytes of an image that has a source.
+  std::uint64_t size_of(const std::string& image) {
+    return bytes_of(sources(image).hosts.front()->contents.at(image));
+  }
+  // True when no host receives an image.
+  bool is_idle() { return transfers().receiving.empty(); }
   // Checks whether a transfer can begin, and requeues if it is backing off. Returns none if it can.
   std::optional<Delay> check_transfer(const std::string& image, const HostView& to);
   // Begins the transfer of one of the instance's images. check_transfer() must have allowed it.
