@@ -14,6 +14,7 @@ namespace {
 constexpr Duration failing_check_interval_max = std::chrono::seconds(10);
 // Dependent roles wait for the end of a boot, which only a check from the host can show.
 constexpr Duration booting_check_interval_max = std::chrono::seconds(2);
+constexpr Duration extra_check_interval_min = std::chrono::milliseconds(200);
 
 Duration grace_of(const RoleCheck& check) {
   return check.from_host ? check.timeouts.boot : startup_grace;
@@ -49,6 +50,7 @@ void Checks::set_checks(const SetHealthChecks& action, Time now) {
         monitored.grace_until += grace_of(check) - grace_of(before->check);
     } else if (check.without_start) {
       monitored.grace_until = now + grace_of(check);
+      if (!check.from_host) monitored.starting_since = now;
     }
     monitored.check = check;
     monitored.due = now;
@@ -78,6 +80,7 @@ void Checks::started(const RoleName& role, bool because_failing, Time now) {
   if (found == roles_.end()) return;
   Monitored& monitored = found->second;
   if (because_failing) ++monitored.restarts;
+  if (!because_failing) monitored.starting_since = now;
   monitored.health = Health::unknown;
   monitored.failures = 0;
   monitored.passing_since.reset();
@@ -91,8 +94,10 @@ void Checks::forget_restarts(const RoleName& role) {
 std::vector<RoleCheck> Checks::take_due(const std::set<RoleName>& configured, Time now) {
   std::vector<RoleCheck> due;
   for (auto& [role, monitored] : roles_) {
-    if (monitored.in_progress || monitored.due > now || !configured.contains(role)) continue;
+    if (monitored.in_progress || monitored.next() > now || !configured.contains(role)) continue;
     monitored.in_progress = true;
+    monitored.is_extra = now < monitored.due;
+    monitored.extra_due.reset();
     due.push_back(monitored.check);
   }
   return due;
@@ -102,7 +107,7 @@ std::optional<Time> Checks::next_due(const std::set<RoleName>& configured) const
   std::optional<Time> next;
   for (const auto& [role, monitored] : roles_) {
     if (monitored.in_progress || !configured.contains(role)) continue;
-    next = next ? std::min(*next, monitored.due) : monitored.due;
+    next = next ? std::min(*next, monitored.next()) : monitored.next();
   }
   return next;
 }
@@ -135,8 +140,18 @@ void Checks::finished(const RoleName& role, const Result& result, Time now) {
   if (found == roles_.end() || !found->second.in_progress) return;
   Monitored& monitored = found->second;
   monitored.in_progress = false;
-  monitored.due = now + monitored.check.every;
-  evaluate(monitored, result, now);
+  const bool passed = result.kind == Result::Kind::passed;
+  if (passed || !monitored.is_extra) {
+    monitored.due = now + monitored.check.every;
+    evaluate(monitored, result, now);
+  }
+  if (passed || monitored.health == Health::failing) monitored.starting_since.reset();
+  if (monitored.starting_since && result.kind == Result::Kind::failed) {
+    // The success is noticed at most 25 % late.
+    monitored.extra_due =
+        now + std::clamp<Duration>((now - *monitored.starting_since) / 4, extra_check_interval_min,
+                                   booting_check_interval_max);
+  }
   if (monitored.health == Health::failing) {
     monitored.due = std::min<Time>(monitored.due, now + failing_check_interval_max);
   } else if (monitored.check.from_host && now < monitored.grace_until) {

@@ -23,6 +23,9 @@ inline constexpr Duration startup_grace = std::chrono::minutes(2);
 // The health checks of one instance. A role is failing after a threshold of consecutive failures,
 // and passing after one success. An unresponsive guest makes it unknown, not failing (rule 18). Its
 // restart count is cleared once it has passed for settled_after() (restart_policy.hpp).
+//
+// Dependent roles wait for the first success of a service that is starting. It therefore gets extra
+// checks between the regular ones, and their failures do not count.
 class Checks {
  public:
   struct Result {
@@ -89,6 +92,11 @@ class Checks {
     std::string error{};  // The last error while the role is failing or flapping.
     int excused = 0;      // Consecutive results of that kind.
     bool unchecked = false, has_passed = false;
+    std::optional<Time> starting_since{};  // Set while the role gets extra checks.
+    std::optional<Time> extra_due{};
+    bool is_extra = false;  // Describes the check in progress.
+
+    [[nodiscard]] Time next() const { return extra_due && *extra_due < due ? *extra_due : due; }
   };
   static void evaluate(Monitored& monitored, const Result& result, Time now);
 

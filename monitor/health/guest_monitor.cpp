@@ -447,6 +447,7 @@ void GuestMonitor::role_started(const RoleName& role, const std::string& digest,
   if (!ok) return;
   knowledge_.stopped.erase(role);
   knowledge_.configured[role] = digest;
+  send_host_checks();
 }
 
 void GuestMonitor::refresh_outputs() { probe_due_ = executor_.now(); }

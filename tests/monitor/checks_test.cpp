@@ -75,6 +75,31 @@ TEST(Checks, AreRepeatedSoonWhileTheirRoleIsFailing) {
   EXPECT_EQ(checks.next_due(configured), Time{130s});
 }
 
+TEST(Checks, NoticeTheFirstSuccessAfterAStartSoon) {
+  Checks checks;
+  checks.set_checks(server_check(2), 0s);
+  checks.started(server, false, 0s);
+  run_once(checks, Kind::failed, 0s);
+  run_once(checks, Kind::failed, 200ms);
+  run_once(checks, Kind::passed, 400ms);
+  EXPECT_EQ(observed(checks).health, Health::passing);
+  run_once(checks, Kind::failed, 2400ms);
+  EXPECT_EQ(checks.next_due(configured), Time{4400ms});
+}
+
+TEST(Checks, ExtraChecksDoNotShortenTheTimeToStart) {
+  Checks checks;
+  checks.set_checks(server_check(3), 0s);
+  checks.started(server, false, 0s);
+  Time now{};
+  while (observed(checks).health != Health::failing && now < 1min) {
+    now = checks.next_due(configured).value();
+    run_once(checks, Kind::failed, now);
+  }
+  EXPECT_EQ(now, Time{4s});
+  EXPECT_EQ(checks.next_due(configured), Time{6s});
+}
+
 TEST(Checks, FailOnlyAtTheThreshold) {
   Checks checks;
   checks.set_checks(server_check(3), 0s);
