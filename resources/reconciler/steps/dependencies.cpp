@@ -63,8 +63,11 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
 }
 
 Decision Dependencies::await(const Subject& s, const RoleType& role) {
+  // A standby that takes over must not wait for the boot of a VM that was lost with the same host.
+  const bool is_urgent =
+      s.instance.standby && s.vm && role_of(*s.vm, role.name).configured_digest.empty();
   for (const RoleName& before : role.after) {
-    const auto which = first_not_ready(s.resource, before, s.instance.seat);
+    const auto which = first_not_ready(s.resource, before, s.instance.seat, is_urgent);
     if (!which) continue;
     return ctx_.wait(
         s.name, ReasonCode::waiting_for_dependency,
@@ -97,8 +100,8 @@ Decision Dependencies::await_boot(const Subject& s) {
 // A stopped instance, and a stalled one of an `allow_partial` role, are not awaited as long as
 // another one is ready.
 std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, const RoleName& role,
-                                                         const std::string& seat) {
-  const auto [found, added] = not_ready_.try_emplace({role, seat});
+                                                         const std::string& seat, bool is_urgent) {
+  const auto [found, added] = not_ready_.try_emplace({role, seat, is_urgent});
   std::optional<std::size_t>& first = found->second;
   if (!added) return first;
   const DesiredResource& desired = ctx_.cluster.desired[resource];
@@ -110,8 +113,8 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, c
     const Subject s = ctx_.subject(resource, which);
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;
-    } else if (s.ensure == Ensure::running &&
-               (!desired.type->role(role)->allow_partial || !is_stalled(ctx_, s, role))) {
+    } else if (s.ensure == Ensure::running && (!desired.type->role(role)->allow_partial ||
+                                               (!is_urgent && !is_stalled(ctx_, s, role)))) {
       return first = which;
     } else if (!first) {
       first = which;

@@ -2,6 +2,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <tuple>
 #include <vector>
 
 #include "resources/reconciler/context.hpp"
@@ -30,9 +31,10 @@ class Dependencies {
   // scripts, and has `channel: none` or a check from the host.
   Decision await_boot(const Subject& s);
   // Returns the index of the instance that the dependents of `role` wait for, if any. In a lab,
-  // only the instances of their own seat count.
+  // only the instances of their own seat count. With `is_urgent`, one ready instance of an
+  // `allow_partial` role is enough.
   std::optional<std::size_t> first_not_ready(std::size_t resource, const RoleName& role,
-                                             const std::string& seat = {});
+                                             const std::string& seat = {}, bool is_urgent = false);
 
   // Returns the length of the longest chain of `after` below a role; 0 without a dependency.
   int depth(const DesiredResource& desired, const RoleName& role);
@@ -45,7 +47,8 @@ class Dependencies {
 
  private:
   Context& ctx_;
-  std::map<std::pair<RoleName, std::string>, std::optional<std::size_t>> not_ready_;  // And seat.
+  // By the arguments of first_not_ready().
+  std::map<std::tuple<RoleName, std::string, bool>, std::optional<std::size_t>> not_ready_;
   std::map<RoleName, int> depths_;
 };
 
