@@ -161,18 +161,19 @@ def test_a_hung_balancer_is_restarted(cluster, guests):
     cluster.wait_until(page, 10, "the page is served")
 
 
-def test_a_server_without_its_database_is_healthy_and_returns_503(cluster, guests):
+def test_a_server_without_its_database_is_healthy_and_returns_503(guests):
     front, back = guests
     assert back.script("database-stop") == (0, "")
     assert back.script("database-stop") == (0, ""), "a second stop must succeed"
     assert front.script("server-check")[0] == 0
     assert front.script("balancer-check")[0] == 0
-    with pytest.raises(urllib.error.HTTPError) as refused:
-        page()
-    assert refused.value.code == 503
-    assert "back does not answer" in refused.value.read().decode()
+    for _ in range(3):  # A balancer that avoided the servers would return 502.
+        with pytest.raises(urllib.error.HTTPError) as refused:
+            page()
+        assert refused.value.code == 503
+        assert "back does not answer" in refused.value.read().decode()
     assert back.script("database-start") == (0, "")
-    cluster.wait_until(page, 10, "the page is served")
+    assert page()
 
 
 def test_the_balancer_skips_a_dead_server_and_drops_a_removed_one(cluster, guests):
