@@ -203,11 +203,8 @@ void Agent::received(HostId from, PeerMessage message) {
     const bool of_this_run = run.empty() || run == report->process;
     if (leader != nullptr && of_this_run) leader->report(*report);
   } else if (auto* command = std::get_if<Command>(&message)) {
-    // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
-    deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
-    choose_replication_link(*command);
     // Only the owner of a term may send its commands.
-    if (command->id.term.owner == from) worker_.command(*command);
+    if (command->id.term.owner == from) take_command(std::move(*command));
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
     if (leader != nullptr) leader->result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
@@ -247,6 +244,19 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* tested = std::get_if<AddressTested>(&message)) {
     address_tester_.received(from, *tested);
   }
+}
+
+// To the protocol, a postponed command is a delayed message. If another command overtakes it, the
+// leader plans it again. (rule 17)
+void Agent::take_command(Command command) {
+  if (const Duration wait = links_.prepare_links(command.action); wait > Duration::zero()) {
+    return deps_.executor.after(std::chrono::ceil<std::chrono::milliseconds>(wait),
+                                [this, command] { take_command(command); });
+  }
+  // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
+  deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
+  choose_replication_link(command);
+  worker_.command(command);
 }
 
 void Agent::take_shared_state(const std::string& text) {

@@ -100,6 +100,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void handle(const election::ClusterRecovered& fact);
   void handle(const election::RivalCluster& fact);
 
+  void take_command(Command command);
   void take_shared_state(const std::string& text);
   void use_shared_state();
   void choose_replication_link(Command& command) const;

@@ -24,6 +24,7 @@
 #include "agent/runtime/asio_executor.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
+#include "agent/runtime/priority.hpp"
 #include "agent/runtime/sd_notify.hpp"
 #include "agent/store/event_store.hpp"
 #include "agent/store/sqlite_store.hpp"
@@ -131,12 +132,12 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         hooks_(executor_, hook_directory(config.hooks)),
         agent_(config, boot_, dependencies(config)),
         transport_config_(transport_config(config)),
-        transport_(std::in_place, io, transport_config_, transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
         backups_(*drivers_->backup, config.state + "/backup"),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
                                               std::bind_front(&Agent::request, &agent_))) {
+    open_transport();
     if (!config.http.address.empty()) {
       web_ = std::make_unique<TcpListener>(io, config.http, tokens_, logins_,
                                            std::bind_front(&Agent::request, &agent_));
@@ -159,6 +160,11 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   [[nodiscard]] int exit_code() const { return exit_code_; }
 
  private:
+  // Heartbeats pass through the main loop and through the thread that libzmq starts here.
+  void open_transport() {
+    raise_priority([this] { transport_.emplace(io_, transport_config_, transport_events()); });
+  }
+
   // Runs on the main loop, so systemd notices when the loop hangs.
   void feed_watchdog(Duration every) {
     systemd::notify("WATCHDOG=1");
@@ -226,7 +232,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     transport_.reset();
     for (const Time give_up = executor_.now() + port_release_limit; !transport_;) {
       try {
-        transport_.emplace(io_, transport_config_, transport_events());
+        open_transport();
       } catch (const std::runtime_error&) {
         if (executor_.now() > give_up) throw;
         std::this_thread::sleep_for(std::chrono::milliseconds(2));
@@ -235,6 +241,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     transport_->set_invited(invited_);
   }
   std::vector<PeerLinks> peer_links() const override { return transport_->links(); }
+  Duration discover_links(HostId host) override { return transport_->discover_links(host); }
   void test_address(HostId host, const std::string& address,
                     std::function<void(bool)> done) override {
     if (!has_dns_name(address)) return transport_->test_address(host, address, std::move(done));
@@ -249,8 +256,10 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   // The connection to a removed host stays open briefly. That to a replaced host does not.
   void set_members(const election::Members& members) override {
     std::vector<Peer> peers;
-    for (const election::Member& member : members.all())
-      peers.push_back({member.id, member.name, member.addresses(), member.key, member.next_key});
+    for (const election::Member& member : members.all()) {
+      peers.push_back({member.id, member.name, member.addresses(), member.key, member.next_key,
+                       !stay_connected(members, transport_config_.self, member.id)});
+    }
     std::vector<Peer> with_removed = peers;
     for (const Peer& peer : peers_)
       if (!members.is_member(peer.id)) with_removed.push_back(peer);

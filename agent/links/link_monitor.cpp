@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/config/address.hpp"
+#include "agent/links/topology.hpp"
 #include "monitor/metrics/prometheus.hpp"
 #include "resources/common/lookup.hpp"
 
@@ -31,10 +32,19 @@ void LinkMonitor::tick() {
   announcements_.clear();
 }
 
+// The failure of an on-demand link would seem to end whenever its connection is closed.
+std::vector<PeerLinks> LinkMonitor::lasting_links() const {
+  std::vector<PeerLinks> all = network_.peer_links();
+  std::erase_if(all, [this](const PeerLinks& peer) {
+    return !stay_connected(node_.members(), self_, peer.host);
+  });
+  return all;
+}
+
 void LinkMonitor::report_failures(HostId leader, Time now) {
   const std::map<LinkOfHost, Time> before = std::exchange(failed_since_, {});
   LinkReport report;
-  for (const PeerLinks& peer : network_.peer_links()) {
+  for (const PeerLinks& peer : lasting_links()) {
     if (std::count(peer.up.begin(), peer.up.end(), true) == 0) continue;  // The peer is down.
     for (std::uint32_t link = 0; link < peer.up.size(); ++link) {
       if (peer.up[link]) continue;
@@ -94,7 +104,7 @@ void LinkMonitor::announce_changes(Time now) {
 std::string LinkMonitor::metrics() const {
   Exposition out;
   out.family("link_up", "gauge", "1 if a redundant link to another host works, otherwise 0.");
-  for (const PeerLinks& peer : network_.peer_links()) {
+  for (const PeerLinks& peer : lasting_links()) {
     if (peer.up.size() < 2) continue;
     for (std::size_t link = 0; link < peer.up.size(); ++link) {
       out.sample(peer.up[link] ? 1 : 0,
@@ -102,6 +112,18 @@ std::string LinkMonitor::metrics() const {
     }
   }
   return out.text();
+}
+
+Duration LinkMonitor::prepare_links(const Action& action) {
+  if (const auto* migrate = std::get_if<MigrateVm>(&action.work)) {
+    if (action.on == self_) return network_.discover_links(migrate->to);
+    network_.discover_links(action.on);  // The target has time while the source waits.
+  } else if (const auto* step = std::get_if<Replicate>(&action.work)) {
+    for (const election::Member& member : node_.members().all()) {
+      if (without_port(member.address) == step->address) return network_.discover_links(member.id);
+    }
+  }
+  return {};
 }
 
 std::string LinkMonitor::choose_address(const std::string& address, std::uint32_t preferred) const {

@@ -30,6 +30,9 @@ class LinkMonitor {
   [[nodiscard]] HostLinks host_links() const;
   // Returns this host's view of its links in Prometheus' text format.
   [[nodiscard]] std::string metrics() const;
+  // Returns how long to postpone an action that chooses a link to another host, because the state
+  // of those links is still being discovered. No action of a failover is postponed.
+  [[nodiscard]] Duration prepare_links(const Action& action);
   // `address` is the first address of a peer, without its port. Returns that peer's address on link
   // `preferred`, or on another link if only that one works.
   [[nodiscard]] std::string choose_address(const std::string& address,
@@ -42,6 +45,7 @@ class LinkMonitor {
     Time since{};                                      // When `current` began.
   };
 
+  [[nodiscard]] std::vector<PeerLinks> lasting_links() const;
   void report_failures(HostId leader, Time now);
   void announce_changes(Time now);
 

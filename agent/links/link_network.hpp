@@ -12,7 +12,7 @@ namespace cierzo {
 // This host's view of its links to one peer.
 struct PeerLinks {
   HostId host;
-  std::vector<bool> up{};  // By link.
+  std::vector<bool> up{};  // By link. Empty while an on-demand connection is not in use.
 };
 
 // Returns `preferred` if that link is up, or else the first link that is up, or else 0.
@@ -29,6 +29,10 @@ struct PeerLinks {
 class LinkNetwork : public PeerSender {
  public:
   [[nodiscard]] virtual std::vector<PeerLinks> peer_links() const { return {}; }
+
+  // Opens the connection to `host` if it is on demand and has several links. Returns the time until
+  // peer_links() shows which of them work, which is usually zero. See topology.hpp.
+  virtual Duration discover_links(HostId /*host*/) { return {}; }
 
   // Finds out whether the agent that has the key of `host` accepts a connection at `address`. Calls
   // `done` once, within address_test_timeout and a little more.

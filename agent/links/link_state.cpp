@@ -1,13 +1,17 @@
 #include "agent/links/link_state.hpp"
 
+#include <algorithm>
+
+#include "agent/links/topology.hpp"
 #include "manifests/join.hpp"
 
 namespace cierzo {
 namespace {
 
 // Sets the state of link `number` on all hosts.
-void set_link_states(std::uint32_t number, const std::set<HostId>& observed,
-                     const std::map<HostId, LinkReport>& failures, HostLinks& all) {
+void set_link_states(const election::Members& members, std::uint32_t number,
+                     const std::set<HostId>& observed, const std::map<HostId, LinkReport>& failures,
+                     HostLinks& all) {
   std::map<HostId, std::set<HostId>> cut_from;  // Has an entry for every host on this link.
   for (const auto& [host, links] : all) {
     if (number < links.size() && observed.contains(host)) cut_from[host];
@@ -20,16 +24,23 @@ void set_link_states(std::uint32_t number, const std::set<HostId>& observed,
       cut_from[failed.host].insert(host);
     }
   }
-  const auto is_down = [&](HostId host) { return cut_from.at(host).size() + 1 == cut_from.size(); };
+  std::set<HostId> reached;  // Over a lasting connection on this link.
+  for (const auto& host : cut_from) {
+    const auto reaches = [&](const auto& other) {
+      return !host.second.contains(other.first) && stay_connected(members, host.first, other.first);
+    };
+    if (std::ranges::any_of(cut_from, reaches)) reached.insert(host.first);
+  }
   for (const auto& [host, others] : cut_from) {
     HostLink& link = all.at(host)[number];
     if (cut_from.size() == 1) {
       link.state = number == 0 ? LinkState::up : LinkState::unused;
-    } else if (is_down(host)) {
-      link.state = LinkState::down;
+    } else if (!reached.contains(host)) {
+      // A link that no voter has is not monitored.
+      link.state = others.empty() ? LinkState::unknown : LinkState::down;
     } else {
       for (const HostId other : others) {
-        if (!is_down(other)) link.unreachable.push_back(other);
+        if (reached.contains(other)) link.unreachable.push_back(other);
       }
       link.state = link.unreachable.empty() ? LinkState::up : LinkState::partial;
     }
@@ -48,7 +59,7 @@ HostLinks find_link_states(const election::Members& members, const std::set<Host
     most = std::max(most, all[member.id].size());
   }
   for (std::uint32_t number = 0; number < most; ++number) {
-    set_link_states(number, observed, failures, all);
+    set_link_states(members, number, observed, failures, all);
   }
   return all;
 }

@@ -1,7 +1,8 @@
 // Derives the state of each host's links from the failures that the hosts report. Pure.
 //
 // A broken cable shows at both ends of every connection through it. It is attributed to the host
-// that can reach no other host over that link. A failed switch is therefore down on all hosts.
+// that has no lasting connection (topology.hpp) left on that link. A failed switch is therefore
+// down on all hosts.
 #pragma once
 #include <map>
 #include <set>

@@ -67,6 +67,8 @@ void LinkConnection::tick(Instant now) {
   }
 }
 
+void LinkConnection::postpone_reconnect(Instant now) { next_connect_ = now + hello_backoff.first; }
+
 void LinkConnection::on_question(bool peer_restarted, Instant now) {
   if (peer_restarted) next_hello_ = now;
   // The peer may have reloaded its keys, so reconnect at once.
@@ -124,7 +126,8 @@ void LinkConnection::disconnect() {
 
 void LinkConnection::watch_events() {
   const int watched = ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
-                      ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
+                      ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL |
+                      (peer_.on_demand ? ZMQ_EVENT_HANDSHAKE_SUCCEEDED : 0);
   monitor_ = start_monitor(shared_.io, shared_.context, *socket_, watched,
                            [this](const Endpoint::Frames& frames) { take_event(frames); });
   // The link still works, because tick() detects failures later. Log once for all links.
@@ -138,6 +141,7 @@ void LinkConnection::watch_events() {
 void LinkConnection::take_event(const Endpoint::Frames& frames) {
   if (frames.size() != 2 || frames[0].size() < sizeof(std::uint16_t)) return;
   const auto kind = *frames[0].data<std::uint16_t>();
+  if (kind == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) return shared_.established(peer_.id);
   if (kind == ZMQ_EVENT_DISCONNECTED) {
     broken_ = true;
     return shared_.request_tick();

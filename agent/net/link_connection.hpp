@@ -29,7 +29,8 @@ struct TransportContext {
   std::function<void(const std::string&)> log;
   std::function<void(HostId, bool up)> changed;
   std::function<void(HostId, const std::string& reason)> refused;
-  std::function<void()> request_tick;  // Called when a connection stops being idle.
+  std::function<void()> request_tick;       // Called when a connection stops being idle.
+  std::function<void(HostId)> established;  // A link to an on-demand peer can carry messages.
   bool monitor_error_logged = false;
 
   // Returns an unconnected socket for the agent that has `key`. Throws zmq::error_t.
@@ -48,6 +49,9 @@ class LinkConnection {
   bool send(const std::string& bytes, Instant now);
   // Sends Hello, detects timeouts and reconnects. See PeerConnection::tick().
   void tick(Instant now);
+  // Call it before the first tick() of a link that has only sent answers so far. Otherwise that
+  // tick would reconnect, and lose what is queued.
+  void postpone_reconnect(Instant now);
   // Answers a Hello that arrived over the peer's link `asked`. Returns false if that failed.
   bool send_answer(std::uint32_t asked) { return send_hello(true, asked); }
   // The peer has sent a Hello over this link, so it is reachable.

@@ -26,12 +26,14 @@ constexpr milliseconds tunnel_linger{1000};  // Time for the last data to be sen
 constexpr milliseconds tunnel_link_timeout{10'000};
 constexpr milliseconds replaced_link_linger{1000};
 constexpr milliseconds bulk_idle_timeout{10'000};
+constexpr milliseconds held_message_lifetime{1000};
 
 }  // namespace
 
 PeerConnection::PeerConnection(TransportContext& shared, Peer peer, Instant now)
     : shared_(shared),
       peer_(std::move(peer)),
+      state_(peer_.on_demand ? State::closed : State::active),
       redundancy_(std::hash<std::string>{}(random_id())),
       rate_limit_(RateLimit::for_host(now)) {
   status_.id = peer_.id;
@@ -46,7 +48,36 @@ void PeerConnection::set_addresses(std::vector<std::string> addresses, Instant n
   update_status();
 }
 
+void PeerConnection::set_on_demand(bool is, Instant now) {
+  if (std::exchange(peer_.on_demand, is) != is) note_use(now);
+}
+
+void PeerConnection::note_use(Instant now) {
+  used_at_ = now;
+  if (std::exchange(state_, State::active) == State::active) return;
+  active_since_ = now;
+  for (const auto& link : links_) link->postpone_reconnect(now);
+  update_links(now);
+  shared_.request_tick();
+}
+
+Duration PeerConnection::discover_links(Instant now) {
+  if (!peer_.on_demand || peer_.addresses.size() < 2) return {};
+  note_use(now);
+  return std::max<Duration>(active_since_ + link_discovery_time - now, {});
+}
+
+// This is no failure, so it is neither logged nor reported.
+void PeerConnection::close_if_unused(Instant now) {
+  if (!peer_.on_demand || tunnel_ || now - used_at_ < shared_.config.idle_timeout) return;
+  state_ = State::closed;
+  status_.up = false;
+  links_.clear();
+  owed_answers_.clear();
+}
+
 void PeerConnection::update_links(Instant now) {
+  if (state_ == State::closed) return;
   links_.resize(peer_.addresses.size());
   for (std::uint32_t number = 0; number < links_.size(); ++number) {
     std::unique_ptr<LinkConnection>& link = links_[number];
@@ -70,24 +101,45 @@ void PeerConnection::update_status() {
 
 PeerLinks PeerConnection::links() const {
   PeerLinks made{peer_.id};
+  if (state_ != State::active) return made;
   for (const auto& link : links_) made.up.push_back(link->is_up());
   return made;
 }
 
 bool PeerConnection::is_idle() const {
-  return owed_answers_.empty() && !replaced_ && !bulk_ && !tunnel_closed_at_ &&
-         std::ranges::all_of(links_, [](const auto& link) { return link->is_idle(); });
+  return owed_answers_.empty() && !replaced_ && !bulk_ && !tunnel_closed_at_ && held_.empty() &&
+         (state_ != State::active ||
+          std::ranges::all_of(links_, [](const auto& link) { return link->is_idle(); }));
 }
 
 bool PeerConnection::send(const PeerMessage& message, Instant now) {
+  note_use(now);
   const std::uint64_t copy_id = links_.size() > 1 ? redundancy_.on_send(message) : 0;
   const std::string bytes = encode(message, copy_id);
   if (bytes.size() > message_bytes_max) {
     refuse_oversized(bytes.size());
     return false;
   }
+  send_held(now);
   // Copies wait for the handshake.
   const bool copies = copy_id != 0 && !status_.process.empty();
+  bool sent = held_.empty() && send_over_links(bytes, copies, now);
+  if (!sent && peer_.on_demand && !status_.up && std::ssize(held_) < queued_messages_max) {
+    held_.push_back({bytes, now});
+    sent = true;
+  }
+  ++(sent ? status_.sent : status_.unsent);
+  return sent;
+}
+
+void PeerConnection::send_held(Instant now) {
+  while (!held_.empty() && (now - held_.front().since >= held_message_lifetime ||
+                            send_over_links(held_.front().bytes, false, now))) {
+    held_.pop_front();
+  }
+}
+
+bool PeerConnection::send_over_links(const std::string& bytes, bool copies, Instant now) {
   bool sent = false;
   for (const auto& link : links_) {
     if (link->is_up() && (copies || !sent) && link->send(bytes, now)) sent = true;
@@ -96,9 +148,7 @@ bool PeerConnection::send(const PeerMessage& message, Instant now) {
   for (const auto& link : links_) {
     if (!link->is_up() && (copies || !sent) && link->send(bytes, now)) sent = true;
   }
-  if (!sent && replaced_) sent = replaced_->send(bytes, now);
-  ++(sent ? status_.sent : status_.unsent);
-  return sent;
+  return sent || (replaced_ && replaced_->send(bytes, now));
 }
 
 std::uint32_t PeerConnection::data_link() const {
@@ -124,6 +174,7 @@ std::optional<PeerConnection::DataConnection> PeerConnection::connect_data(int q
 
 // Late, lost or duplicate image chunks are harmless, because the peer asks again.
 bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
+  note_use(now);
   if (!bulk_ || bulk_->link != data_link()) {
     bulk_ = connect_data(bulk_queued_max, shared_.config.link_timeout);
   }
@@ -169,7 +220,11 @@ void PeerConnection::tick(Instant now) {
     tunnel_.reset();
   }
   if (now - version_refused_at_ >= version_refusal_lasts) set_version_refusal({});
-  for (const auto& link : links_) link->tick(now);
+  close_if_unused(now);
+  if (state_ == State::active) {
+    for (const auto& link : links_) link->tick(now);
+  }
+  send_held(now);
   send_answers();
   update_status();
 }
@@ -208,6 +263,12 @@ void PeerConnection::on_hello(const Hello& hello, Instant now) {
   const bool restarted = !status_.process.empty() && status_.process != hello.process;
   status_.software = hello.software;
   status_.process = hello.process;
+  if (state_ != State::active) {
+    if (hello.answer) return;
+    state_ = State::answering;
+    used_at_ = now;
+    update_links(now);
+  }
   // A link that this host does not know of protects only one direction. It is not answered, so that
   // the peer shows it as down. That is brief while a change of addresses spreads.
   if (hello.link < links_.size()) {

@@ -2,6 +2,7 @@
 // only in agent/net.
 #pragma once
 #include <chrono>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <set>
@@ -24,6 +25,11 @@ class PeerConnection {
 
   // Changes the addresses. Links that keep theirs are not disturbed.
   void set_addresses(std::vector<std::string> addresses, Instant now);
+  void set_on_demand(bool is, Instant now);
+  // Opens an on-demand connection, or keeps it open. Sending does the same.
+  void note_use(Instant now);
+  // See LinkNetwork.
+  Duration discover_links(Instant now);
 
   // Sends over one link or over all, as LinkRedundancy decides. Returns false if none took it.
   bool send(const PeerMessage& message, Instant now);
@@ -62,6 +68,18 @@ class PeerConnection {
     std::uint32_t link = 0;
   };
 
+  // A lasting connection is always active. One that is only answering sends no Hello of its own,
+  // because two hosts would otherwise keep each other's connections open forever.
+  enum class State { closed, answering, active };
+  // A message that waits for an on-demand connection.
+  struct HeldMessage {
+    std::string bytes;
+    Instant since;
+  };
+
+  void close_if_unused(Instant now);
+  bool send_over_links(const std::string& bytes, bool copies, Instant now);
+  void send_held(Instant now);
   void update_links(Instant now);
   void update_status();
   void send_answers();
@@ -74,7 +92,11 @@ class PeerConnection {
   TransportContext& shared_;
   Peer peer_;
   PeerStatus status_;
-  std::vector<std::unique_ptr<LinkConnection>> links_;  // By number. Not empty.
+  State state_;
+  Instant active_since_{};
+  Instant used_at_{};  // The last message, or the peer's last Hello while answering.
+  std::deque<HeldMessage> held_;
+  std::vector<std::unique_ptr<LinkConnection>> links_;  // By number. Empty while closed.
   // The connection to a former address. It carries messages while the new one is being established,
   // such as the response to the change of that address.
   std::unique_ptr<LinkConnection> replaced_;

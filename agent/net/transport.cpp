@@ -93,6 +93,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void set_tunnel_open(HostId other, bool is);
   void set_peers(std::vector<Peer> peers);
   void set_invited(std::set<std::string> public_keys);
+  Duration discover_links(HostId host);
   void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
   [[nodiscard]] const std::map<HostId, PeerConnection>& peers() const { return peers_; }
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
@@ -142,7 +143,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
 Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events events)
     : io_(io),
       events_(std::move(events)),
-      shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, {}, false},
+      shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, {}, {}, false},
       zap_(io, shared_.context,
            [this](const std::string& key, const std::string& address) {
              log("refused a connection from " + address + ": unknown key " + key + "...");
@@ -160,6 +161,12 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
   shared_.changed = [this](HostId id, bool up) {
     asio::post(io_, [self = shared_from_this(), id, up] {
       if (!self->stopped_ && self->events_.link) self->events_.link(id, up);
+    });
+  };
+  shared_.established = [this](HostId id) {
+    asio::post(io_, [self = shared_from_this(), id] {
+      if (const auto peer = self->peers_.find(id); peer != self->peers_.end())
+        peer->second.tick(instant_now());
     });
   };
   shared_.refused = [this](HostId id, const std::string& reason) {
@@ -286,6 +293,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   }
   if (!link.accept(*message, copy_id)) return;
   if (const auto* hello = std::get_if<Hello>(&*message)) return link.on_hello(*hello, now);
+  link.note_use(now);
   events_.message(from, std::move(*message));
 }
 
@@ -403,6 +411,7 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
     links_used = std::max(links_used, peer.addresses.size());
     PeerConnection& connection = peers_.try_emplace(id, shared_, peer, instant_now()).first->second;
     connection.set_addresses(peer.addresses, instant_now());
+    connection.set_on_demand(peer.on_demand, instant_now());
   }
   allow();
   limiter_.set_hosts(wanted.size(), links_used);
@@ -412,6 +421,11 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
 void Transport::Impl::set_invited(std::set<std::string> public_keys) {
   invited_ = std::move(public_keys);
   allow();
+}
+
+Duration Transport::Impl::discover_links(HostId host) {
+  const auto known = peers_.find(host);
+  return known == peers_.end() ? Duration{} : known->second.discover_links(instant_now());
 }
 
 void Transport::Impl::allow() {
@@ -449,6 +463,7 @@ void Transport::set_peers(std::vector<Peer> peers) { impl_->set_peers(std::move(
 void Transport::set_invited(std::set<std::string> public_keys) {
   impl_->set_invited(std::move(public_keys));
 }
+Duration Transport::discover_links(HostId host) { return impl_->discover_links(host); }
 void Transport::test_address(HostId host, const std::string& address,
                              std::function<void(bool)> done) {
   impl_->test_address(host, address, std::move(done));

@@ -11,6 +11,9 @@
 // copy for very long (agent/links/redundancy.hpp). Nothing is queued for a
 // disconnected peer, because old election messages must not arrive minutes later. The protocols
 // retry.
+//
+// The connection to an on-demand peer exists only while it is used. Messages wait up to a second
+// for it to open.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -20,6 +23,7 @@
 #include <vector>
 
 #include "agent/links/link_network.hpp"
+#include "agent/links/topology.hpp"
 #include "agent/proto/messages.hpp"
 #include "resources/common/ids.hpp"
 
@@ -54,6 +58,7 @@ struct Peer {
   std::string public_key;              // Z85
   // During a rotation both keys are accepted. The peer listens with the one that it sends with.
   std::string next_key{};
+  bool on_demand = false;  // See agent/links/topology.hpp. The two ends need not agree.
   bool operator==(const Peer&) const = default;
 };
 
@@ -67,6 +72,7 @@ struct TransportConfig {
   // would swallow messages for minutes (R4). Host leases, not this timeout, decide whether a host
   // is lost.
   Duration link_timeout = std::chrono::seconds(1);
+  Duration idle_timeout = on_demand_idle_timeout;
   std::uint32_t data_link = 0;  // The preferred link for images and the migration tunnel.
 };
 
@@ -107,7 +113,7 @@ class Transport {
   Transport(const Transport&) = delete;
   Transport& operator=(const Transport&) = delete;
 
-  // Returns true if libzmq queued the message, and false if the peer is unknown, disconnected or
+  // Returns true if the message was queued, and false if the peer is unknown, disconnected or
   // slow; the caller retries later. A message above message_bytes_max always fails, which is logged
   // once per peer. A message to this host is delivered through the loop.
   bool send(HostId to, const PeerMessage& message);
@@ -123,6 +129,9 @@ class Transport {
   // Sets the public keys of the open invitations. These keys may send only join requests. See
   // join_listener.hpp.
   void set_invited(std::set<std::string> public_keys);
+
+  // See LinkNetwork.
+  Duration discover_links(HostId host);
 
   // See LinkNetwork. A DNS name must be resolved first (R10). `done` is not called after the
   // transport was destroyed.

@@ -4,6 +4,7 @@
 #include "agent/config/address.hpp"
 #include "agent/links/link_state.hpp"
 #include "agent/links/redundancy.hpp"
+#include "agent/links/topology.hpp"
 
 namespace cierzo {
 namespace {
@@ -50,11 +51,11 @@ TEST(LinkRedundancy, other_messages_are_copied_and_delivered_once_in_any_order) 
 }
 
 // Hosts 1 to 4 have two links, and host 5 has one.
-election::Members five_hosts() {
+election::Members five_hosts(std::uint32_t voters = 5) {
   std::vector<election::Member> all;
   for (std::uint32_t id = 1; id <= 5; ++id) {
     const std::string number = std::to_string(id);
-    all.push_back({HostId{id}, "node" + number, true, false, "10.0.0." + number, number});
+    all.push_back({HostId{id}, "node" + number, id <= voters, false, "10.0.0." + number, number});
     if (id < 5) all.back().more_addresses = {"10.1.0." + number};
   }
   return election::Members(all);
@@ -62,13 +63,13 @@ election::Members five_hosts() {
 
 // Describes link 1 of each online host. Each pair is a reporting host and the peer that it misses.
 std::string link_one(const std::vector<std::pair<std::uint32_t, std::uint32_t>>& pairs,
-                     std::uint32_t online = 5) {
+                     std::uint32_t online = 5, std::uint32_t voters = 5) {
   std::map<HostId, LinkReport> reports;
   for (const auto& [from, to] : pairs) reports[HostId{from}].failed.push_back({HostId{to}, 1});
   std::set<HostId> observed;
   for (std::uint32_t id = 1; id <= online; ++id) observed.insert(HostId{id});
   std::string text;
-  for (const auto& [host, links] : find_link_states(five_hosts(), observed, reports)) {
+  for (const auto& [host, links] : find_link_states(five_hosts(voters), observed, reports)) {
     if (links[1].state == LinkState::unknown) continue;
     EXPECT_EQ(links[0].state, LinkState::up);
     text +=
@@ -85,6 +86,21 @@ TEST(LinkStates, a_failure_is_attributed_to_the_host_that_reaches_no_other) {
   EXPECT_EQ(link_one({{2, 4}}), "is up. does not reach node4. is up. does not reach node2. ");
   EXPECT_EQ(link_one({{3, 1}, {1, 4}, {1, 9}}, 2), "is up. is up. ") << "only online hosts count";
   EXPECT_EQ(link_one({}, 1), "is unused. ");
+}
+
+TEST(LinkStates, a_link_of_a_non_voter_is_down_if_it_reaches_no_voter) {
+  EXPECT_EQ(link_one({{3, 1}, {3, 2}}, 5, 2), "is up. is up. is down. is up. ");
+  EXPECT_EQ(link_one({{1, 2}, {1, 3}, {1, 4}}, 5, 2), "is down. is up. is up. is up. ");
+  EXPECT_EQ(link_one({{3, 1}}, 5, 2), "does not reach node3. is up. does not reach node1. is up. ");
+}
+
+TEST(Topology, non_voters_stay_connected_only_during_a_change_of_a_vote_or_a_key) {
+  std::vector<election::Member> all = five_hosts(2).all();
+  EXPECT_TRUE(stay_connected(election::Members(all), {4}, {2}));
+  EXPECT_FALSE(stay_connected(election::Members(all), {4}, {3}));
+  EXPECT_TRUE(stay_connected(election::Members(all, {{1}, {2}, {3}}), {4}, {3}));
+  all[3].next_key = "next";
+  EXPECT_TRUE(stay_connected(election::Members(all), {4}, {3}));
 }
 
 // Agents without redundant links read and write only the text of the members.

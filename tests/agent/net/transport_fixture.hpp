@@ -53,6 +53,7 @@ struct Host {
     config.peers = std::move(peers);
     config.software = "test";
     config.link_timeout = 300ms;  // Shorter than the timeout of an unanswered Hello.
+    config.idle_timeout = 3s;
     Transport::Events events;
     events.message = [this](HostId from, PeerMessage message) {
       if (const auto* got = std::get_if<CommandResult>(&message))

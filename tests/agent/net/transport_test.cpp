@@ -490,6 +490,68 @@ TEST_F(TwoLinks, a_change_of_one_address_does_not_disturb_the_other_link) {
   EXPECT_EQ(first_.links_up(), std::vector{true});
 }
 
+// Two non-voters. Only the second of their two links works.
+class OnDemandPeers : public TransportTest {
+ protected:
+  void SetUp() override {
+    list(first_, two, keys_two_, second_, true);
+    list(second_, one, keys_one_, first_, true);
+  }
+
+  void list(Host& at, HostId id, const KeyPair& keys, const Host& other, bool on_demand) const {
+    Peer listed = peer(id, keys, "127.0.0.1:1," + other.transport->endpoint());
+    listed.on_demand = on_demand;
+    at.transport->set_peers({listed});
+  }
+  [[nodiscard]] bool are_closed() const {
+    return first_.links_up().empty() && second_.links_up().empty();
+  }
+
+  Host first_{io_, one, keys_one_, {}}, second_{io_, two, keys_two_, {}};
+};
+
+TEST_F(OnDemandPeers, lose_no_message_while_they_connect_and_close_when_idle) {
+  for (const std::string round : {"new", "reopened"}) {
+    ASSERT_TRUE(eventually(io_, [&] { return are_closed(); }));
+    EXPECT_TRUE(first_.transport->send(two, result("earlier")));
+    EXPECT_TRUE(first_.transport->send(two, result(round)));
+    ASSERT_TRUE(eventually(io_, [&] { return second_.has(round); }));
+    EXPECT_TRUE(second_.transport->send(one, result(round)));
+    ASSERT_TRUE(eventually(io_, [&] { return first_.has(round); }));
+  }
+  EXPECT_EQ(second_.received.size(), 4U);
+  EXPECT_FALSE(first_.has_logged("lost the connection"));
+}
+
+TEST_F(OnDemandPeers, discover_which_links_work) {
+  EXPECT_GT(first_.transport->discover_links(two), 0s);
+  EXPECT_TRUE(eventually(io_, [&] { return first_.links_up() == std::vector{false, true}; }));
+  EXPECT_TRUE(second_.links_up().empty()) << "it only answers";
+  EXPECT_TRUE(eventually(io_, [&] { return first_.transport->discover_links(two) == 0s; }));
+}
+
+TEST_F(OnDemandPeers, answer_a_new_voter_that_they_take_for_a_non_voter) {
+  list(first_, two, keys_two_, second_, false);
+  ASSERT_TRUE(eventually(io_, [&] { return first_.up(); }));
+  run_for(io_, 1200ms);  // Longer than the first pause between reconnects.
+  EXPECT_TRUE(second_.transport->send(one, result("acknowledgment")));
+  EXPECT_TRUE(eventually(io_, [&] { return first_.has("acknowledgment") && second_.up(); }));
+  list(first_, two, keys_two_, second_, true);
+  EXPECT_TRUE(eventually(io_, [&] { return are_closed(); }));
+}
+
+TEST_F(OnDemandPeers, do_not_deliver_old_messages) {
+  second_.transport->set_peers({});
+  EXPECT_TRUE(first_.transport->send(two, result("old")));
+  run_for(io_, 1200ms);
+  list(second_, one, keys_one_, first_, true);
+  ASSERT_TRUE(eventually(io_, [&] {
+    first_.transport->send(two, result("new"));
+    return second_.has("new");
+  }));
+  EXPECT_FALSE(second_.has("old"));
+}
+
 TEST_F(TransportTest, no_message_is_lost_when_an_address_changes) {
   Host first(io_, one, keys_one_, {});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});

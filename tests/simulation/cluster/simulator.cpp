@@ -374,6 +374,7 @@ void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, std:
           if (options_.links > 1 && !redundancy(receiver, from).on_receive(*message, copy_id))
             return;
           ++receiver.traffic.received;
+          receiver.environment->note_use(from);
           const auto* parsed = std::get_if<election::Message>(message.get());
           // Heartbeats of another cluster do not count. (rule 22)
           if (parsed != nullptr && std::holds_alternative<election::Heartbeat>(parsed->body) &&

@@ -178,10 +178,14 @@ class Simulator {
    public:
     AgentEnvironment(Simulator& simulator, Host& host) : simulator_(simulator), host_(host) {}
     bool send(HostId to, const PeerMessage& message) override {
+      note_use(to);
       return simulator_.send(host_, to, message);
     }
     void set_members(const election::Members& members) override;
     std::vector<PeerLinks> peer_links() const override;
+    Duration discover_links(HostId host) override;
+    // Opens the connection to a peer, or keeps it open, if it is on demand.
+    void note_use(HostId peer);
     void test_address(HostId host, const std::string& address,
                       std::function<void(bool)> done) override;
     std::string random_id() override { return "id-" + std::to_string(++simulator_.ids_); }
@@ -190,8 +194,13 @@ class Simulator {
     void keep(std::vector<Event> events) override;
 
    private:
+    struct OnDemand {
+      Time links_known_at{}, closes_at{};
+    };
+
     Simulator& simulator_;
     Host& host_;
+    std::map<HostId, OnDemand> on_demand_;  // Only with several links; opening is a mere delay.
   };
 
   struct Host {

@@ -2,9 +2,11 @@
 #include <cstdio>
 #include <utility>
 
+#include "agent/links/topology.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/runtime/log.hpp"
+#include "resources/common/lookup.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
 #include "tests/support/drivers/replication.hpp"
 
@@ -66,19 +68,39 @@ void Simulator::AgentEnvironment::set_members(const election::Members& members) 
   host_.accepted_machines = simulator_.machines_of(members);
   const election::Member* own = members.find(host_.id);
   host_.links.clear();
+  auto before = std::exchange(on_demand_, {});
   if (own == nullptr || simulator_.options_.links == 1) return;
   for (const election::Member& member : members.all()) {
     if (member.id == host_.id || member.id.value > simulator_.hosts()) continue;
     const std::size_t more = std::min(own->more_addresses.size(), member.more_addresses.size());
     host_.links[member.id] = static_cast<std::uint32_t>(1 + more);
+    if (more > 0 && !stay_connected(members, host_.id, member.id))
+      on_demand_[member.id] = before[member.id];
   }
 }
 
 std::vector<PeerLinks> Simulator::AgentEnvironment::peer_links() const {
   std::vector<PeerLinks> all;
-  for (const auto& [peer, count] : host_.links)
-    all.push_back(simulator_.links_between(host_, peer));
+  for (const auto& [peer, count] : host_.links) {
+    const OnDemand* use = find_value(on_demand_, peer);
+    const Time now = host_.executor->now();
+    const bool is_known = use == nullptr || (use->links_known_at <= now && now < use->closes_at);
+    all.push_back(is_known ? simulator_.links_between(host_, peer) : PeerLinks{peer});
+  }
   return all;
+}
+
+void Simulator::AgentEnvironment::note_use(HostId peer) {
+  OnDemand* use = find_value(on_demand_, peer);
+  if (use == nullptr) return;
+  const Time now = host_.executor->now();
+  if (now >= use->closes_at) use->links_known_at = now + link_discovery_time;
+  use->closes_at = now + on_demand_idle_timeout;
+}
+
+Duration Simulator::AgentEnvironment::discover_links(HostId host) {
+  note_use(host);
+  return std::max<Duration>(value_or(on_demand_, host).links_known_at - host_.executor->now(), {});
 }
 
 void Simulator::AgentEnvironment::test_address(HostId host, const std::string& address,
