@@ -111,6 +111,28 @@ def cluster(result):
                   f"{result['voters']} voters", "per second"], rows)
 
 
+def scale(result):
+    """Formats the comparison of a large cluster with a small one."""
+    both = result["small"], result["large"]
+    rows = [("online_s", "start of all agents, until all hosts are online", "s", 1),
+            ("deployed_s", "`agentctl apply`, until all VMs run", "s", 1),
+            ("status_s", "`agentctl status`", "s", 2),
+            ("non_voter_peers", "an idle non-voter is connected to", "hosts", 0),
+            ("non_voter_cpu_percent", "idle CPU of a non-voter, of one core", "%", 2),
+            ("voter_cpu_percent", "idle CPU of a voter", "%", 2),
+            ("leader_cpu_percent", "idle CPU of the leader", "%", 2),
+            ("failover_s", "a non-voter fails, until its failover is ordered", "s", 2),
+            ("leader_failover_s", "the same for the leader", "s", 2),
+            ("elections", "spurious elections", "elections", 0),
+            ("self_fenced_hosts", "spurious self-fencing", "hosts", 0)]
+    return [*table(["", *(f"{one['hosts']} hosts, {one['vms']:,} VMs" for one in both)],
+                   [[what, *(unit(one[key], name, digits) for one in both)]
+                    for key, what, name, digits in rows]), "",
+            f"Both clusters have {both[0]['voters']} voters. In the large one, a non-voter uses "
+            f"{result['idle_ratio']:.2f} times the CPU, and a failover takes "
+            f"{result['failover_ratio']:.2f} times as long."]
+
+
 def apply(result):
     """Formats the VM start times."""
     return table(["VMs", "`agentctl apply`", "libvirt loop", "ratio"],

@@ -9,6 +9,7 @@ import struct
 import time
 
 SHARED_MEMORY = "run/cierzo/guard.shm"
+GENERATION_AT = 120
 DEADLINE_AT = 176
 SIGKILL_BIT = 1 << 8  # In the masks of /proc/PID/status.
 ENDING = 0x4 | 0x400  # PF_EXITING and PF_SIGNALED in /proc/PID/stat.
@@ -31,6 +32,14 @@ def deadline(host):
     with open(shared_memory_of(host), "rb") as shared_memory:
         shared_memory.seek(DEADLINE_AT)
         return struct.unpack("=q", shared_memory.read(8))[0] / 1e9
+
+
+def expiries(file):
+    """Returns how often the guard has seen a host lease expire, even without a VM to pause.
+
+    Its first generation is the time before the first lease.
+    """
+    return struct.unpack_from("=Q", file.read_bytes(), GENERATION_AT)[0] - 1
 
 
 def state(pid):
