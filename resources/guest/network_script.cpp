@@ -34,10 +34,11 @@ find_device() {
   fi
 }
 set_ipv4() {
-  case "$(ip -4 addr show dev "$dev")" in
+  present=$(ip -4 addr show dev "$dev")
+  case $present in
     *" $1/$2 "*) ip link set dev "$dev" up || exit 1 ;;
     *)
-      ip -4 addr flush dev "$dev"
+      [ -z "$present" ] || ip -4 addr flush dev "$dev"
       ip link set dev "$dev" up || exit 1
       ip addr add "$1/$2" brd + dev "$dev" || exit 1
       # Switches may still map this MAC address to the VM's previous host.
@@ -145,7 +146,11 @@ std::string check_addresses_part(const std::vector<GuestInterface>& interfaces) 
     for (const GuestAddress& its : one.addresses) text += " " + shell_quote(its.address);
   }
   return text + R"sh(; do
-  case "$(ip addr show)" in *" $address/"*) continue ;; esac
+  # The link of a standby has only just come up.
+  for pause in ${taking_over:+0.1 0.1 0.1 0.2 0.5 1 2} 0; do
+    case "$(ip addr show)" in *" $address/"*) continue 2 ;; esac
+    sleep $pause
+  done
   echo "cloud-init did not set the address $address; check in the guest: cloud-init status --long"
   exit 1
 done

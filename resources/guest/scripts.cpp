@@ -84,7 +84,7 @@ take_lock() {
   done
   return 1
 }
-rm -f "$mine"
+[ ! -e "$mine" ] || rm -f "$mine"
 if ! error=$({ echo "$$ $CIERZO_RUN" >"$mine"; } 2>&1); then
   echo "cannot write $lock: $error"
   rm -f "$mine"
@@ -154,7 +154,8 @@ fi
 // success. Only root can read them, because they may be secrets.
 constexpr Around around_start{
     R"sh([ -f "$fact" ] && read -r kind rest <"$fact" && [ "$kind" != start ] && : >"$fact"
-(umask 077; mkdir -p /run/cierzo/outputs && : >"$outputs_file.new") || exit 1
+[ -d /run/cierzo/outputs ] || mkdir -p -m 700 /run/cierzo/outputs || exit 1
+(umask 077; : >"$outputs_file.new") || exit 1
 export CIERZO_OUTPUTS="$outputs_file.new"
 )sh",
     R"sh(lines=0
@@ -247,7 +248,8 @@ fi
 constexpr std::string_view hosts_part = R"sh(
 # Replaces a file atomically.
 put() {
-  rm -f "$1.cierzo" && printf %s "$2" >"$1.cierzo" && mv -f "$1.cierzo" "$1"
+  [ ! -e "$1.cierzo" ] && [ ! -L "$1.cierzo" ] || rm -f "$1.cierzo" || return 1
+  printf %s "$2" >"$1.cierzo" && mv -f "$1.cierzo" "$1"
 }
 put /etc/hosts "$hosts" || exit 1
 )sh";
@@ -257,6 +259,33 @@ if [ -n "$resolv" ]; then put /etc/resolv.conf "$resolv" || exit 1; fi
 put /etc/hostname "$hostname
 " || exit 1
 printf '%s\n' "$hostname" >/proc/sys/kernel/hostname || exit 1
+)sh";
+
+// Sets $taking_over during the first configuration of a standby.
+constexpr std::string_view takeover_part = R"sh(is_of_this_boot() {
+  [ -f "$1" ] && read -r when rest <"$1" && [ "$when" = "$cierzo_boot" ]
+}
+taking_over=
+! is_of_this_boot /run/cierzo/standby || is_of_this_boot /run/cierzo/network || taking_over=yes
+)sh";
+
+// cloud-init exits with 2 after mere warnings.
+constexpr std::string_view standby_boot_part = R"sh(! is_of_this_boot /run/cierzo/standby || exit 0
+[ ! -d /run/systemd/system ] || systemctl is-system-running --wait >/dev/null 2>&1
+if [ -e /run/cloud-init/status.json ]; then
+  cloud-init status --wait >/dev/null
+  if [ $? = 1 ]; then
+    echo "cloud-init has failed. A standby has no network, so put the packages into the image"
+    exit 1
+  fi
+fi
+)sh";
+
+// The takeover then finds its programs in the guest's page cache.
+constexpr std::string_view standby_done_part = R"sh(mkdir -p -m 700 /run/cierzo/outputs
+for program in busctl dd ip od sleep tail; do $program --help; done >/dev/null 2>&1
+sync
+echo "$cierzo_boot" >/run/cierzo/standby
 )sh";
 
 constexpr std::string_view done_part = R"sh(
@@ -277,6 +306,7 @@ std::string configure_script(const Configure& configure,
   }
   std::string text = first_line("configure", "", configure.digest);
   text += prelude;
+  text += takeover_part;
   text += "hostname=" + shell_quote(configure.hostname) + "\n";
   text += "hosts=" + shell_quote(configure.hosts_file) + "\n";
   text += "resolv=" + shell_quote(resolv) + "\n";
@@ -301,6 +331,13 @@ std::string configure_script(const Configure& configure,
       break;
   }
   return text.append(done_part);
+}
+
+std::string standby_script(const GuestDisks& disks) {
+  std::string text = first_line("standby", "", "");
+  text.append(prelude).append("lock=/run/cierzo/standby.setup fact=\n").append(lock_part);
+  text.append(takeover_part).append(standby_boot_part).append(expect_volumes_part(disks));
+  return text.append(standby_done_part);
 }
 
 std::string role_script(const RunScript& run, const Volumes& volumes) {

@@ -28,6 +28,10 @@ namespace cierzo {
                                            const std::vector<GuestInterface>& interfaces,
                                            const GuestDisks& disks = {});
 
+// Waits until a standby has booted, and does what its takeover need not wait for. It changes
+// nothing once it has succeeded in this boot, so it cannot harm a guest that has taken over.
+[[nodiscard]] std::string standby_script(const GuestDisks& disks);
+
 // Writes /run/cierzo/resource.json, runs the script's text, records the result and exits with the
 // script's status. The input's environment may have secrets, so it goes into
 // GuestCommand::environment instead. The scripts of one role run one at a time in a guest. A start

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "resources/common/shell.hpp"
+#include "resources/model/vm_metadata.hpp"
 
 namespace cierzo {
 namespace {
@@ -14,7 +15,7 @@ volume_fails() {
   echo "volume $volume: $*"
   exit 1
 }
-locate() {
+find_volume() {
   volume=$1 device=
   for block in /sys/block/vd*; do
     serial=
@@ -22,14 +23,26 @@ locate() {
     [ "$serial" != "$2" ] || device=/dev/${block##*/}
   done
   [ -n "$device" ] || for block in /sys/block/sd*; do
+    [ -e "$block" ] || continue
     [ "$(tail -c +5 "$block/device/vpd_pg80" 2>/dev/null)" != "$2" ] || device=/dev/${block##*/}
   done
-  [ -n "$device" ] || volume_fails "no virtio disk has the serial number $2"
-  directory=$(readlink -f "$3") || directory=$3
+  [ -n "$device" ]
+}
+locate() {
+  find_volume "$@" || volume_fails "no virtio disk has the serial number $2"
+  resolve "$3"
+}
+resolve() {
+  if cd -P "$1" 2>/dev/null; then
+    directory=$PWD
+    cd /
+  else
+    directory=$(readlink -f "$1") || directory=$1
+  fi
 }
 is_mounted() {
   while read -r source target rest; do
-    [ "$source $target" != "$device $directory" ] || return 0
+    [ "$source $target" != "${1:-$device} $directory" ] || return 0
   done </proc/mounts
   return 1
 }
@@ -45,8 +58,8 @@ mebibytes() { dd if="$device" bs=1048576 skip="$1" count="$2" 2>/dev/null; }
 is_ext4() { [ "$(od -An -tx1 -j1080 -N2 "$device")" = " 53 ef" ]; }
 is_new() {
   for at in 0 "$size"; do
-    [ "$(mebibytes "$at" 1 | head -c 64 | tr -d '\0')" != "$unfinished" ] || return 0
-  done
+    [ "$(dd if="$device" bs=64 skip=$((at * 16384)) count=1)" != "$unfinished" ] || return 0
+  done 2>/dev/null
   ! is_ext4 && [ "$(mebibytes 0 16 | sha256sum)" = \
     "080acf35a507ac9849cfcba47dc2ad83e01b75663a516279c8b9d243b719643e  -" ]
 }
@@ -97,25 +110,63 @@ grow() {
   resize2fs "$@" >/dev/null 2>&1 ||
     echo "cierzo: resize2fs cannot grow the file system on $1" | tee /dev/kmsg
 }
+fstab_options=noatime,nofail,x-systemd.before=local-fs.target,x-cierzo
+# A guest that has missed the hot-plug finds the volume by a scan, or else at its next boot.
+await_volume() {
+  tries=0
+  until find_volume "$@" && [ -b "$device" ]; do
+    tries=$((tries + 1))
+    if [ $tries = 40 ]; then
+      echo 1 >/sys/bus/pci/rescan
+      for scan in /sys/class/scsi_host/*/scan; do echo '- - -' >"$scan"; done
+    fi 2>/dev/null
+    if [ $tries = 200 ]; then
+      reboot
+      volume_fails "the guest has not noticed it, and is rebooted"
+    fi
+    sleep 0.05
+  done
+}
 mount_volume() {
+  [ -z "$taking_over" ] || await_volume "$@"
   locate "$@"
   read -r sectors <"/sys/block/${device##*/}/size"
   size=$((sectors / 2048 - 1))
   if ! is_mounted; then
-    mkdir -p "$directory" || volume_fails "cannot create $directory"
-    stop_users
-    if is_new; then format; fi
+    [ -d "$directory" ] || mkdir -p "$directory" || volume_fails "cannot create $directory"
+    is_mounted cierzo-standby || stop_users
+    if is_new; then
+      ! is_mounted cierzo-standby || umount -l "$directory"
+      format
+    fi
     error=$(mount -t ext4 -o noatime "$device" "$directory" 2>&1) ||
       volume_fails "$device is not empty and cannot be mounted; repair it with e2fsck: $error"
   fi
   [ "$(od -An -tu4 -j1028 -N4 "$device")" -ge $((size * 256)) ] || grow "$device" "${size}M"
   echo "$directory" >>/run/cierzo/volumes.new
+  [ -z "$taking_over" ] || return 0
   [ -d /run/systemd/system ] && uuid=$(blkid -p -s UUID -o value "$device") || return 0
-  options=noatime,nofail,x-systemd.before=local-fs.target,x-cierzo
-  fstab="${fstab}UUID=$uuid $directory ext4 $options 0 2
+  fstab="${fstab}UUID=$uuid $directory ext4 $fstab_options 0 2
 "
 }
 : >/run/cierzo/volumes.new
+)sh";
+
+// A service may get the address before the volume is mounted, so the mount point is covered with a
+// read-only file system. /etc/fstab protects a boot that follows an interrupted takeover.
+constexpr std::string_view expect_functions = R"sh(
+expect_volume() {
+  volume=$1
+  resolve "$3"
+  [ ! -e "/dev/disk/by-label/$volume" ] ||
+    volume_fails "a file system of the image has this label; give that another one"
+  fstab="${fstab}LABEL=$volume $directory ext4 $fstab_options 0 2
+"
+  # No directory can be created below another mount point, which is covered already.
+  ! is_mounted cierzo-standby && mkdir -p "$directory" 2>/dev/null || return 0
+  stop_users
+  mount -t tmpfs -o ro cierzo-standby "$directory" || volume_fails "cannot cover $directory"
+}
 )sh";
 
 constexpr std::string_view mounted_part =
@@ -128,6 +179,7 @@ fi
 
 // Also runs without volumes, because the guest would wait at each boot for one that was removed.
 constexpr std::string_view fstab_part = R"sh(if [ -d /run/systemd/system ] &&
+  [ -z "$taking_over" ] &&
   [ "$(grep -s ,x-cierzo /etc/fstab)" != "$(printf %s "$fstab")" ]; then
   { grep -sv ,x-cierzo /etc/fstab; printf %s "$fstab"; } >/etc/fstab.cierzo && sync &&
     mv -f /etc/fstab.cierzo /etc/fstab && sync || exit 1
@@ -161,12 +213,23 @@ std::string for_each_volume(const std::string& function, const Volumes& volumes)
 
 }  // namespace
 
+GuestDisks guest_disks_of(const VmMetadata& vm) {
+  return {vm.disk_bytes != 0, mounted_volumes(vm.volumes), hotplug_of(vm)};
+}
+
+std::string expect_volumes_part(const GuestDisks& disks) {
+  std::string text = "fstab= PATH=$PATH:/usr/sbin:/sbin\n";
+  text.append(locate_functions).append(mount_functions).append(expect_functions);
+  if (disks.grows_root) text += grow_root_part;
+  return text.append(for_each_volume("expect_volume", disks.volumes)).append(fstab_part);
+}
+
 std::string mount_volumes_part(const GuestDisks& disks) {
   std::string text = "fstab=\n";
   if (!disks.grows_root && disks.volumes.empty()) return text.append(fstab_part);
   text += "PATH=$PATH:/usr/sbin:/sbin\n";
   text.append(locate_functions).append(format_functions).append(mount_functions);
-  if (disks.grows_root) text += grow_root_part;
+  if (disks.grows_root) text.append("[ -n \"$taking_over\" ] || ").append(grow_root_part);
   text += for_each_volume("mount_volume", disks.volumes);
   return text.append(fstab_part).append(mounted_part);
 }

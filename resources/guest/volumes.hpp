@@ -17,8 +17,15 @@ struct GuestDisks {
   Hotplug hotplug{};
 };
 
+[[nodiscard]] GuestDisks guest_disks_of(const VmMetadata& vm);
+
+// Does the part of mount_volumes_part() that a standby can do without the volumes, and keeps its
+// services from writing to the mount points. It is idempotent, but must not run twice at once.
+[[nodiscard]] std::string expect_volumes_part(const GuestDisks& disks);
+
 // Formats the volumes that are new, copies to them what their mount points contain, mounts all of
-// them, and grows the file systems. It is idempotent, but must not run twice at once.
+// them, and grows the file systems. It is idempotent, but must not run twice at once. If
+// $taking_over is not empty, it waits for the volumes to appear.
 [[nodiscard]] std::string mount_volumes_part(const GuestDisks& disks);
 
 // Fails unless all the volumes are mounted.
