@@ -39,6 +39,22 @@ std::string find_data_loss(const DiskSet& disks, const Instance& instance,
          ", not on " + base + "; repair it, or give up its data" + abandon;
 }
 
+// The standby's root disk takes the place of the current one, and the volumes stay.
+StartPlan plan_takeover(const DiskSet& current, const Instance& instance, const std::string& base,
+                        StartPlan plan) {
+  const Volumes mounted = mounted_volumes(instance.volumes);
+  const auto exists = [&](const auto& volume) { return current.volumes.contains(volume.first); };
+  if (instance.stateful && !current.unused &&
+      (mounted.empty() || !std::ranges::all_of(mounted, exists))) {
+    return {{FailureKind::other, "the data is not on volumes yet"}};
+  }
+  plan.root = StartPlan::Root::create;
+  plan.fresh = current.base != base;
+  plan.superseded = {plan.fresh ? RetentionCause::image_changed : RetentionCause::replaced,
+                     "the standby took over with its own root disk"};
+  return plan;
+}
+
 }  // namespace
 
 StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std::string& base) {
@@ -63,6 +79,7 @@ StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std
   for (const auto& [volume, path] : current->volumes) {
     if (!instance.volumes.contains(volume)) plan.removed_volumes.insert(volume);
   }
+  if (start.standby != Incarnation{}) return plan_takeover(*current, instance, base, plan);
   if (current->base == base) return plan;
 
   plan.superseded = {RetentionCause::image_changed, "the image was changed to " + instance.image};

@@ -76,6 +76,8 @@ inline constexpr const char* removed_volume_reason = "removed from the manifest"
 
 // `base` is the DiskSet::base of a root disk that is made from the instance's image now. The plan
 // never leaves the data of a stateful instance behind, unless `start.new_disk` asks for that.
+// With `start.standby`, the root disk is always one to `create`, and the driver takes the
+// standby's.
 [[nodiscard]] StartPlan plan_start(const InstanceDisks& disks, const StartVm& start,
                                    const std::string& base);
 

@@ -20,6 +20,7 @@
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/snapshots.hpp"
+#include "resources/storage/local/standby_disks.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 
@@ -491,9 +492,15 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   const Instance& instance = start.instance;
   const InstanceName& name = instance.name;
   const std::string path = overlay_path(name);
+  const StandbyDisks standbys(*this);
+  const bool takes_over = start.standby != Incarnation{};
+  const std::string made =
+      takes_over ? standbys.disk_path(name) : path + std::string(unfinished_suffix);
+  if (takes_over && (!path_exists(made) || standbys.owner_of(name).samples[image.path] != sample))
+    refuse("the disk of the standby is missing, or its image has changed");
   if (!plan.superseded) clear_volumes(name);
   DiskOwner owner;
-  owner.id = new_disk_id();
+  owner.id = takes_over ? standbys.owner_of(name).id : new_disk_id();
   owner.image = instance.image;
   owner.samples[image.path] = sample;
   owner.fresh = plan.fresh;
@@ -508,12 +515,13 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   const auto write = [&] { change_owner(name, [&](DiskOwner& stored) { stored = owner; }); };
   // The old disk stays in place until the new one exists. No disk is ever without an owner file.
   if (!plan.superseded) write();
-  const std::string made = path + std::string(unfinished_suffix);
-  (void)std::remove(made.c_str());
-  create_qcow2(made, &image, {}, "the disk");
-  if (Outcome size = check_root_size(instance, plan, virtual_size(made)); !size.ok()) {
-    remove(name);
-    throw Refused{std::move(size)};
+  if (!takes_over) {
+    (void)std::remove(made.c_str());
+    create_qcow2(made, &image, {}, "the disk");
+    if (Outcome size = check_root_size(instance, plan, virtual_size(made)); !size.ok()) {
+      remove(name);
+      throw Refused{std::move(size)};
+    }
   }
   if (plan.superseded) {
     set_aside(name, instance.stateful, *plan.superseded);
@@ -746,20 +754,22 @@ void Disks::remove(const InstanceName& name) const {
   remove_root_disk(name);
 }
 
+// Removes the files that each VM of the instance gets, whatever its disk is.
+void Disks::remove_vm_files(const InstanceName& name) const {
+  for (const auto& path : {console_path(name), seed_path(name), nvram_path(name)})
+    remove_file(path);
+  // virtlogd rotates the log after 2 MiB, to NAME.log.0 and so on.
+  for (int i = 0; path_exists(console_path(name) + "." + std::to_string(i)); ++i)
+    remove_file(console_path(name) + "." + std::to_string(i));
+}
+
 void Disks::remove_root_disk(const InstanceName& name) const {
+  if (!path_exists(StandbyDisks(*this).directory(name))) remove_vm_files(name);
   const std::string overlay = overlay_path(name);
   // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
   // last, so that an interrupted removal is continued.
-  std::vector<std::string> paths = {console_path(name),
-                                    seed_path(name),
-                                    nvram_path(name),
-                                    stamp_path(name),
-                                    overlay + snapshot_change_suffix,
+  std::vector<std::string> paths = {stamp_path(name), overlay + snapshot_change_suffix,
                                     overlay + flush_counts_suffix};
-  // virtlogd rotates the log after 2 MiB, to NAME.log.0 and so on.
-  for (int i = 0; path_exists(console_path(name) + "." + std::to_string(i)); ++i) {
-    paths.push_back(console_path(name) + "." + std::to_string(i));
-  }
   if (path_exists(owner_path(name))) {
     drop_snapshots(overlay);
     paths.insert(paths.end(), {owner_path(name) + ".new", overlay + std::string(unfinished_suffix),

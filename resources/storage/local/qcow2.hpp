@@ -126,6 +126,8 @@ class Disks {
   [[nodiscard]] const RetentionArea& retention() const { return retention_; }
 
  private:
+  friend class StandbyDisks;
+
   [[nodiscard]] std::string owner_path(const InstanceName& name) const;
   [[nodiscard]] std::string volumes_path(const InstanceName& name) const;
   [[nodiscard]] DiskFiles files_of(const InstanceName& name) const;
@@ -143,6 +145,7 @@ class Disks {
   void clear_volumes(const InstanceName& name) const;
   void restore_volumes(const InstanceName& name, const RestoreDisk& restore,
                        const DiskRestorePlan& plan) const;
+  void remove_vm_files(const InstanceName& name) const;
   void remove_root_disk(const InstanceName& name) const;
   void set_aside(const InstanceName& name, bool stateful, const Supersession& why) const;
   void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;
