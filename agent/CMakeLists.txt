@@ -42,7 +42,7 @@ cierzo_library(login login DEPENDS config os LINKS OpenSSL::Crypto ${PAM} SEPARA
 cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(usage_service usage DEPENDS metrics os proto runtime usage)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
-cierzo_library(worker worker worker/network worker/checks worker/jobs worker/upgrade DEPENDS health os proto runtime storage)
+cierzo_library(worker worker worker/network worker/checks worker/jobs worker/standby worker/upgrade DEPENDS health os proto runtime storage)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/snapshots leader/upgrade
   DEPENDS autoscale cluster ec2 notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)

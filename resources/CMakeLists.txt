@@ -47,7 +47,7 @@ cierzo_library(extract backup/extract DEPENDS restic)
 cierzo_library(bridge providers/bridge DEPENDS filter os LINKS Threads::Threads)
 cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libvirt/replication
   providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/snapshots
-  providers/libvirt/firmware providers/libvirt/resize providers/libvirt/templates providers/libvirt/usage
+  providers/libvirt/firmware providers/libvirt/resize providers/libvirt/standby providers/libvirt/templates providers/libvirt/usage
   DEPENDS backup bridge domain_xml rbd_storage snapshot_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 # agentctl links only the settings, and so does not load libcurl.

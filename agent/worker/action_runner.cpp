@@ -157,8 +157,15 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
   // The migration has found it in the queue, and has ended by now.
   void begin(const CancelMigration&) { finish({}); }
-  void begin(const StartStandby&) { finish({}); }
-  void begin(const StopStandby&) { finish({}); }
+  // A standby can harm nobody, so the guard gets it only when it takes over. (rule 29)
+  void begin(const StartStandby& start) {
+    call("starting the standby", create_deadline,
+         std::bind_front(&ComputeDriver::start_standby, context_.compute, start), finisher());
+  }
+  void begin(const StopStandby& stop) {
+    call("removing the standby", destroy_deadline,
+         on_vm(&ComputeDriver::stop_standby, stop.incarnation), finisher());
+  }
   void begin(const Replicate& step) { context_.replicate(step, finisher()); }
   void begin(const SetGateway& settings) { context_.set_gateway(settings, finisher()); }
 

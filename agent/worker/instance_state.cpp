@@ -47,6 +47,8 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
       started = now;
       forced_off = false;
       hang.note_boot(now);
+      // A guest that hangs in its takeover must not get the time for a boot.
+      if (start_vm->standby != Incarnation{}) hang = HangDetector(now);
     }
     disk_unfit = outcome.kind == FailureKind::unfit;
     scripts.clear();

@@ -33,6 +33,10 @@ Action without_secrets(Action action) {
     start->instance.domain_template.clear();
     start->instance.cloud_init = {};
     start->instance.ssh = {};
+  } else if (auto* standby = std::get_if<StartStandby>(&action.work)) {
+    standby->instance.domain_template.clear();
+    standby->instance.cloud_init = {};
+    standby->instance.ssh = {};
   } else if (auto* migrate = std::get_if<MigrateVm>(&action.work)) {
     migrate->instance.domain_template.clear();
     migrate->instance.cloud_init = {};
@@ -114,7 +118,8 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
               std::bind_front(&Worker::find_checked, this)),
       gateway_(deps_.executor, config_.gateway, deps_.guard, *this, checks_.function()),
       hangs_(deps_.executor, activity_, network_.health(), *this,
-             std::bind_front(&Worker::find_local, this)) {
+             std::bind_front(&Worker::find_local, this)),
+      standbys_(deps_.executor, deps_.drivers.guests, *this) {
   failovers_ = value_or(deps_.store.loaded().notes, failovers_note);
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
@@ -239,6 +244,10 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   Queued& next = queue.front();
   if (!next.durable || next.begun) return;
   next.begun = true;
+  // The leader has decided by a report, which may be older than a failure of the standby.
+  if (auto* start = std::get_if<StartVm>(&next.command.action.work);
+      start && !standbys_.is_ready(name))
+    start->standby = {};
   const Command command = next.command;
   if (std::holds_alternative<StopVm>(command.action.work) ||
       std::holds_alternative<MigrateVm>(command.action.work)) {
@@ -288,8 +297,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   };
   if (subject.vm) {
     const VmMetadata& metadata = subject.vm->metadata;
-    action_context.disks = {metadata.disk_bytes != 0, mounted_volumes(metadata.volumes),
-                            hotplug_of(metadata)};
+    action_context.disks = guest_disks_of(metadata);
     if (metadata.port_filter) action_context.pinned_address = metadata.port_filter->address;
   }
   action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
@@ -333,7 +341,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   answer.error = result.outcome.text;
   if (!answer.ok)
     deps_.log.info("failed to " + to_string(command.action, "this host") + ": " + answer.error);
-  if (loads_host(command.action.work) ||
+  if (loads_host(command.action.work) || is_for_standby(command.action.work) ||
       std::holds_alternative<CancelMigration>(command.action.work)) {
     // The command stays unfinished until a poll that begins after now shows its effect. A
     // cancellation would be sent again if it ended before its migration.
@@ -366,6 +374,7 @@ void Worker::end_commands_shown_by(unsigned poll) {
 
 void Worker::event(const VmEvent& event) {
   if (event.what == VmEvent::What::died) process_died(event.instance, event.incarnation);
+  standbys_.event(event);
   LocalInstance* const local = find_local(event.instance);
   if (local == nullptr || !local->watch) return poll_soon();
   if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone)
@@ -453,6 +462,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     }
     last_poll_ = *poll;
     take_vms(*poll);
+    standbys_.update(*poll, unfinished_);
     migrator_.tidy(*poll);
     replicator_.follow(poll->host.replicas);
     if (poll->images.needs_hashing) copier_.learn();
@@ -703,6 +713,7 @@ Report Worker::report() const {
   }
   report.storage = storage_.identities();
   report.requirements = storage_.requirements();
+  report.standbys = standbys_.report();
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
   report.gateway = gateway_.report(config_.self);

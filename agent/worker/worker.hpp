@@ -29,6 +29,7 @@
 #include "agent/worker/network/claimed_addresses.hpp"
 #include "agent/worker/network_monitor.hpp"
 #include "agent/worker/replicator.hpp"
+#include "agent/worker/standby/standby_monitor.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "election/leases/command_fencing.hpp"
 #include "monitor/events/event_sink.hpp"
@@ -173,6 +174,7 @@ class Worker final : private MigratorOwner {
   CheckSender checks_;
   CloudGateway gateway_;
   HangMonitor hangs_;
+  StandbyMonitor standbys_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;

@@ -458,6 +458,7 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "vcpus", std::to_string(metadata.spec.vcpus));
   if (metadata.spec.access == GuestAccess::ssh) set_attribute(node, "ssh", "yes");
   if (metadata.spec.access == GuestAccess::none) set_attribute(node, "commands", "no");
+  if (metadata.standby) set_attribute(node, "standby", "yes");
   if (metadata.booted) set_attribute(node, "booted", "yes");
   set_attribute(node, "on_isolation",
                 metadata.on_isolation == OnIsolation::pause ? "pause" : "ignore");
@@ -603,6 +604,7 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
                    node.attribute("vcpus").as_int(), metadata.disk};
   if (has_value(node, "ssh", "yes")) metadata.spec.access = GuestAccess::ssh;
   if (has_value(node, "commands", "no")) metadata.spec.access = GuestAccess::none;
+  metadata.standby = has_value(node, "standby", "yes");
   metadata.booted = has_value(node, "booted", "yes");
   metadata.new_disk = has_value(node, "new_disk", "yes");
   metadata.external_disks = has_value(node, "external_disks", "yes");

@@ -49,6 +49,9 @@ struct HostPoll {
   DiskInventory disks;
   ImageInventory images;
   std::vector<PolledVm> vms;
+  // The VMs of `host.standbys`, which `vms` and the used capacity leave out. The driver lists a
+  // standby as `booting` if its VM runs, and as `failed` otherwise.
+  std::map<InstanceName, VmMetadata> standby_vms;
   // Every VM has a process, even if it was not found. False under libvirt's test driver.
   bool has_processes = true;
   // The instances that Migration::expect() prepared for, and whose VM is not here and never ran
@@ -126,8 +129,15 @@ class ComputeDriver {
 
   // Creates a transient VM, paused: its CPUs do not run before run() (rule 17). Creates its disk if
   // there is none or `new_disk` is set, and retains a disk that the new one supersedes. Fails
-  // with `already_exists` when the name is taken.
+  // with `already_exists` when the name is taken. If StartVm::standby can take over, it becomes
+  // that paused VM. Otherwise the instance's standby is removed first.
   [[nodiscard]] virtual Outcome create(const StartVm& start) = 0;
+  // Boots a standby. Only the guest channel reaches it; for the other calls, the instance has no
+  // VM. Fails with `already_exists` while the instance has a VM or a disk here. (rule 29)
+  [[nodiscard]] virtual Outcome start_standby(const StartStandby& start) = 0;
+  // Removes the standby with its disk, unless it is a later one. Succeeds when there is none.
+  [[nodiscard]] virtual Outcome stop_standby(const InstanceName& name,
+                                             const Incarnation& incarnation) = 0;
   // Finds the process of the VM with this incarnation, which the guard must get before the CPUs run
   // (rule 17). Fails when there must be a process and it cannot be found.
   [[nodiscard]] virtual Outcome find_process(const InstanceName& name,

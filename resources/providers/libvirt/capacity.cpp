@@ -22,7 +22,12 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     reported.memory_reserved_kib = share.memory_reserved_kib;
     reported.cpus_total = share.cpus;
   }
-  for (const auto& row : rows) {  // Foreign domains use capacity too.
+  std::uint64_t standbys_kib = 0;  // The leader sets this memory aside.
+  for (const auto& row : rows) {   // Foreign domains use capacity too.
+    if (is_standby(row.metadata)) {
+      standbys_kib += row.memory_kib;
+      continue;
+    }
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
@@ -30,7 +35,7 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
   reported.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
-  const auto available = memory_available_kib();
+  const auto available = memory_available_kib() + standbys_kib;
   reported.memory_returning_kib = std::min(reported.memory_returning_kib, available);
   if (reported.memory_total_kib > available) {
     poll.memory_used_kib = std::max(poll.memory_used_kib, reported.memory_total_kib - available);

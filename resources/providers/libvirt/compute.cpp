@@ -57,7 +57,7 @@ void add_blank_image(ImageInventory& images) {
 LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor,
                                StorageDrivers& storage, const ImageStore& images, SshGuests& ssh,
                                const LibvirtConsole& console, LibvirtReplication& replication,
-                               Firewall& firewall)
+                               Firewall& firewall, Standbys& standbys)
     : config_(config),
       test_driver_(config.uri.starts_with("test:") || config.uri.starts_with("test+")),
       virtualization_(test_driver_                      ? "test"
@@ -70,6 +70,7 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       console_(console),
       replication_(replication),
       firewall_(firewall),
+      standbys_(standbys),
       ports_(config, firewall, ssh, *hypervisor.events),
       memory_(config.capacity, test_driver_),
       requirements_(hypervisor.link, config.networks, virtualization_),
@@ -115,7 +116,7 @@ HostPoll LibvirtCompute::poll() {
     ask_storage([&] { poll.unarrived = storage_.expected(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
-      if (row.metadata) {
+      if (row.metadata && !row.metadata->standby) {
         poll.vms.push_back({*row.metadata,
                             row.run,
                             row.memory_kib,
@@ -153,6 +154,7 @@ HostPoll LibvirtCompute::poll() {
     if (!test_driver_) poll.host.unsaved_variables = keepers_.list_unsaved_variables(poll.vms);
     ask_storage([&] { poll.disks = storage_.list(); });
     ask_storage([&] { replication_.fill(poll, began); });
+    ask_storage([&] { standbys_.fill(poll, rows); });
     poll.disks_known = true;
     poll.images = images_.list();
     add_blank_image(poll.images);
@@ -182,19 +184,24 @@ void LibvirtCompute::pause_unsaved(const VmMetadata& vm, const std::string& why,
 
 // The ID of a disk on the hosts has 64 random bits. A shared disk has none, and that of a disk in
 // Ceph is short, so the cluster's ID keeps theirs unguessable.
-std::string LibvirtCompute::identity_of(const Instance& instance) const {
+std::string LibvirtCompute::identity_of(const Instance& instance, const std::string& id) const {
   const StorageTraits traits = storage_traits(instance.disk);
   if (!traits.managed) return storage_.cluster_id() + instance.image;
-  const std::string id = storage_.of(instance.disk).disk_id(instance.name);
   return traits.survives_host_loss || id == instance.name.value ? storage_.cluster_id() + id : id;
 }
 
 std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image) {
+  const StorageDriver& storage = storage_.of(start.instance.disk);
+  const RootDisk disk = storage.root_disk(start, image);
+  return prepare_domain(start, image, disk, storage.disk_id(start.instance.name));
+}
+
+std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image,
+                                           const RootDisk& disk, const std::string& disk_id) {
   DomainInput input;
   input.instance = start.instance;
   input.incarnation = start.incarnation;
   StorageDriver& storage = storage_.of(start.instance.disk);
-  const RootDisk disk = storage.root_disk(start, image);
   input.new_disk = disk.fresh;
   input.disk_path = disk.path;
   input.disk_format = disk.format;
@@ -213,11 +220,10 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
     const std::string key = start.instance.access == GuestAccess::ssh ? ssh_.public_key(ssh) : "";
     const std::vector<GuestInterface> settings =
         guest_interfaces(interfaces_of(start.instance), config_.networks, read_mtu);
-    input.seed_path =
-        storage.make_seed(name, seed_files(start.instance, settings, storage.disk_id(name), key));
+    input.seed_path = storage.make_seed(name, seed_files(start.instance, settings, disk_id, key));
   }
-  ssh_.prepare(start.instance, storage.disk_id(start.instance.name));
-  input.identity = identity_of(start.instance);
+  ssh_.prepare(start.instance, disk_id);
+  input.identity = identity_of(start.instance, disk_id);
   input.nvram_path = disk.nvram_path;
   input.virtualization = virtualization_;
   input.console_log = console_.log_path(start.instance.name);
@@ -302,7 +308,29 @@ void LibvirtCompute::claim_disks(const DomainFound& domain, const Incarnation& i
   refuse(FailureKind::not_found, "the VM no longer had access to its disks, and was destroyed");
 }
 
+Outcome LibvirtCompute::start_standby(const StartStandby& start) {
+  return guarded([&] {
+    const Instance& instance = start.instance;
+    wait_for_name(hypervisor_.link.get(), instance.name, steady_clock::now() + name_timeout);
+    const Image image = storage_.of(instance.disk).image_to_start(instance);
+    const VmMetadata made =
+        standbys_.start(start, image, [&](const RootDisk& disk, const std::string& disk_id) {
+          return prepare_domain({instance, start.incarnation}, image, disk, disk_id);
+        });
+    if (!test_driver_) ports_.connect(made);
+  });
+}
+
 Outcome LibvirtCompute::create(const StartVm& start) {
+  return guarded([&] {
+    if (standbys_.take_over(start)) return;
+    StartVm boot = start;
+    boot.standby = {};
+    require_ok(create_to_boot(boot));
+  });
+}
+
+Outcome LibvirtCompute::create_to_boot(const StartVm& start) {
   return guarded([&] {
     const auto& name = start.instance.name;
     const auto until = steady_clock::now() + name_timeout;
@@ -364,6 +392,7 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
     const auto found = hypervisor_.must_find(name, incarnation);
     storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before the VM can write.
     resume_cpus(found);
+    standbys_.announce(found);
   });
 }
 
@@ -406,19 +435,10 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     } else {
       auto metadata = *found.metadata;
       metadata.incarnation = resume.incarnation;
-      write_metadata(found, metadata);
+      hypervisor_.write_metadata(found, metadata);
     }
     hypervisor_.processes.follow(found.name, resume.incarnation);
   });
-}
-
-void LibvirtCompute::write_metadata(const DomainFound& domain, const VmMetadata& metadata) {
-  if (virDomainSetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT,
-                           metadata_xml(metadata).c_str(), metadata_prefix, metadata_uri,
-                           VIR_DOMAIN_AFFECT_LIVE) != 0) {
-    hypervisor_.refuse_last(domain.connection, "writing the metadata of " + domain.name.domain);
-  }
-  hypervisor_.domains.forget(domain.name);
 }
 
 Outcome LibvirtCompute::pin_address(const InstanceName& name, const Incarnation& incarnation,
@@ -428,7 +448,7 @@ Outcome LibvirtCompute::pin_address(const InstanceName& name, const Incarnation&
     VmMetadata metadata = *found.metadata;
     if (!metadata.port_filter) return;
     metadata.port_filter->address = address;
-    write_metadata(found, metadata);
+    hypervisor_.write_metadata(found, metadata);
     if (!test_driver_) ports_.readmit(metadata);
   });
 }
@@ -440,7 +460,7 @@ Outcome LibvirtCompute::mark_booted(const InstanceName& name, const Incarnation&
     if (is_occupied(found.handle)) refuse(FailureKind::timeout, name.value + " is busy");
     VmMetadata metadata = *found.metadata;
     metadata.booted = booted;
-    write_metadata(found, metadata);
+    hypervisor_.write_metadata(found, metadata);
   });
 }
 
@@ -510,7 +530,7 @@ Outcome LibvirtCompute::note_reset(const InstanceName& name, const ResetVm& rese
     const auto found = hypervisor_.must_find(name, reset.incarnation);
     VmMetadata metadata = *found.metadata;
     metadata.last_reset = reset.request;
-    write_metadata(found, metadata);
+    hypervisor_.write_metadata(found, metadata);
   });
   return outcome.kind == FailureKind::not_found ? Outcome{} : outcome;
 }
@@ -523,7 +543,7 @@ Outcome LibvirtCompute::resize(const InstanceName& name, const ResizeVm& sizes) 
       VmMetadata metadata =
           *hypervisor_.must_find(name, done.incarnation, found.connection).metadata;
       note_resize(metadata, done);
-      write_metadata(found, metadata);
+      hypervisor_.write_metadata(found, metadata);
     };
     if (sizes.memory_kib != 0) {
       grow_memory(hypervisor_, found, sizes.memory_kib);

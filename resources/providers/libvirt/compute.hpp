@@ -16,6 +16,7 @@
 #include "resources/providers/libvirt/network/ports.hpp"
 #include "resources/providers/libvirt/qemu_probe.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
+#include "resources/providers/libvirt/standby/standbys.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/providers/storage_drivers.hpp"
 
@@ -26,13 +27,17 @@ class LibvirtCompute : public ComputeDriver {
   // All arguments must outlive this object.
   LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor, StorageDrivers& storage,
                  const ImageStore& images, SshGuests& ssh, const LibvirtConsole& console,
-                 LibvirtReplication& replication, Firewall& firewall);
+                 LibvirtReplication& replication, Firewall& firewall, Standbys& standbys);
 
   HostPoll poll() override;
   std::vector<OriginalVm> hold_originals(const std::vector<std::string>& uuids) override {
     return originals_.hold(hypervisor_.link, uuids);
   }
   Outcome create(const StartVm& start) override;
+  Outcome start_standby(const StartStandby& start) override;
+  Outcome stop_standby(const InstanceName& name, const Incarnation& incarnation) override {
+    return guarded([&] { standbys_.remove(name, incarnation); });
+  }
   Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                        HypervisorProcess& found) override;
   Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
@@ -63,12 +68,15 @@ class LibvirtCompute : public ComputeDriver {
   // filter. The disk must exist. Throws Refused.
   [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image);
 
+  [[nodiscard]] Standbys& standbys() { return standbys_; }
   [[nodiscard]] bool is_test_driver() const { return test_driver_; }
 
  private:
-  [[nodiscard]] std::string identity_of(const Instance& instance) const;
+  [[nodiscard]] std::string identity_of(const Instance& instance, const std::string& id) const;
+  [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image,
+                                           const RootDisk& disk, const std::string& disk_id);
+  [[nodiscard]] Outcome create_to_boot(const StartVm& start);
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
-  void write_metadata(const DomainFound& domain, const VmMetadata& metadata);
   void pause_unsaved(const VmMetadata& vm, const std::string& why, const Connection& connection,
                      HostPoll& poll);
   void require_no_domain(const InstanceName& name);
@@ -94,6 +102,7 @@ class LibvirtCompute : public ComputeDriver {
   const LibvirtConsole& console_;
   LibvirtReplication& replication_;
   Firewall& firewall_;
+  Standbys& standbys_;
   Ports ports_;
   // The value of Link::opened() when libvirt was found to support live migration.
   std::atomic<unsigned> migration_checked_at_ = 0;

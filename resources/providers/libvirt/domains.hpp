@@ -33,6 +33,10 @@ struct DomainRow {
   bool bypasses_filter = false;   // See has_unfiltered_interface().
 };
 
+[[nodiscard]] inline bool is_standby(const std::optional<VmMetadata>& metadata) {
+  return metadata && metadata->standby;
+}
+
 // True for the state of an incomplete incoming migration. After a complete one, the reason for the
 // pause is `user`.
 [[nodiscard]] inline bool is_coming(int state, int reason) {

@@ -45,7 +45,9 @@ struct Host {
   LibvirtConsole console{hypervisor, disks};
   Firewall firewall{config};
   LibvirtReplication replication{config, hypervisor, disks, firewall};
-  LibvirtCompute compute{config, hypervisor, storage, images, ssh, console, replication, firewall};
+  Standbys standbys{hypervisor, disks, files};
+  LibvirtCompute compute{config,  hypervisor,  storage,  images,  ssh,
+                         console, replication, firewall, standbys};
   LibvirtMigration migration{hypervisor, compute, storage, replication.replicas(),
                              config.migration_directory};
   AgentChannel agent_channel{hypervisor};

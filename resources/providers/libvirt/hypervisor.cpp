@@ -23,6 +23,7 @@ Hypervisor::~Hypervisor() {
 std::optional<DomainFound> Hypervisor::find(const InstanceName& name, Connection connection) {
   if (!connection) connection = link.get();
   auto found = find_domain(link, connection, name.value);
+  if (found && is_standby(found->metadata)) return std::nullopt;
   if (found && found->metadata) pending.apply(found->name, *found->metadata);
   return found;
 }
@@ -56,6 +57,15 @@ void Hypervisor::define_ceph_secret(const CephLogin& login, const std::string& k
   const auto* bytes = reinterpret_cast<const unsigned char*>(key.data());
   if (!secret || virSecretSetValue(secret.get(), bytes, key.size(), 0) != 0)
     refuse_last(connection, "storing the Ceph key in libvirt");
+}
+
+void Hypervisor::write_metadata(const DomainFound& domain, const VmMetadata& metadata) {
+  if (virDomainSetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT,
+                           metadata_xml(metadata).c_str(), metadata_prefix, metadata_uri,
+                           VIR_DOMAIN_AFFECT_LIVE) != 0) {
+    refuse_last(domain.connection, "writing the metadata of " + domain.name.domain);
+  }
+  domains.forget(domain.name);
 }
 
 void Hypervisor::refuse_last(const Connection& connection, const std::string& what) {

@@ -29,7 +29,7 @@ struct Hypervisor {
   // The lookups throw Refused when libvirtd does not answer. They borrow a connection unless the
   // caller passes one.
 
-  // Returns the domain that has this name now, even a foreign one.
+  // Returns the domain that has this name now, even a foreign one, but no standby.
   [[nodiscard]] std::optional<DomainFound> find(const InstanceName& name,
                                                 Connection connection = {});
   // Returns our domain with this incarnation, or refuses with `not_found`.
@@ -40,6 +40,7 @@ struct Hypervisor {
   // Gives libvirt the decoded key, which it passes to QEMU encrypted. The secret is ephemeral, so
   // each start and each arriving live migration defines it again.
   void define_ceph_secret(const CephLogin& login, const std::string& key);
+  void write_metadata(const DomainFound& domain, const VmMetadata& metadata);
   // Throws this thread's last libvirt error as Refused.
   [[noreturn]] void refuse_last(const Connection& connection, const std::string& what);
 

@@ -250,6 +250,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     }
     StorageDriver& storage = storage_.of(instance.disk);
     const auto image = storage.image_to_start(instance);
+    compute_.standbys().remove(instance.name);
     storage.expect(instance, image, disk_bytes);
     if (storage_traits(instance.disk).replicated) replicas_.lend(instance, replica);
     provide_socket_directory(directory_, connection);

@@ -146,6 +146,12 @@ void ProcessWatch::kill_after(const ProcessName& name, Duration delay) {
   wake();
 }
 
+void ProcessWatch::cancel_kill(const ProcessName& name) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = processes_.find(name); found != processes_.end())
+    found->second.kill_at.reset();
+}
+
 void ProcessWatch::forget_dead_except(const std::set<ProcessName>& shown) {
   const std::lock_guard lock(mutex_);
   std::erase_if(processes_,

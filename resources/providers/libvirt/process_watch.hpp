@@ -50,6 +50,7 @@ class ProcessWatch {
   // Sends SIGKILL after `delay`, or at once if the process is stopped. A hung QEMU ignores SIGTERM,
   // and libvirt waits 10 s before it sends SIGKILL. (rule 13)
   void kill_after(const ProcessName& name, Duration delay);
+  void cancel_kill(const ProcessName& name);
 
   // Forgets dead processes, except for those of the domains that libvirt still lists.
   void forget_dead_except(const std::set<ProcessName>& shown);

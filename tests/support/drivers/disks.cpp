@@ -110,7 +110,8 @@ void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
   require_ok(plan.refusal);
   if (plan.root != StartPlan::Root::keep) {
     const bool creates = plan.root == StartPlan::Root::create;
-    if (creates) require_ok(check_root_size(instance, plan, image_bytes));
+    const bool takes_over = start.standby != Incarnation{};
+    if (creates && !takes_over) require_ok(check_root_size(instance, plan, image_bytes));
     Overlay next = creates ? make_root(name, instance.image, start.incarnation)
                            : take_retained(name, plan.earlier);
     next.fresh = plan.fresh;
@@ -119,6 +120,11 @@ void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
       Overlay& old = overlays.at(name);
       next.volumes = std::exchange(old.volumes, {});
       if (!old.use.unused) next.use = old.use;
+      if (takes_over && !next.volumes.empty()) {  // The application's data is on the volumes.
+        next.data = old.data;
+        next.number = old.number;
+        next.was_replica = old.was_replica;
+      }
     }
     if (plan.superseded) set_aside(name, instance.stateful, *plan.superseded);
     overlays[name] = std::move(next);

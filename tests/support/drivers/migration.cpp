@@ -23,6 +23,7 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std
   if (!host_.has(instance.image)) {
     return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
+  host_.standbys_.erase(instance.name);
   const Outcome outcome = guarded([&] {
     host_.driver_of(instance.disk).expect(instance, {}, disk_bytes);
     if (storage_traits(instance.disk).replicated) host_.replication_->lend(instance.name, replica);

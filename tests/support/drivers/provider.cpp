@@ -40,6 +40,9 @@ void FakeProvider::advance() {
   migration_->advance();
   if (config_.reach_replica) replication_->advance();
   const Time now = now_();
+  for (auto& [name, standby] : standbys_) {
+    if (standby.vm) advance_guest(name, *standby.vm);
+  }
   for (auto at = vms_.begin(); at != vms_.end();) {
     auto& [name, vm] = *at;
     // Scripts and shutdowns hang on a stalled disk.
@@ -47,19 +50,24 @@ void FakeProvider::advance() {
       ++at;
       continue;
     }
-    for (auto& [pid, command] : vm.guest.commands) {
-      if (!command.ended && command.ends <= now) end_command(vm.guest, command);
-    }
-    if (!vm.connected && vm.answers_from && *vm.answers_from <= now) {
-      vm.connected = true;
-      queue_event(What::guest_connected, name);
-    }
+    advance_guest(name, vm);
     if (vm.gone_at && *vm.gone_at <= now) {
       queue_event(What::stopped, name);
       at = vms_.erase(at);
     } else {
       ++at;
     }
+  }
+}
+
+void FakeProvider::advance_guest(const InstanceName& name, Vm& vm) {
+  const Time now = now_();
+  for (auto& [pid, command] : vm.guest.commands) {
+    if (!command.ended && command.ends <= now) end_command(vm.guest, command);
+  }
+  if (!vm.connected && vm.answers_from && *vm.answers_from <= now) {
+    vm.connected = true;
+    queue_event(What::guest_connected, name);
   }
 }
 
@@ -208,6 +216,10 @@ HostPoll FakeProvider::poll() {
     poll.memory_used_kib += vm.memory_kib;
     poll.cpus_used += vm.vcpus;
   }
+  poll.host.standbys = list_standbys();
+  for (const auto& [name, standby] : standbys_) {
+    if (standby.vm) poll.standby_vms[name] = standby.vm->metadata;
+  }
   replication_->fill(poll);
   poll.host.capacity.memory_returning_kib =
       poll.host.capacity.memory_total_kib -
@@ -231,15 +243,19 @@ Outcome FakeProvider::create(const StartVm& start) {
   if (!has(instance.image)) {
     return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
+  const std::optional<Vm> standby = take_over(start);
+  StartVm to_boot = start;
+  to_boot.standby = {};
   bool fresh = false;
   const Outcome prepared = guarded([&] {
     StorageDriver& storage = driver_of(instance.disk);
     const Image image = storage.image_to_start(instance);
-    storage.prepare(start, image);
+    if (!standby) storage.prepare(to_boot, image);
     fresh = storage.root_disk(start, image).fresh;
   });
   if (!prepared.ok()) return prepared;
-  Vm vm;
+  Vm vm = standby.value_or(Vm{});
+  vm.paused = true;
   vm.metadata = {instance.name,
                  start.instance.resource,
                  instance.roles,
@@ -475,6 +491,79 @@ void FakeProvider::set_disk_busy(const InstanceName& name, bool is) {
   faults_[name].disk_busy = is;
 }
 
+// ---- Standbys
+
+Outcome FakeProvider::start_standby(const StartStandby& start) {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
+  const Call call(*this, "start_standby", name.value);
+  if (call.failed()) return call.failure();
+  if (find(name) != nullptr || names_taken_.contains(name))
+    return {FailureKind::already_exists, "a VM named " + name.value + " already exists"};
+  if (!has(instance.image))
+    return {FailureKind::not_found, "image " + instance.image + " not found"};
+  standbys_.erase(name);
+  if (disks_.overlays.contains(name) || disks_.is_expected(name))
+    return {FailureKind::already_exists, "this host still has a disk of " + name.value};
+  if (disks_.full) return {FailureKind::other, "no space is left for the disk"};
+  Vm vm;
+  vm.metadata = {name, instance.resource, instance.roles, start.incarnation, instance.spec};
+  vm.metadata.volumes = instance.volumes;
+  vm.paused = false;
+  boot(vm);
+  standbys_[name] = {{name, start.incarnation, instance.spec, instance.address, instance.mac}, vm};
+  queue_event(What::started, name);
+  return {};
+}
+
+Outcome FakeProvider::stop_standby(const InstanceName& name, const Incarnation& incarnation) {
+  const Call call(*this, "stop_standby", name.value);
+  if (call.failed()) return call.failure();
+  const StandbyVm* const standby = find_value(standbys_, name);
+  if (standby == nullptr || incarnation < standby->listed.incarnation) return {};
+  standbys_.erase(name);
+  queue_event(What::stopped, name);
+  return {};
+}
+
+// Follows Standbys::take_over().
+std::optional<FakeProvider::Vm> FakeProvider::take_over(const StartVm& start) {
+  const InstanceName& name = start.instance.name;
+  const auto entry = standbys_.extract(name);
+  if (!entry) return std::nullopt;
+  const auto& [listed, vm] = entry.mapped();
+  if (listed.incarnation != start.standby || listed.spec != start.instance.spec || !vm ||
+      !answers(name, *vm) || !guarded([&] { disks_.prepare(start, {}); }).ok()) {
+    return std::nullopt;
+  }
+  calls_.push_back("take_over " + name.value);
+  std::vector<Outcome>& injected = failures_["take_over"];
+  if (injected.empty()) return vm;
+  injected.pop_back();
+  return std::nullopt;
+}
+
+FakeProvider::Vm* FakeProvider::find_guest(const InstanceName& name) {
+  StandbyVm* const standby = find_value(standbys_, name);
+  return standby != nullptr && standby->vm ? &*standby->vm : find(name);
+}
+
+std::vector<Standby> FakeProvider::list_standbys() const {
+  std::vector<Standby> all;
+  for (const auto& [name, standby] : standbys_) {
+    Standby& listed = all.emplace_back(standby.listed);
+    if (standby.vm && !standby.vm->paused) continue;
+    listed.state = Standby::State::failed;
+    listed.error = standby.vm ? "its VM does not run" : "its VM has ended";
+  }
+  return all;
+}
+
+std::vector<Standby> FakeProvider::standbys() const {
+  const std::lock_guard lock(mutex_);
+  return list_standbys();
+}
+
 // ---- Disks
 
 Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
@@ -574,7 +663,7 @@ std::vector<std::uint64_t> FakeProvider::data(const InstanceName& name) const {
 
 Outcome FakeProvider::ping(const InstanceName& name) {
   const Call call(*this, "ping", name.value);
-  const Vm* const vm = find(name);
+  const Vm* const vm = find_guest(name);
   if (call.failed() || vm == nullptr || !answers(name, *vm)) return {FailureKind::unreachable, {}};
   return faults_[name].frozen ? Outcome{FailureKind::frozen, "the guest is frozen"} : Outcome{};
 }
@@ -591,7 +680,7 @@ Outcome FakeProvider::start_command(const InstanceName& name, const GuestCommand
                                     GuestHandle& handle) {
   const Call call(*this, "start_command", name.value + " " + command.log);
   if (call.failed()) return call.failure();
-  Vm* const vm = find(name);
+  Vm* const vm = find_guest(name);
   if (vm == nullptr)
     return {FailureKind::not_found, "VM " + name.value + " does not exist on this host"};
   if (const auto error = command_error(command)) return {FailureKind::other, *error};
@@ -617,7 +706,7 @@ GuestProgress FakeProvider::command_progress(const InstanceName& name, const Gue
   GuestProgress progress;
   progress.outcome = call.failure();
   if (call.failed()) return progress;
-  Vm* const vm = find(name);
+  Vm* const vm = find_guest(name);
   if (vm != nullptr && !answers(name, *vm)) {
     progress.outcome = {FailureKind::unreachable, "the guest agent does not respond"};
     return progress;
@@ -707,6 +796,7 @@ void FakeProvider::set_disk_full(bool is) {
 
 void FakeProvider::lose_disks() {
   const Call call(*this);
+  standbys_.clear();
   disks_.overlays.clear();
   disks_.retained.clear();
   replication_->lose_disks();
@@ -719,6 +809,7 @@ void FakeProvider::lose_power() {
   ++changes_;
   for (const auto& [name, vm] : vms_) replication_->lose_bitmaps(name);
   vms_.clear();
+  for (auto& [name, standby] : standbys_) standby.vm.reset();
   if (pool_) pool_ = config_.make_pool_driver(disks_);
   migration_->lose_power();
   replication_->lose_power();
@@ -742,16 +833,17 @@ void FakeProvider::set_name_taken(const InstanceName& name, bool is) {
 
 void FakeProvider::crash(const InstanceName& name) {
   const Call call(*this);
-  const Vm* const vm = find(name);
+  const Vm* const vm = find_guest(name);
   if (vm == nullptr) return;
   queue_event(What::died, name, vm->metadata.incarnation);
+  if (StandbyVm* const standby = find_value(standbys_, name)) return standby->vm.reset();
   replication_->lose_bitmaps(name);
   vms_.erase(name);
 }
 
 void FakeProvider::pause(const InstanceName& name) {
   const Call call(*this);
-  Vm* const vm = find(name);
+  Vm* const vm = find_guest(name);
   if (vm != nullptr && !std::exchange(vm->paused, true)) queue_event(What::paused, name);
 }
 
@@ -791,7 +883,7 @@ void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& proce
 
 void FakeProvider::reboot_guest(const InstanceName& name) {
   const Call call(*this);
-  Vm* const vm = find(name);
+  Vm* const vm = find_guest(name);
   if (vm == nullptr) return;
   if (vm->connected) queue_event(What::guest_gone, name);
   boot(*vm);
@@ -819,7 +911,7 @@ void FakeProvider::set_check_reply(const InstanceName& name, CheckReply reply) {
 
 void FakeProvider::hang_guest(const InstanceName& name) {
   const Call call(*this);
-  if (Vm* const vm = find(name); vm != nullptr) vm->guest.hangs = true;
+  if (Vm* const vm = find_guest(name); vm != nullptr) vm->guest.hangs = true;
 }
 
 void FakeProvider::set_ignores_shutdown(const InstanceName& name, bool is) {

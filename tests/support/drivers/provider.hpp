@@ -81,6 +81,9 @@ class FakeProvider : public ComputeDriver,
   // ---- The drivers. Each call first advances the host to the current time.
   [[nodiscard]] HostPoll poll() override;
   [[nodiscard]] Outcome create(const StartVm& start) override;
+  [[nodiscard]] Outcome start_standby(const StartStandby& start) override;
+  [[nodiscard]] Outcome stop_standby(const InstanceName& name,
+                                     const Incarnation& incarnation) override;
   [[nodiscard]] Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                                      HypervisorProcess& found) override;
   [[nodiscard]] Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
@@ -133,7 +136,8 @@ class FakeProvider : public ComputeDriver,
 
   // Makes the next `times` calls of that name ("create", "start_command", ...) fail without effect.
   // With "hand_over", a migration completes on the destination, but the source misses the
-  // acknowledgment and keeps the VM running.
+  // acknowledgment and keeps the VM running. With "take_over", a standby fails after its root
+  // disk has become the instance's, and the VM is booted.
   void fail_next(const std::string& call, Outcome outcome, int times);
   void forget_failures();  // Cancels the pending failures of fail_next().
 
@@ -150,6 +154,7 @@ class FakeProvider : public ComputeDriver,
   void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a foreign VM.
 
+  // The faults of a guest, crash() and pause() also strike a standby.
   void crash(const InstanceName& name);         // Kills the VM's process.
   void pause(const InstanceName& name);         // Pauses its CPUs, like `virsh suspend`.
   void reboot_guest(const InstanceName& name);  // From inside; the guest's state is lost.
@@ -195,6 +200,8 @@ class FakeProvider : public ComputeDriver,
     std::shared_ptr<void> pool_client{};  // From FakeConfig::open_pooled.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
+  // vms() has no standby, because none has an address or a volume. One that runs is `booting`.
+  [[nodiscard]] std::vector<Standby> standbys() const;
   // The number of each instance's disk, without the disks of incomplete migrations.
   [[nodiscard]] std::map<InstanceName, std::uint64_t> overlays() const;
   // The application's data on an instance's disk, as a list of writes. A write goes to the disk of
@@ -266,6 +273,10 @@ class FakeProvider : public ComputeDriver,
       });
     }
   };
+  struct StandbyVm {
+    Standby listed;
+    std::optional<Vm> vm;  // None once it has ended.
+  };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
     bool lacks_shell = false, frozen = false;
@@ -300,6 +311,11 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Vm* find(const InstanceName& name);
   [[nodiscard]] Vm* find(const InstanceName& name, const Incarnation& incarnation,
                          Outcome& outcome);
+  [[nodiscard]] Vm* find_guest(const InstanceName& name);  // It may be a standby.
+  [[nodiscard]] std::vector<Standby> list_standbys() const;
+  // Removes the standby, and returns its VM if that has taken over.
+  [[nodiscard]] std::optional<Vm> take_over(const StartVm& start);
+  void advance_guest(const InstanceName& name, Vm& vm);
   [[nodiscard]] bool answers(const InstanceName& name, const Vm& vm) const;
   [[nodiscard]] ScriptResult result_of(const InstanceName& name,
                                        const ScriptPurpose& purpose) const;
@@ -315,6 +331,7 @@ class FakeProvider : public ComputeDriver,
   std::map<std::string, std::vector<Outcome>> failures_;
   FakeImageStore images_;
   std::map<InstanceName, Vm> vms_;
+  std::map<InstanceName, StandbyVm> standbys_;
   const std::unique_ptr<FakeMigration> migration_;
   const std::unique_ptr<FakeReplication> replication_;
   std::map<InstanceName, Faults> faults_;

@@ -1,0 +1,57 @@
+// Prepares the guests of this host's standbys for a takeover, and judges whether each is ready for
+// one. Main loop only. (docs/design/TAKEOVER.md)
+#pragma once
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "agent/runtime/lifetime.hpp"
+#include "agent/worker/report_trigger.hpp"
+#include "monitor/health/guest_monitor.hpp"
+#include "resources/providers/compute.hpp"
+
+namespace cierzo {
+
+class StandbyMonitor {
+ public:
+  // All arguments must outlive this object.
+  StandbyMonitor(Executor& executor, GuestChannel& guests, ReportTrigger& owner)
+      : executor_(executor), guests_(guests), owner_(owner) {}
+  StandbyMonitor(const StandbyMonitor&) = delete;
+  StandbyMonitor& operator=(const StandbyMonitor&) = delete;
+
+  // Call it after each successful poll, with the commands whose effects no earlier poll has shown.
+  // The time limits are checked only then.
+  void update(const HostPoll& poll, const std::map<Stamp, Action>& unfinished);
+  void event(const VmEvent& event);
+
+  [[nodiscard]] bool is_ready(const InstanceName& name) const;
+  [[nodiscard]] std::vector<Standby> report() const;  // HostInventory::standbys
+
+ private:
+  struct Watched {
+    Watched() = default;
+    Watched(const Watched&) = delete;
+    Watched& operator=(const Watched&) = delete;
+    ~Watched();
+    void fail(std::string why);
+
+    Standby standby;
+    GuestDisks disks;
+    std::shared_ptr<GuestMonitor> guest;  // Null once it has failed.
+    Time ready_by{};
+    bool was_ready = false, is_preparing = false;
+    Lifetime lifetime;
+  };
+
+  void watch(Watched& one, const VmMetadata& vm, Duration boot_limit);
+  void advance(Watched& one);
+  void prepare(Watched& one);
+
+  Executor& executor_;
+  GuestChannel& guests_;
+  ReportTrigger& owner_;
+  std::map<InstanceName, Watched> watched_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,176 @@
+#include "resources/providers/libvirt/standby/standbys.hpp"
+
+#include <chrono>
+#include <sstream>
+#include <thread>
+
+#include "resources/domain_xml/standby.hpp"
+#include "resources/os/files.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
+#include "resources/providers/libvirt/replication/monitor.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+// libvirt would wait forever for a QEMU that hangs, so the process is killed after this time.
+constexpr auto hotplug_limit = std::chrono::seconds(10);
+constexpr auto standby_end_limit = std::chrono::seconds(10);
+constexpr auto standby_end_poll = std::chrono::milliseconds(5);
+// These are in the directory of a standby's disk.
+constexpr const char *whole_xml_file = "/domain.xml", *addresses_file = "/addresses";
+
+}  // namespace
+
+std::optional<DomainFound> Standbys::find(const InstanceName& name) {
+  auto found = find_domain(hypervisor_.link, hypervisor_.link.get(), name.value);
+  if (!found || !is_standby(found->metadata)) return std::nullopt;
+  hypervisor_.processes.follow(found->name, found->metadata->incarnation);
+  return found;
+}
+
+VmMetadata Standbys::start(const StartStandby& start, const Image& image,
+                           const PrepareDomain& prepare) {
+  const Instance& instance = start.instance;
+  const std::string directory = disks_.directory(instance.name);
+  const auto boot = [&](const RootDisk& disk, const std::string& disk_id) {
+    const std::string whole = prepare(disk, disk_id);
+    write_whole_file(directory + whole_xml_file, whole);
+    write_whole_file(directory + addresses_file, instance.mac + "\n" + instance.address + "\n");
+    const auto connection = hypervisor_.link.get();
+    const std::string xml = standby_xml(whole, instance.volumes);
+    // libvirt takes the links down before it starts the CPUs.
+    if (!Domain(virDomainCreateXML(connection.get(), xml.c_str(), 0)))
+      hypervisor_.refuse_last(connection, "starting the standby of " + instance.name.value);
+  };
+  remove(instance.name);
+  const Outcome outcome = guarded([&] { disks_.create(start, image, boot); });
+  if (!outcome.ok()) remove(instance.name);
+  require_ok(outcome);
+  const auto made = find(instance.name);
+  if (!made) refuse("the standby of " + instance.name.value + " has ended at once");
+  return *made->metadata;
+}
+
+void Standbys::remove(const InstanceName& name, const std::optional<Incarnation>& up_to) {
+  if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
+  if (up_to && *up_to < disks_.owner_of(name).last) return;
+  const auto until = std::chrono::steady_clock::now() + standby_end_limit;
+  while (const auto found = find(name)) {
+    if (std::chrono::steady_clock::now() > until)
+      refuse(FailureKind::timeout, "the standby of " + name.value + " does not stop");
+    hypervisor_.processes.kill_after(found->name, Duration::zero());
+    // The next lookup decides, not the result.
+    if (virDomainDestroy(found->handle.get()) == 0) continue;
+    std::this_thread::sleep_for(standby_end_poll);  // libvirt sends no event when it frees a name.
+  }
+  disks_.remove(name);
+}
+
+DomainFound Standbys::require_usable(const StartVm& start) {
+  const Instance& instance = start.instance;
+  auto found = find(instance.name);
+  if (!found || found->metadata->incarnation != start.standby) refuse("it has ended");
+  const VmMetadata& standby = *found->metadata;
+  if (standby.spec != instance.spec || standby.port_filter != port_filter_of(instance) ||
+      standby.address != choose_address(interfaces_of(instance))) {
+    refuse("its settings are outdated");
+  }
+  if (run_state(found->handle) != RunState::running) refuse("it is paused");
+  if (is_guest_frozen(*found) != false) refuse("its guest does not answer");
+  return std::move(*found);
+}
+
+// The guest gets nothing while it runs, because neither the guard nor the leader knows it as a VM.
+void Standbys::connect(const DomainFound& domain, const std::string& whole) {
+  const virDomainPtr handle = domain.handle.get();
+  const auto require = [&](bool succeeded, const char* what) {
+    if (!succeeded) hypervisor_.refuse_last(domain.connection, what);
+  };
+  const Text running(virDomainGetXMLDesc(handle, 0));
+  require(running != nullptr, "reading its XML");
+  require(virDomainSuspend(handle) == 0, "pausing it");
+  for (const std::string& disk : volume_devices(whole, domain.metadata->volumes)) {
+    require(virDomainAttachDeviceFlags(handle, disk.c_str(), VIR_DOMAIN_AFFECT_LIVE) == 0,
+            "attaching a volume");
+  }
+  for (const std::string& interface : connected_interfaces(whole, running.get())) {
+    require(virDomainUpdateDeviceFlags(handle, interface.c_str(), VIR_DOMAIN_AFFECT_LIVE) == 0,
+            "connecting an interface");
+  }
+}
+
+// The metadata is the commit point. Until it is written, an interruption leaves a failed standby.
+void Standbys::convert(const StartVm& start) {
+  const Instance& instance = start.instance;
+  const DomainFound domain = require_usable(start);
+  const std::string whole = file_text(disks_.directory(instance.name) + whole_xml_file);
+  if (whole.empty()) refuse("its files are missing");
+  hypervisor_.block_jobs.release_disks(instance.name, "the start");
+  const Image image = storage_.image_to_start(instance);
+  storage_.prepare(start, image);
+  disks_.remove(instance.name);
+
+  VmMetadata metadata = *domain.metadata;
+  metadata.standby = false;
+  metadata.incarnation = start.incarnation;
+  metadata.resource = instance.resource;
+  metadata.roles = instance.roles;
+  metadata.on_isolation = instance.on_isolation;
+  metadata.new_disk = storage_.root_disk(start, image).fresh;
+  hypervisor_.processes.kill_after(domain.name, hotplug_limit);
+  connect(domain, whole);
+  hypervisor_.write_metadata(domain, metadata);
+  hypervisor_.processes.cancel_kill(domain.name);
+  hypervisor_.processes.follow(domain.name, start.incarnation);
+  const std::lock_guard lock(mutex_);
+  unannounced_.insert(domain.name);
+}
+
+bool Standbys::take_over(const StartVm& start) {
+  const InstanceName& name = start.instance.name;
+  if (start.standby != Incarnation{}) {
+    const Outcome outcome = guarded([&] { convert(start); });
+    if (outcome.ok()) return true;
+    const std::lock_guard lock(mutex_);
+    failures_.push_back(name.value +
+                        " is booted, because its standby could not take over: " + outcome.text);
+  }
+  remove(name);
+  return false;
+}
+
+// The MAC addresses are those of the previous VM, so the neighbors' caches stay valid. The times
+// are in milliseconds. After a failure, the guest's own packets have the same effect.
+void Standbys::announce(const DomainFound& domain) {
+  if (const std::lock_guard lock(mutex_); unannounced_.erase(domain.name) == 0) return;
+  (void)guarded([&] {
+    call_monitor(domain.handle.get(), "announce-self",
+                 {{"initial", 50}, {"step", 100}, {"max", 550}, {"rounds", 8}});
+  });
+}
+
+void Standbys::fill(HostPoll& poll, const std::vector<DomainRow>& rows) {
+  std::map<InstanceName, Standby> found;
+  for (const auto& [name, incarnation] : disks_.list())
+    found[name] = {.instance = name, .incarnation = incarnation, .error = "its VM has ended"};
+  for (const DomainRow& row : rows) {
+    if (!is_standby(row.metadata)) continue;
+    const VmMetadata& vm = *row.metadata;
+    Standby& standby = found[vm.instance] = {vm.instance, vm.incarnation, vm.spec};
+    std::istringstream addresses(file_text(disks_.directory(vm.instance) + addresses_file));
+    std::getline(addresses, standby.mac);
+    std::getline(addresses, standby.address);
+    if (row.run != RunState::running) standby.error = "its VM does not run";
+    if (!path_exists(disks_.disk_path(vm.instance)))
+      standby.error = "its start or its takeover was interrupted";
+    poll.standby_vms[vm.instance] = vm;
+  }
+  for (auto& [name, standby] : found) {
+    if (!standby.error.empty()) standby.state = Standby::State::failed;
+    poll.host.standbys.push_back(std::move(standby));
+  }
+  const std::lock_guard lock(mutex_);
+  for (std::string& text : std::exchange(failures_, {})) poll.repairs.push_back(std::move(text));
+}
+
+}  // namespace cierzo::libvirt
