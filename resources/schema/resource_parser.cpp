@@ -22,6 +22,7 @@
 #include "resources/schema/checks/guest_access.hpp"
 #include "resources/schema/checks/host_checks.hpp"
 #include "resources/schema/checks/installation.hpp"
+#include "resources/schema/checks/standby.hpp"
 #include "resources/schema/cloud/overflow_settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
@@ -105,6 +106,7 @@ class ResourceReader {
     if (backup_) resource_.backup = read_backup_settings(*backup_, context, read_file_);
     if (!manifests::has_errors(diagnostics_)) check_overflow_vms(context);
     if (!manifests::has_errors(diagnostics_)) check_guest_access(context);
+    if (!manifests::has_errors(diagnostics_)) check_standbys(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};

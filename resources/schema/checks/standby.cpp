@@ -1,0 +1,24 @@
+#include "resources/schema/checks/standby.hpp"
+
+#include "resources/desired/expand.hpp"
+#include "resources/desired/standby_support.hpp"
+
+namespace cierzo {
+
+void check_standbys(const ResourceContext& context) {
+  const Resource& resource = context.resource;
+  const auto has_standby = [](const RoleSpec& role) { return role.overrides.values.standby; };
+  if (!resource.standby && !resource.any_role(has_standby)) return;
+  const std::vector<Instance> all = expand(with_all_slots(resource), context.type);
+  for (const auto& [name, role] : resource.roles) {
+    if (!context.role_at.contains(name) || !(resource.standby || has_standby(role))) continue;
+    for (const Instance* vm : vms_of_role(resource, name, all)) {
+      const std::string conflict = vm->standby ? standby_conflict(*vm) : "";
+      if (conflict.empty()) continue;
+      context.error(name, ".standby", conflict);
+      break;
+    }
+  }
+}
+
+}  // namespace cierzo
