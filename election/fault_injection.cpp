@@ -50,13 +50,17 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "25-11",
     "25-12",
     "25-13",
-    "25-14"};
+    "25-14",
+    "29-2",
+    "29-4"};
 }
 
 int disabled_clause(const Mutations& mutations) {
   const auto first = static_cast<std::size_t>(Mutation::rule_25_1);
   for (auto i = first; i < mutations.size(); ++i) {
-    if (mutations.test(i)) return std::stoi(std::string(names.at(i)).substr(3));
+    if (!mutations.test(i)) continue;
+    const std::string name = names.at(i);
+    return std::stoi(name.substr(3)) + (name.starts_with("25") ? 0 : 100 * std::stoi(name));
   }
   return 0;
 }

@@ -55,6 +55,8 @@ enum class Mutation {
   rule_25_12,  // a bitmap is trusted after a crash
   rule_25_13,  // a VM resumes on a replica that it has given up during its migration
   rule_25_14,  // a write succeeds if one of two replicas has it
+  rule_29_2,   // a standby takes over before the old VM is fenced
+  rule_29_4,   // a standby takes over although no VM has mounted the volumes
   count
 };
 
@@ -65,6 +67,7 @@ inline bool has(const Mutations& mutations, Mutation mutation) {
 }
 
 // Returns the clause of rule 25 that is disabled, or 0. The planner and the fake driver take that.
+// A clause of another rule is added to 100 times the number of that rule.
 int disabled_clause(const Mutations& mutations);
 
 // Convert between a mutation and its name, such as "4-own".

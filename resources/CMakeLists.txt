@@ -21,6 +21,7 @@ cierzo_library(recipe recipe DEPENDS schema storage)
 cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
 cierzo_library(reconciler reconciler reconciler/steps reconciler/steps/migration
   reconciler/steps/storage reconciler/cloud reconciler/instances reconciler/replication reconciler/snapshots
+  reconciler/standby
   HOT DEPENDS cloud desired scheduler)
 
 if(CIERZO_PURE_ONLY)

@@ -54,6 +54,11 @@ void CommandDispatcher::issue(const Action& action) {
   command.failovers = failovers_;
   if (auto* start = std::get_if<StartVm>(&command.action.work)) {
     start->incarnation = ledger_.next_incarnation();
+  } else if (auto* boot = std::get_if<StartStandby>(&command.action.work)) {
+    boot->incarnation = ledger_.next_incarnation();
+  } else if (const auto* stop = std::get_if<StopStandby>(&action.work); stop && stop->failed) {
+    Failure& failure = failures_[failed_standby_key(action.instance, action.on)];
+    failure = {failure.count + 1, deps_.executor.now(), action.reason};
   } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
     restore->incarnation = ledger_.next_incarnation();
   } else if (auto* rollback = std::get_if<RollBackDisk>(&command.action.work)) {
@@ -176,6 +181,10 @@ void CommandDispatcher::expire_old_failures() { expire_failures(failures_, deps_
 
 void CommandDispatcher::acknowledge(const Report& report) {
   awaiting_report_.erase(report.host);
+  for (const Standby& standby : report.standbys) {
+    if (standby.state == Standby::State::ready)
+      failures_.erase(failed_standby_key(standby.instance, report.host));
+  }
   ledger_.inventory(report.host, report.executed.term, report.executed.sequence);
   const auto& open = ledger_.outstanding(report.host);
   std::erase_if(pending_[report.host],
@@ -226,7 +235,7 @@ std::set<InstanceName> CommandDispatcher::pending_instances(HostId host) const {
   const auto commands = pending_.find(host);
   if (commands == pending_.end()) return names;
   for (const auto& [number, pending] : commands->second) {
-    names.insert(pending.command.action.instance);
+    if (!is_for_standby(pending.command.action.work)) names.insert(pending.command.action.instance);
   }
   return names;
 }

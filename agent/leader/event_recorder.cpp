@@ -70,6 +70,7 @@ void EventRecorder::remember_catalog() {
 void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {
   record_mass_failure(plan);
   record_kept(plan);
+  record_standbys(plan);
   if (std::exchange(images_changed_, false)) record_images(cluster);
 }
 
@@ -255,6 +256,20 @@ void EventRecorder::record_disk(const InstanceStatus& instance) {
     text += ", and no replica is being made: " + now.reason;
   }
   deps_.events.add("disk", instance.name.value, instance.name.value + ": disk is " + text);
+}
+
+// The boot and the removal of a standby have the events of their actions.
+void EventRecorder::record_standbys(const Plan& plan) {
+  for (const auto& [name, now] : plan.standbys) {
+    const StandbyStatus before = value_or(standbys_, name);
+    if (now.state == StandbyStatus::State::ready && before.state == StandbyStatus::State::booting) {
+      deps_.events.add("instance", name.value,
+                       name.value + ": standby is ready on " + leader_.host_name(now.host));
+    } else if (now.blocked && !before.blocked) {
+      deps_.events.add("instance", name.value, name.value + " has no standby: " + now.reason);
+    }
+  }
+  standbys_ = plan.standbys;
 }
 
 void EventRecorder::forget_deleted(const std::vector<ResourceStatus>& status) {

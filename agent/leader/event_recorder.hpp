@@ -52,6 +52,7 @@ class EventRecorder final : public Controller {
   void record_images(const ClusterState& cluster);
   void record_instance(const InstanceStatus& instance);
   void record_disk(const InstanceStatus& instance);
+  void record_standbys(const Plan& plan);
   void forget_deleted(const std::vector<ResourceStatus>& status);
 
   const Leader& leader_;
@@ -69,6 +70,7 @@ class EventRecorder final : public Controller {
   std::set<std::string> image_differences_;
   std::map<InstanceName, EventState> instance_states_;
   std::map<InstanceName, DiskRedundancy> disk_states_;
+  std::map<InstanceName, StandbyStatus> standbys_;
   std::map<ResourceName, ResourceState> resource_states_;
 };
 

@@ -196,8 +196,9 @@ std::vector<InstanceName> Leader::possible_instances(HostId host) const {
     for (const Observed& seen : report->instances) {
       if (seen.presence != Presence::absent || seen.overlay) names.insert(seen.name);
     }
-    for (const Unfinished& unfinished : report->unfinished)
-      names.insert(unfinished.action.instance);
+    for (const Unfinished& unfinished : report->unfinished) {
+      if (!is_for_standby(unfinished.action.work)) names.insert(unfinished.action.instance);
+    }
   }
   // Commands for the gateway and its guests start nothing on the host.
   names.erase(gateway_name);

@@ -165,7 +165,7 @@ struct ClusterState {
   std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
   bool maintenance = false;          // The whole cluster is in maintenance.
   Time now{};               // The leader's monotonic clock. Every Time in this struct is on it.
-  int disabled_clause = 0;  // For tests only: the planner breaks this clause of rule 25.
+  int disabled_clause = 0;  // For tests only: see ignores_clause().
   CloudState cloud{};
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
   // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.

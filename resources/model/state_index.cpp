@@ -145,6 +145,11 @@ StateIndex::StateIndex(const ClusterState& cluster)
     for (const Replica& replica : host.replicas) {
       replicas_[replica.instance.value].push_back({&host, &replica});
     }
+    for (const Standby& standby : host.standbys) {
+      auto& all = standbys_[standby.instance.value];
+      all.insert(standby.state == Standby::State::ready ? all.begin() : all.end(),
+                 HostedStandby{&host, &standby});
+    }
     if (host.inventory_known || host.state == HostState::stopped || host.vacated) continue;
     (host.state == HostState::lost ? unreported_lost_ : unreported_).push_back(&host);
   }
@@ -178,6 +183,12 @@ StateIndex::StateIndex(const ClusterState& cluster)
     }
     in_flight_.emplace(command.action.instance.value, &command);
   }
+}
+
+const std::vector<HostedStandby>& StateIndex::standbys(const InstanceName& name) const {
+  static const std::vector<HostedStandby> none;
+  const auto found = standbys_.find(name.value);
+  return found == standbys_.end() ? none : found->second;
 }
 
 const HostView* StateIndex::host(HostId id) const { return value_or(hosts_, id.value); }

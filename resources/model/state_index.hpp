@@ -47,6 +47,12 @@ struct HostedReplica {
   const Replica* replica = nullptr;
 };
 
+// The same for a standby.
+struct HostedStandby {
+  const HostView* host = nullptr;
+  const Standby* standby = nullptr;
+};
+
 // Finds the Observed entries by instance name. It is a flat hash table, because memory access
 // dominates the planning time of a large cluster.
 class ObservedByName {
@@ -116,6 +122,8 @@ class StateIndex {
   [[nodiscard]] const Action* replicating(const InstanceName& name, HostId on) const;
   // Returns the instance's replicas, the highest generation first.
   [[nodiscard]] const std::vector<HostedReplica>& replicas(const InstanceName& name) const;
+  // Returns the instance's standbys, the ready ones first.
+  [[nodiscard]] const std::vector<HostedStandby>& standbys(const InstanceName& name) const;
   [[nodiscard]] const HostView* host(HostId id) const;
   [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" for an unknown ID.
 
@@ -137,6 +145,7 @@ class StateIndex {
   std::unordered_map<std::string_view, const InFlight*> in_flight_;
   std::unordered_multimap<std::string_view, const Action*> replicating_;
   std::unordered_map<std::string_view, std::vector<HostedReplica>> replicas_;
+  std::unordered_map<std::string_view, std::vector<HostedStandby>> standbys_;
   std::unordered_map<std::string_view, const HostView*> stopped_with_;
   // Hosts without a report that are neither lost nor stopped.
   std::vector<const HostView*> unreported_;

@@ -17,13 +17,21 @@ inline constexpr Backoff action_backoff{std::chrono::milliseconds(500), std::chr
   return failure.last + action_backoff.after(failure.count - 1);
 }
 
+// The key under which the leader counts the standbys that have failed after their start.
+[[nodiscard]] inline ActionKey failed_standby_key(const InstanceName& instance, HostId on) {
+  return {instance, on, ActionSpec(StopStandby{}).index(), "failed"};
+}
+
 // Forgets the failures of actions that have not failed for twice the longest delay. That of a
 // resize lasts for two days, because a replicated disk waits for up to one before its next attempt.
+// That of a standby must outlast the boot of the next one.
 inline void expire_failures(std::map<ActionKey, Failure>& failures, Time now) {
   std::erase_if(failures, [now](const std::pair<const ActionKey, Failure>& entry) {
     static const std::size_t resize = ActionSpec(ResizeVm{}).index();
-    const Duration kept =
-        entry.first.kind == resize ? Duration(std::chrono::hours(48)) : 2 * action_backoff.longest;
+    Duration kept = 2 * action_backoff.longest;
+    if (entry.first.kind == resize) kept = std::chrono::hours(48);
+    if (entry.first == failed_standby_key(entry.first.instance, entry.first.on))
+      kept = 2 * GuestTimeouts{}.boot;
     return entry.second.last + kept < now;
   });
 }

@@ -24,11 +24,17 @@ std::string describe_failure(const std::string& what, const Failure& failure, Du
          format_duration(delay) + ": " + brief(failure.error);
 }
 
+bool boots_guest(const ActionSpec& work) {
+  const auto* start = std::get_if<StartVm>(&work);
+  return start ? start->standby == Incarnation{} : std::holds_alternative<StartStandby>(work);
+}
+
 // Makes an isolated VM that is about to be created block the seats of the other labs too.
 void block_other_labs(const ClusterState& cluster, ActionSpec& work) {
   auto* start = std::get_if<StartVm>(&work);
   auto* migrate = std::get_if<MigrateVm>(&work);
   Instance* instance = start ? &start->instance : migrate ? &migrate->instance : nullptr;
+  if (auto* boot = std::get_if<StartStandby>(&work)) instance = &boot->instance;
   if (!instance || instance->isolation.allowed.empty()) return;
   for (const DesiredResource& other : cluster.desired) {
     if (!is_lab(*other.resource)) continue;
@@ -59,7 +65,7 @@ Context::Context(const ClusterState& state)
 void Context::count_starting() {
   for (const InFlight& command : cluster.in_flight) {
     if (!reports_progress(index.host(command.action.on))) continue;
-    if (std::holds_alternative<StartVm>(command.action.work)) ++starting_;
+    if (boots_guest(command.action.work)) ++starting_;
   }
   for (const Observed& seen : cluster.observed) {
     const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
@@ -125,7 +131,7 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
     const std::string what = to_string(Action{instance, on, work, {}}, host.name);
     return {ReasonCode::backoff, describe_failure(what, *failure, next - cluster.now)};
   }
-  if (starts && cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
+  if (boots_guest(work) && cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
     return {ReasonCode::concurrency_limit,
             "queued: " + std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
                 " already starting, and recovery.max_concurrent_starts is " +
@@ -150,10 +156,8 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   if (Reason why = obstacle(instance, on, work, despite_maintenance); !why.empty()) {
     return wait(instance, why.code, std::move(why.text));
   }
-  if (const auto* start = std::get_if<StartVm>(&work)) {
-    ++starting_;
-    reservations.note_start(on, start->instance);
-  }
+  if (boots_guest(work)) ++starting_;
+  if (const auto* start = std::get_if<StartVm>(&work)) reservations.note_start(on, start->instance);
   FreeCapacity& capacity = *ledger().of(on);
   if (loads_host(work)) ++(is_graceful_stop(work) ? capacity.shutdowns : capacity.actions);
   block_other_labs(cluster, work);

@@ -9,6 +9,7 @@
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/standby_support.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
@@ -357,14 +358,18 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent && seen.spec.is_known()) running[seen.name] = &seen.spec;
   }
-  std::vector<std::string> resized, unprotected;
+  std::vector<std::string> resized, unprotected, on_standby;
   const auto classify = [&](const Instance& old, const Instance& now) {
     const VmSpec& spec = *value_or(running, old.name, &old.spec);
     const bool is_down = stops || cluster.stopped.contains(old.name);
     const bool restarts =
         is_down || needs_restart(spec, now.spec) || changes_network(cluster, old, now);
     const bool runs_on = !restarts || (!is_down && after.resource->update == Update::manual);
-    if (restarts && (stops || !is_down)) restarted.push_back(old.name.value);
+    const bool uses_standby = now.standby && standby_storage_obstacle(now).empty() && !is_down &&
+                              !runs_on && has_same_volumes(spec, now.spec) &&
+                              (now.stateful || now.volumes.empty());
+    if (restarts && (stops || !is_down))
+      (uses_standby ? on_standby : restarted).push_back(old.name.value);
     if (runs_on && grown_spec(spec, now.spec) != spec) resized.push_back(old.name.value);
     if (runs_on && storage_traits(old.disk).replicated &&
         grown_spec(spec, now.spec).disk_sizes != spec.disk_sizes) {
@@ -415,6 +420,8 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       "the old root disks, which are retained), " +
           how,
       on_new_root);
+  add("VMs to replace by their standbys, on new root disks (the old ones are retained), " + how,
+      on_standby);
   add("Volumes to detach and retain", volumes_gone);
   add("VMs that keep their UEFI variables, so Secure Boot stays off until they enroll keys",
       without_keys);
@@ -448,6 +455,26 @@ void add_cloud_effects(const Resource* before, const Resource& after, Difference
   }
 }
 
+void add_standby_effects(const DesiredResource* before, const DesiredResource& after,
+                         Difference& to) {
+  if (after.resource->ensure == Ensure::absent) return;
+  const ByName old = before ? by_name(*before) : ByName{};
+  std::map<std::string, std::vector<std::string>> by_obstacle;
+  for (const Instance& one : after.instances) {
+    const Instance* was = value_or(old, one.name);
+    if (one.standby && !(was && was->standby && was->disk == one.disk))
+      by_obstacle[standby_storage_obstacle(one)].push_back(one.name.value);
+  }
+  for (const auto& [why, names] : by_obstacle) {
+    to.effects.push_back(
+        (why.empty()
+             ? "VMs that continue on their standby's root disk after a failover, a crash or an "
+               "update (files outside the volumes stay on the old root disk, which is retained): "
+             : "VMs that get no standby (" + why + "): ") +
+        listed(names));
+  }
+}
+
 // Local and replicated disks are the same files on the VM's host.
 bool is_same_storage_kind(Disk a, Disk b) {
   return a == b || (!storage_traits(a).survives_host_loss && !storage_traits(b).survives_host_loss);
@@ -472,6 +499,7 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   Difference made{before ? details_of(*before, after) : details_of_new(*after.resource), {}};
   if (before) add_effects(*before, after, cluster, made);
   if (before) add_identity_effects(*before, after, made);
+  add_standby_effects(before, after, made);
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);
   return made;
 }

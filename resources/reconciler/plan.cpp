@@ -13,6 +13,7 @@
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
+#include "resources/reconciler/standby/provisioning.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
@@ -251,6 +252,7 @@ Plan make_plan(const ClusterState& cluster) {
   remove_pooled_disks(ctx);
   plan_warm_pools(ctx);
   collect_snapshots(ctx);
+  plan_standbys(ctx, images);
   record_leases(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();

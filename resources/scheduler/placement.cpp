@@ -113,9 +113,14 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, 
   return {};
 }
 
+bool displaces_standby(const FreeCapacity& capacity, const Instance& instance) {
+  return capacity.memory_for_standbys_kib > 0 &&
+         capacity.memory_free_kib < capacity.memory_for_standbys_kib + instance.memory_kib;
+}
+
 // The sort key of an eligible host. The smallest is the best.
 using Preference =
-    std::tuple<bool, bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
+    std::tuple<bool, bool, bool, int, bool, int, std::size_t, std::uint64_t, int, std::string_view>;
 
 Preference preference(const PlacementRequest& request, const FreeCapacity& capacity,
                       std::size_t rank) {
@@ -126,6 +131,7 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
           !network_state(*capacity.host, *request.instance).fault.empty(),
           request.avoid == id,
           failures < starts_before_other_host ? 0 : failures,
+          displaces_standby(capacity, *request.instance),
           value_or(*request.siblings, id),
           rank,
           ~capacity.memory_free_kib,
@@ -271,6 +277,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
         std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
     capacity.cpus_free = host.capacity.cpus_free;
     capacity.disk_free_bytes = host.capacity.disk_free_bytes;
+    for (const Standby& standby : host.standbys) reserve_for_standby(host.id, standby.spec);
   }
   for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;
@@ -279,6 +286,9 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
       ++(is_graceful_stop(command.action.work) ? capacity->shutdowns : capacity->actions);
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
+    } else if (const auto* boot = std::get_if<StartStandby>(&command.action.work)) {
+      if (!find_by(capacity->host->standbys, &Standby::instance, command.action.instance))
+        reserve_for_standby(command.action.on, boot->instance.spec);
     } else if (const auto* resize = std::get_if<ResizeVm>(&command.action.work)) {
       capacity->take(resize->added_memory_kib, resize->added_vcpus);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
@@ -363,6 +373,10 @@ void CapacityLedger::reserve_for_promotion(HostId id, const Instance& instance) 
   capacity->memory_free_kib -= std::min(capacity->memory_free_kib, instance.memory_kib);
   capacity->cpus_free -= instance.vcpus;
   capacity->cpus_for_promotions += instance.vcpus;
+}
+
+void CapacityLedger::reserve_for_standby(HostId id, const VmSpec& spec) {
+  if (!storage_traits(spec.disk).replicated) of(id)->memory_for_standbys_kib += spec.memory_kib;
 }
 
 FreeCapacity* CapacityLedger::of(HostId id) {
@@ -595,6 +609,11 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
   if (why.empty()) {
     why = cannot_take(returns ? for_return(capacity) : capacity, instance, request.beside_kept);
   }
+  if (why.empty() && request.spares_standbys && displaces_standby(capacity, instance)) {
+    why = {ReasonCode::insufficient_capacity, "has too little memory beside the " +
+                                                  mebibytes(capacity.memory_for_standbys_kib) +
+                                                  " that its standbys use"};
+  }
   if (why.empty() && request.needs_isos) why = iso_problem(host, instance, request.live_from);
   if (why.empty()) why = ineligible(other_image(request, host));
   if (!why.empty()) return why;
@@ -637,6 +656,7 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
         !live_problem(request, host).empty() || !uplink_problem(request, host).empty() ||
         !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
         !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
+        (request.spares_standbys && displaces_standby(capacity, instance)) ||
         !space_problem(request, ledger, capacity).empty() ||
         !ledger.affinity().against(instance, host.id).empty()) {
       return std::nullopt;

@@ -29,6 +29,8 @@ struct FreeCapacity {
   std::uint64_t memory_returning_kib = 0;  // See HostCapacity.
   std::uint64_t disk_free_bytes = 0;       // Meaningless if the host's disk_total_bytes is 0.
   int cpus_for_promotions = 0;             // Already subtracted from cpus_free.
+  // The part of the free memory that standbys without a replica use. Only new VMs must leave it.
+  std::uint64_t memory_for_standbys_kib = 0;
 
   void take(std::uint64_t memory_kib, int cpus);
   void give_back(std::uint64_t memory_kib, int cpus);
@@ -74,6 +76,8 @@ class CapacityLedger {
   // Ends the reservations if the VM is to leave its host, so that it can migrate onto a replica.
   // Returns whether it did. The caller renews the reservation before it plans another instance.
   [[nodiscard]] bool release_for_migration(const Instance& instance);
+  // Sets the memory of a standby aside, unless its replica has done that.
+  void reserve_for_standby(HostId id, const VmSpec& spec);
   // Protects capacity from the instance's dependents, until forget_kept() is called.
   void keep(HostId id, const Instance& instance);
   void forget_kept();
@@ -109,6 +113,7 @@ struct PlacementRequest {
   bool beside_kept = false;                             // It must not use kept capacity.
   std::optional<HostId> only{};                         // No other is eligible.
   bool needs_isos = true;                               // See iso_problem().
+  bool spares_standbys = false;                         // It must not use their memory.
 };
 
 struct Placement {
@@ -117,9 +122,10 @@ struct Placement {
   Reason reason;                     // The last start error, or why no host is eligible.
 };
 
-// Chooses an eligible host. Hosts with repeated start failures come last. The next criteria are the
-// fewest instances of the role, which limits the impact of a host's loss, then the pool's order,
-// the most free memory, the most free vCPUs, and the name.
+// Chooses an eligible host. Hosts with repeated start failures come last, and before them those on
+// which the VM would displace a standby. The next criteria are the fewest instances of the role,
+// which limits the impact of a host's loss, then the pool's order, the most free memory, the most
+// free vCPUs, and the name.
 [[nodiscard]] Placement place(const PlacementRequest& request, const CapacityLedger& ledger);
 
 // Returns why a host of the pool is not eligible, including affinity; empty if it is.

@@ -24,9 +24,9 @@ namespace cierzo {
   return storage_traits(instance.disk).replicated;
 }
 
-// True when a test has disabled this clause of rule 25, to show that the simulator notices.
-[[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause) {
-  return cluster.disabled_clause == clause;
+// True when a test has disabled this clause of that rule, to show that the simulator notices.
+[[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause, int rule = 25) {
+  return cluster.disabled_clause == (rule == 25 ? clause : 100 * rule + clause);
 }
 
 // The lowest generation that this cluster has assigned itself. A recovered catalog may be older

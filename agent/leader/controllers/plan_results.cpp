@@ -28,6 +28,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
   }
   for (const HostView& host : cluster.hosts) {
     if (host.state == HostState::lost) continue;
+    for (const Standby& standby : host.standbys) instances_left.insert(standby.instance);
     for (const Replica& replica : host.replicas) {
       if (!cluster.disk_records.contains(replica.instance)) instances_left.insert(replica.instance);
     }

@@ -164,7 +164,8 @@ Decision cut_shutdown_short(Context& ctx, const Subject& s) {
   if (!request || !request->force || !s.vm || !shutdown || shutdown->on != s.vm->host)
     return Decision::pass();
   const auto is_other_command = [&](const InFlight& command) {
-    return command.action.instance == s.name && !is_graceful_stop(command.action.work);
+    return command.action.instance == s.name && !is_graceful_stop(command.action.work) &&
+           !is_for_standby(command.action.work);
   };
   if (std::ranges::any_of(ctx.cluster.in_flight, is_other_command)) return Decision::pass();
   return power_off(ctx, s, "powered off by " + request->user, true);

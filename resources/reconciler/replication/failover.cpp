@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/reconciler/standby/takeover.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -27,7 +28,8 @@ const HostedReplica* choose_replica(Context& ctx, const Subject& s,
                                     const std::vector<const HostedReplica*>& replicas) {
   const auto best = std::ranges::min_element(replicas, {}, [&](const HostedReplica* one) {
     return std::tuple(!why_cannot_start(ctx, s, *one->host).empty(), !is_requested(ctx, s, *one),
-                      one->replica->unverified, one->host->drain);
+                      one->replica->unverified, one->host->drain,
+                      !find_ready_standby(ctx, s, one->host->id));
   });
   return best == replicas.end() ? nullptr : *best;
 }
@@ -72,6 +74,10 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   if (!can_restart_on_replica(ctx, s)) return {};
   if (is_requested(ctx, s, *find_promotable(ctx, s))) return "it is to start on another host";
   if (primary->drain != HostDrain::no) return "host " + name + " " + describe_drain(*primary);
+  const HostedReplica& replica = *find_promotable(ctx, s);
+  if (may_restart_on_standby(ctx, s) && !replica.replica->unverified &&
+      find_ready_standby(ctx, s, replica.host->id))
+    return "its standby needs no boot";
   // The capacity that is reserved for the instance on the primary is its own.
   if (ctx.reservations.has_home(s.name)) return {};
   const std::string why = why_cannot_start(ctx, s, *primary);

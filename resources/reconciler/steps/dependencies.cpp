@@ -62,6 +62,15 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
          fails(vm.resume) || (breaker != ctx.cluster.breakers.end() && !breaker->second.reset);
 }
 
+bool has_starting_instance(const Context& ctx, std::size_t resource) {
+  for (std::size_t which = 0; which < ctx.cluster.desired[resource].instances.size(); ++which) {
+    const Subject s = ctx.subject(resource, which);
+    if (s.vm && ctx.cluster.now - s.vm->since >= usual_boot_time) continue;  // It may wait forever.
+    if (!is_ready(s) && !is_stalled(ctx, s, s.instance.roles.front())) return true;
+  }
+  return false;
+}
+
 Decision Dependencies::await(const Subject& s, const RoleType& role) {
   // A standby that takes over must not wait for the boot of a VM that was lost with the same host.
   const bool is_urgent =

@@ -20,6 +20,9 @@ namespace cierzo::reconciler {
 // True when nothing suggests that a role that is not ready will be ready soon.
 [[nodiscard]] bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role);
 
+// True while an instance of the resource is on its way up. A further boot would slow it down.
+[[nodiscard]] bool has_starting_instance(const Context& ctx, std::size_t resource);
+
 // Caches its answers, so an object must be used for one resource only.
 class Dependencies {
  public:

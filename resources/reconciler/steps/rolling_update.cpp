@@ -4,6 +4,7 @@
 
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
+#include "resources/reconciler/standby/provisioning.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/stop.hpp"
@@ -29,6 +30,12 @@ bool changes_network(const Context& ctx, const Subject& s) {
   const HostView* host = ctx.index.host(s.vm->host);
   return host && (!outdated_network(*host, s.instance, *s.vm).empty() ||
                   !has_same_interfaces(s.vm->spec, s.instance.spec));
+}
+
+// A VM that serves keeps doing so until a standby with the new settings has booted.
+bool awaits_standby(Context& ctx, ImageDistribution& images, const Subject& s) {
+  return !is_taken_down(*s.vm) && !is_broken(*s.vm) && !changes_network(ctx, s) &&
+         is_standby_coming(ctx, images, s);
 }
 
 // Returns what the VM's host has free for it once it has been stopped.
@@ -178,6 +185,7 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
 Decision RollingUpdate::restart_in_turn(const Subject& s) {
   const std::string why = update_reason(ctx_, s);
   if (why.empty() || choose_turn(s.resource).whose != s.which) return Decision::pass();
+  if (awaits_standby(ctx_, images_, s)) return Decision::pass();
   return take_down(ctx_, s, why);
 }
 
@@ -197,6 +205,9 @@ Decision RollingUpdate::report(const Subject& s) {
   std::string why = restart_obstacle(ctx_, s);
   if (why.empty()) {
     const Turn& turn = choose_turn(s.resource);
+    if (turn.whose == s.which)
+      return ctx_.wait(s.name, ReasonCode::rolling_update,
+                       "rolling update is waiting for its new standby");
     const std::string& before =
         turn.whose ? s.desired.instances[*turn.whose].name.value : turn.waits_for;
     return ctx_.wait(s.name, ReasonCode::rolling_update, "rolling update is waiting for " + before);

@@ -5,9 +5,11 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
+#include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -178,6 +180,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   start.replaces = storage_traits(s.instance.disk).redundant && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
   start.replica = samples_for_start(ctx, s, disk);
+  if (s.instance.stateful) use_standby(ctx, s, disk.host, start, reason);
   return run_vm(ctx, s, disk.host, std::move(start), std::move(reason));
 }
 
@@ -230,6 +233,9 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   if (const Decision decision = await_image_reports(ctx, s)) return decision;
   PlacementRequest request = placement_request(ctx, s);
   if (old_disk) request.avoid = request.home = old_disk->host;
+  // An instance that may have been in service is worth more than another one's standby.
+  request.spares_standbys =
+      !s.copies.lost && s.copies.tried.empty() && ctx.record(s).host == HostId{};
   if (may_go_without_isos(ctx, images, s))
     request.needs_isos = place(request, ctx.ledger()).host != nullptr;
   const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);
@@ -276,6 +282,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (const Decision decision = await_disk(ctx, s)) return decision;
   if (const Decision decision = await_storage_reports(ctx, s)) return decision;
   if (const Decision decision = ctx.hold_failover(s)) return decision;
+  if (const Decision decision = start_on_standby(ctx, s)) return decision;
   // A local disk of an instance in the pool is left from an earlier `disk` setting.
   if (s.copies.disks.empty() || storage_traits(s.instance.disk).pooled) {
     ctx.reservations.release_destination(s.instance);
@@ -314,6 +321,9 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
 }  // namespace
 
 Decision await_host(Context& ctx, const Subject& s) {
+  if (ignores_clause(ctx.cluster, 2, 29)) {
+    if (const Decision decision = start_on_standby(ctx, s)) return decision;
+  }
   // An instance that is about to fail over claims its capacity before lower priorities take it.
   const HostView* unfenced = s.copies.unfenced;
   const bool lost = unfenced && unfenced->state == HostState::lost;

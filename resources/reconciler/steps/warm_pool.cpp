@@ -43,15 +43,6 @@ std::set<HostId> contested_hosts(const Context& ctx) {
   return hosts;
 }
 
-// True while an instance of the resource is on its way up. A boot for the pool would slow it down.
-bool has_starting_instance(const Context& ctx, std::size_t resource) {
-  for (std::size_t which = 0; which < ctx.cluster.desired[resource].instances.size(); ++which) {
-    const Subject s = ctx.subject(resource, which);
-    if (!is_ready(s) && !is_stalled(ctx, s, s.instance.roles.front())) return true;
-  }
-  return false;
-}
-
 // After a restart of its agent, a VM that is draining looks warm until its guest has answered.
 bool is_certainly_warm(const DesiredResource& desired, const Instance& instance,
                        const Observed& vm) {
@@ -66,8 +57,9 @@ Decision start_warm_vm(Context& ctx, std::size_t resource, const Instance& insta
       has_starting_instance(ctx, resource)) {
     return Decision::pass();
   }
-  const PlacementRequest request{
-      &instance, &ctx.reservations.siblings(resource, instance.roles.front()), &copies.tried};
+  PlacementRequest request{&instance, &ctx.reservations.siblings(resource, instance.roles.front()),
+                           &copies.tried};
+  request.spares_standbys = true;
   const HostView* host = place(request, ctx.ledger()).host;
   if (!host || contested.contains(host->id)) return Decision::pass();
   if (const Failure* failure = failed_start(copies.tried, host->id)) {

@@ -13,15 +13,14 @@ namespace {
 constexpr int sent_by_host_max = 2;          // Images at once. A host receives one at a time.
 constexpr std::size_t hosts_with_image = 2;  // The image then survives the loss of a host.
 
-// True when a transfer of the image to the host has failed, or its command has.
+}  // namespace
+
 bool has_transfer_failed(const Context& ctx, const Subject& s, const std::string& image,
                          const HostView& to) {
   const ImageCopy* copy = copy_to(to, image);
   return (copy && copy->failure.count > 0) ||
          ctx.cluster.failure_of(s.name, to.id, CopyImage{image, {}, {}, {}});
 }
-
-}  // namespace
 
 ImageDistribution::Transfers& ImageDistribution::transfers() {
   if (transfers_) return *transfers_;

@@ -21,6 +21,10 @@
 
 namespace cierzo::reconciler {
 
+// True when a transfer of the image to the host has failed, or its command has.
+[[nodiscard]] bool has_transfer_failed(const Context& ctx, const Subject& s,
+                                       const std::string& image, const HostView& to);
+
 // An object lasts for one plan.
 class ImageDistribution {
  public:
