@@ -141,6 +141,7 @@ std::vector<ResourceStatus> ApiBackend::local_status() const {
   cluster.observed = inventory.observed(facts);
   Plan local = plan(cluster);
   local.redundancy.clear();  // Only the leader knows the state of a replica.
+  local.standbys.clear();
   return status(cluster, local);
 }
 

@@ -190,6 +190,22 @@ void add_degraded_disks(const api::StatusView& view, std::vector<Problem>& found
   }
 }
 
+// While a host is away, that is the problem, and a missing standby only follows from it.
+void add_missing_standbys(const api::StatusView& view, std::vector<Problem>& found) {
+  if (std::ranges::any_of(found, &Problem::is_outage)) return;
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& instance : resource.instances()) {
+      if (!instance.standby().blocked()) continue;
+      found.push_back(titled("standby/" + instance.name(), instance.name() + " has no standby",
+                             instance.standby().reason()));
+      found.back().hint =
+          "a failover takes a boot until that is resolved; to accept that, remove standby from the "
+          "manifest";
+      found.back().remedies = {{"edit", {resource.name()}}};
+    }
+  }
+}
+
 void add_differing_disks(const api::StatusView& view, std::vector<Problem>& found) {
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& instance : resource.instances()) {
@@ -363,6 +379,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
   }
   add_degraded_disks(view, found);
   add_differing_disks(view, found);
+  add_missing_standbys(view, found);
   if (!view.failover_capacity().empty()) {
     found.push_back({view.failover_capacity(),
                      failover_capacity_advice(view.failover_capacity_code()),

@@ -24,6 +24,17 @@ std::string escaped(std::string_view text) {
   return out;
 }
 
+void add_standbys(Exposition& out, const std::vector<ResourceStatus>& status) {
+  out.family("standby_ready", "gauge", "1 if the standby of an instance is ready, otherwise 0.");
+  for (const ResourceStatus& resource : status) {
+    for (const InstanceStatus& instance : resource.instances) {
+      if (!instance.standby) continue;
+      out.sample(instance.standby->state == StandbyStatus::State::ready ? 1 : 0,
+                 {{"resource", resource.name.value}, {"vm", instance.name.value}});
+    }
+  }
+}
+
 void add_replicated_disks(Exposition& out, const std::vector<ResourceStatus>& status) {
   std::vector<std::pair<std::string, const DiskRedundancy*>> disks;
   for (const ResourceStatus& resource : status) {
@@ -161,6 +172,7 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
     out.sample(count, {{"type", key.first}, {"role", key.second}});
   }
   add_replicated_disks(out, status);
+  add_standbys(out, status);
 }
 
 void add_guest_metrics(Exposition& out, const std::vector<ResourceStatus>& status) {

@@ -32,10 +32,12 @@ constexpr Duration explain_after = std::chrono::seconds(10);
 class Reporter {
  public:
   Reporter(const ClusterState& cluster, const Plan& plan)
-      : cluster_(cluster), index_(cluster), affinity_(cluster, index_) {
+      : cluster_(cluster), index_(cluster), affinity_(cluster, index_), standbys_(plan.standbys) {
     for (const Blocked& blocked : plan.blocked) blocked_[blocked.instance.value] = &blocked;
     for (const Leaving& one : plan.leaving) leaving_[one.instance.value] = &one;
-    for (const Action& action : plan.actions) planned_[action.instance.value] = &action;
+    for (const Action& action : plan.actions) {
+      if (!is_for_standby(action.work)) planned_[action.instance.value] = &action;
+    }
     for (const DiskRedundancy& disk : plan.redundancy) redundancy_[disk.instance.value] = &disk;
   }
 
@@ -253,6 +255,8 @@ class Reporter {
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
     if (needs_replica_host(instance)) add_redundancy(copy, status);
+    if (const StandbyStatus* standby = find_value(standbys_, instance.name))
+      status.standby = *standby;
     if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
   }
@@ -521,6 +525,7 @@ class Reporter {
   const ClusterState& cluster_;
   StateIndex index_;
   Affinity affinity_;
+  const std::map<InstanceName, StandbyStatus>& standbys_;
   std::unordered_map<std::string_view, const Blocked*> blocked_;
   std::unordered_map<std::string_view, const Action*> planned_;
   std::unordered_map<std::string_view, const Leaving*> leaving_;

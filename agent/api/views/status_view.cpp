@@ -194,7 +194,10 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   }
   if (report == nullptr || host.state == HostState::lost) return row;
   row.set_memory_total_kib(api::to_number(report->capacity.memory_total_kib));
-  row.set_memory_free_kib(api::to_number(report->capacity.memory_free_kib));
+  std::uint64_t free_kib = report->capacity.memory_free_kib;
+  for (const Standby& standby : report->standbys)
+    free_kib -= std::min(free_kib, standby.spec.memory_kib);
+  row.set_memory_free_kib(api::to_number(free_kib));
   row.set_memory_reserved_kib(api::to_number(report->capacity.memory_reserved_kib));
   row.set_disk_total_bytes(api::to_number(report->capacity.disk_total_bytes));
   row.set_disk_free_bytes(api::to_number(report->capacity.disk_free_bytes));
@@ -309,6 +312,13 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_load(instance.load);
       if (instance.redundancy) {
         *made.mutable_replication() = replication_row(*instance.redundancy, hosts);
+      }
+      if (const auto& standby = instance.standby) {
+        api::StandbyRow& shown = *made.mutable_standby();
+        shown.set_state(to_string(standby->state));
+        if (standby->host != HostId{}) shown.set_host(name_of(standby->host, hosts));
+        shown.set_reason(standby->reason);
+        shown.set_blocked(standby->blocked);
       }
       for (const CircuitBreaker& open : instance.breakers) {
         api::CircuitBreakerRow& breaker = *made.add_circuit_breakers();

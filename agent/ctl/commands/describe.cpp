@@ -55,6 +55,7 @@ std::string show_instance(const api::InstanceRow& instance, const Style& style) 
     for (const std::string& text : scrub_lines(instance.replication()))
       out += line("scrub", text, style);
   }
+  if (instance.has_standby()) out += line("standby", describe_standby(instance.standby()), style);
   out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", addresses_text(instance), style);
   out += line("host", instance.host().empty() ? "none" : instance.host(), style);
@@ -75,6 +76,7 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
                     {or_dash(one.host())},
                     state_cell(one.state()),
                     health_cell(one)});
+    if (one.has_standby()) rows.push_back({{"its standby is " + describe_standby(one.standby())}});
     if (one.has_replication()) {
       rows.push_back({{"its disk is " + describe_replication(one.replication())}});
       for (const std::string& text : scrub_lines(one.replication())) rows.push_back({{text}});

@@ -158,6 +158,10 @@ std::vector<std::string> scrub_lines(const api::ReplicationRow& disk) {
   return lines;
 }
 
+std::string describe_standby(const api::StandbyRow& standby) {
+  return standby.state() + prefixed(" on ", standby.host()) + prefixed(": ", standby.reason());
+}
+
 std::string describe_replication(const api::ReplicationRow& disk) {
   switch (disk.state()) {
     case api::SyncState::in_sync: {

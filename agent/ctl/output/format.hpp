@@ -44,6 +44,8 @@ struct Style {
 [[nodiscard]] Cell replication_cell(const api::ReplicationRow& disk);
 // The same with the hosts or the reason, as the end of a sentence: "in sync on node1 and node2".
 [[nodiscard]] std::string describe_replication(const api::ReplicationRow& disk);
+// Returns "ready on node2", or the state and its reason.
+[[nodiscard]] std::string describe_standby(const api::StandbyRow& standby);
 // Returns a line each for the last result, a later failure and an unverified replica, if any.
 [[nodiscard]] std::vector<std::string> scrub_lines(const api::ReplicationRow& disk);
 // Returns the instance's health, or "-" if it is stopped.

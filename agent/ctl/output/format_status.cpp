@@ -173,6 +173,11 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
     rows.push_back({{remark}});
   }
   if (!rows.empty()) out += fitted_table(rows, with_disks, style);
+  for (const api::InstanceRow& instance : resource.instances()) {
+    if (!list_all || !instance.has_standby() || instance.standby().blocked()) continue;
+    out += wrap_text("standby of " + instance.name() + ": ", describe_standby(instance.standby()),
+                     style.columns);
+  }
   if (skipped > 0 && !rows.empty()) {
     out += fmt::format("{} {} instances are not shown; see: agentctl status {}\n", skipped,
                        all_pass ? "healthy" : "running", resource.name());

@@ -31,6 +31,11 @@ bool is_stopped_by_user(const api::InstanceRow& instance) {
   return parse_reason_code(instance.reason_code()) == ReasonCode::stopped_by_user;
 }
 
+// A standby that follows a failed one has a reason, and is not awaited.
+bool awaits_standby(const api::InstanceRow& instance) {
+  return instance.standby().state() == "booting" && instance.standby().reason().empty();
+}
+
 // True when nothing is left to wait for but replicas that cannot be made.
 bool lacks_only_replicas(const api::ResourceRow& resource) {
   const auto is_blocked = [](const api::InstanceRow& one) { return one.replication().blocked(); };
@@ -89,6 +94,16 @@ void Progress::update_disk(const api::InstanceRow& instance, std::vector<std::st
   lines.push_back(instance.name() + ": disk is " + describe_replication(disk));
 }
 
+void Progress::update_standby(const api::InstanceRow& instance, std::vector<std::string>& lines) {
+  const api::StandbyRow& standby = instance.standby();
+  if (!instance.has_standby() || (standby.state() == "missing" && !standby.blocked())) return;
+  const auto [last, first] = standby_states_.try_emplace(instance.name());
+  if (last->second == standby.state()) return;
+  last->second = standby.state();
+  if (first && standby.state() == "ready") return;
+  lines.push_back(instance.name() + ": standby is " + describe_standby(standby));
+}
+
 void Progress::update_resource(const api::ResourceRow& resource, Duration elapsed,
                                std::vector<std::string>& lines) {
   const Ensure goal = goals_.at(resource.name());
@@ -109,6 +124,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
       lines.push_back(progress_line(instance, reason));
     last = state;
     if (goal == Ensure::running) update_disk(instance, lines);
+    update_standby(instance, lines);
     ++total_;
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
@@ -116,8 +132,14 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   if (resource.state() == api::ResourceState::stopped && goal == Ensure::running)
     stopped_.insert(resource.name());
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
-  if (has_reached(resource, goal) || (!needs_replicas_ && lacks_only_replicas(resource))) return;
-  open_[resource.name()] = {api::word(resource.state()), resource.instances()};
+  const bool boots_standby =
+      needs_replicas_ && std::ranges::any_of(resource.instances(), awaits_standby);
+  if ((has_reached(resource, goal) && !boots_standby) ||
+      (!needs_replicas_ && lacks_only_replicas(resource)))
+    return;
+  open_[resource.name()] = {
+      boots_standby ? "waiting for a standby to boot" : api::word(resource.state()),
+      resource.instances()};
   const bool has_failed = resource.state() == api::ResourceState::failed;
   if (!has_failed && !lacks_only_replicas(resource)) {
     failed_since_.erase(resource.name());

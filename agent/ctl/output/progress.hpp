@@ -21,7 +21,8 @@ inline constexpr Duration failure_timeout = std::chrono::seconds(60);
 
 class Progress {
  public:
-  // Without `needs_replicas`, a resource whose replicas cannot be made counts as running too.
+  // Without `needs_replicas`, a resource whose replicas cannot be made counts as running too,
+  // and no standby is awaited.
   explicit Progress(Goals goals, bool needs_replicas = true)
       : goals_(std::move(goals)), needs_replicas_(needs_replicas) {}
 
@@ -51,6 +52,7 @@ class Progress {
   };
 
   void update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines);
+  void update_standby(const api::InstanceRow& instance, std::vector<std::string>& lines);
   void update_resource(const api::ResourceRow& resource, Duration elapsed,
                        std::vector<std::string>& lines);
 
@@ -58,7 +60,8 @@ class Progress {
   bool needs_replicas_;
   std::map<std::string, std::string> states_;  // The last state of each instance.
   std::map<std::string, Pending> open_;        // The resources that have not reached their goal.
-  std::map<std::string, std::string> disk_steps_;  // The last step of each replicated disk.
+  std::map<std::string, std::string> disk_steps_;      // The last step of each replicated disk.
+  std::map<std::string, std::string> standby_states_;  // As last printed, by instance.
   std::map<std::string, Duration> failed_since_;
   std::size_t done_ = 0, total_ = 0;      // Counts of instances.
   std::set<std::string> goal_was_shown_;  // An earlier status may be older than the change.

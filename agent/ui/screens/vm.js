@@ -23,9 +23,10 @@ function draw_heading({vm, resource}) {
   vm.reason && note(vm.reason), toolbar(vm.state === "stopped" && start, names.map((name) => action(name, vm.name))));
 }
 
-const status_rows = ({health, interfaces, cloud, replication, load, seat}) => [["health", health], ["seat", seat], ["load", load],
+const status_rows = ({health, interfaces, cloud, replication, standby, load, seat}) => [["health", health], ["seat", seat], ["load", load],
   ["addresses", interfaces.flatMap((one) => one.addresses).join(", ")], ["replicated disk", describe_disk(replication)],
   ["last scrub", replication?.scrub?.result],
+  ["standby", standby && standby.state + (standby.host && ` on ${standby.host}`) + (standby.reason && `: ${standby.reason}`)],
   ["cloud instance", cloud?.id && `${cloud.id}, ${cloud.type} in ${cloud.zone}, ${cloud.hours.toFixed(2)} hours`]];
 
 export function vm_screen(view, name) {
