@@ -277,6 +277,12 @@ std::string Scenario::do_command(const test::Command& command) {
         .set_free_space(std::stoull(command.words.at(1)) << 30);
     return take_log();
   }
+  if (command.keyword == "crash-standbys" || command.keyword == "hang-standbys") {
+    using How = fault::FailStandbys::How;
+    cluster_->inject(fault::FailStandbys{
+        host(command.words.at(0)), command.keyword == "hang-standbys" ? How::hang : How::crash});
+    return take_log();
+  }
   if (command.keyword == "fail-calls") {
     cluster_->provider(host(command.words.at(0)))
         .fail_next(command.words.at(1), {FailureKind::not_found, "injected failure"},
@@ -544,6 +550,10 @@ std::string Scenario::show_vms() const {
     for (const auto& [name, disk] : disks) line += " disk of " + name.value + ";";
     for (const Replica& replica : cluster_->hypervisor(HostId{id}).replication().replicas()) {
       line += " " + describe_replica(HostId{id}, replica) + ";";
+    }
+    for (const Standby& standby : cluster_->hypervisor(HostId{id}).standbys()) {
+      line += std::string(standby.state == Standby::State::failed ? " dead" : "") + " standby of " +
+              standby.instance.value + ";";
     }
     if (line.back() == ':') line += " nothing";
     if (line.back() == ';') line.pop_back();

@@ -1,8 +1,9 @@
 // Checks a simulated cluster after every event, using the hypervisors and true time rather than the
 // agents' reports.
 // - S1: at most one agent per cluster ID holds the leader lease. (rule 22)
-// - S2: no instance runs unpaused on two hosts. A VM with a shared disk never runs while a process
-//   elsewhere, paused or not, has that disk open.
+// - S2: at most one unpaused VM of an instance has its address or its volumes, which is any VM but
+//   a standby. A VM with a shared disk never runs while a process elsewhere, paused or not, has
+//   that disk open.
 // - No needless starts: an instance is started once, plus once for each of its VMs that a fault
 //   ended or a guard paused.
 #pragma once

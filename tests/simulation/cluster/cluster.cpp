@@ -435,6 +435,20 @@ void draw_replication(Random& random, RandomRun& random_run) {
   }
 }
 
+// Gives the replicated resources standbys, which fail.
+void draw_standbys(Random& random, RandomRun& random_run) {
+  const auto add_to = [](Declared& resource) {
+    resource.standby = resource.replicated != Declared::Replicated::none;
+  };
+  for (Declared& resource : random_run.resources) add_to(resource);
+  for (Change& change : random_run.changes) add_to(change.resource);
+  for (std::uint64_t i = random.below(4); i > 0; --i) {
+    const HostId host{static_cast<std::uint32_t>(1 + random.below(random_run.cluster.hosts))};
+    const fault::FailStandbys fault{host, static_cast<fault::FailStandbys::How>(random.below(3))};
+    random_run.faults.push_back({random.between(0ms, fault_period), fault});
+  }
+}
+
 // Gives the hosts redundant links, which fail.
 void draw_links(Random& random, RandomRun& random_run) {
   ClusterOptions& cluster = random_run.cluster;
@@ -464,6 +478,7 @@ RandomRun cluster_of(std::uint64_t seed) {
   const bool can_replicate = random_run.cluster.hosts > 1 && size_of(seed) == Size::small;
   if (can_replicate && settings.chance(0.5)) draw_replication(settings, random_run);
   if (can_replicate && settings.chance(0.3)) draw_links(settings, random_run);
+  if (random_run.cluster.replicates && settings.chance(0.5)) draw_standbys(settings, random_run);
   return random_run;
 }
 
@@ -478,6 +493,7 @@ std::string to_string(const RandomRun& random_run) {
   for (const Declared& resource : random_run.resources) {
     text += ", " + name_of(resource) + " of " + std::to_string(resource.instances);
     if (resource.shared) text += " on shared disks";
+    if (resource.standby) text += " with standbys and";
     if (resource.replicated != Declared::Replicated::none) {
       text += " with " + std::to_string(replicated_instances_of(resource).size()) + " replicated";
     }

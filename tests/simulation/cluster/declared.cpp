@@ -35,6 +35,10 @@ std::string manifest(const Declared& declared, bool running) {
                     (declared.three_copies ? ", copies: 3" : "") +
                     (is_last_single ? ", volumes: {logs: {size: 1G, mount: /var/log}}}\n" : "}\n");
     }
+    const bool is_balancer = first == 0 && !is_last_single;
+    if (declared.standby &&
+        (is_last_single || (is_balancer && declared.replicated == Declared::Replicated::one)))
+      end_of_role.insert(0, ", standby: true");
     if (!declared.shared) return ", image: mini.qcow2" + end_of_role;
     std::string list;
     for (unsigned i = first; i < end; ++i) {

@@ -16,6 +16,7 @@ struct Declared {
   enum class Replicated { none, one, all };
   Replicated replicated = Replicated::none;
   bool three_copies = false;
+  bool standby = false;  // For the role with the volume, and for a balancer that is not replicated.
 };
 
 [[nodiscard]] std::string name_of(const Declared& declared);  // "r3"

@@ -29,7 +29,7 @@ struct DirectedCluster {
 };
 
 [[nodiscard]] const std::vector<DirectedCluster>& directed_clusters();
-// The part of directed_clusters() that is about rule 25.
+// The part of directed_clusters() that is about rules 25 and 29.
 [[nodiscard]] std::vector<DirectedCluster> directed_replication();
 
 // Prints each mutation with its schedule and the violated guarantee. Returns false if a schedule

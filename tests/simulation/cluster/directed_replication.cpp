@@ -1,4 +1,4 @@
-// One schedule or more for each clause of rule 25.
+// One schedule or more for each clause of rule 25, and for the leader's clauses of rule 29.
 #include <algorithm>
 
 #include "agent/proto/json.hpp"
@@ -227,6 +227,31 @@ Violations one_of_two_replicas_misses_writes(const RulesOff& off) {
   return it.lose(it.primary);
 }
 
+// The isolated VM keeps its address until the lease of its host has expired.
+Violations host_of_a_vm_with_a_standby_is_isolated(const RulesOff& off) {
+  ReplicatedVault it(off);
+  (void)it.cluster.apply(
+      HostId{1},
+      "generic:\n  front:\n    ensure: running\n    pool: [node2, node3]\n"
+      "    vm: {ip: 10.7.0.20, image: mini.qcow2, stateful: false, standby: true}\n");
+  it.cluster.run_for(15s);
+  it.cluster.inject(fault::Isolate{HostId{2}});
+  it.cluster.run_for(10s);
+  return it.cluster.checker().failures();
+}
+
+// The primary's guest runs no command, so the files of the mount point stay on its root disk.
+Violations primary_is_lost_before_the_first_mount(const RulesOff& off) {
+  ReplicatedVault it(off, "node2, node3", ", standby: true, volumes: {a: {size: 1G, mount: /a}}");
+  it.cluster.provider(it.primary).hang_guest(vault);
+  it.cluster.run_for(10s);
+  if (!it.record().volumes.empty()) return {"setup: the volume was mounted"};
+  Violations found = it.lose(it.primary);
+  if (std::ranges::count(it.cluster.hypervisor(it.replica).calls(), "take_over " + vault.value) > 0)
+    found.push_back("data: a standby has replaced the root disk that had the data");
+  return found;
+}
+
 }  // namespace
 
 std::vector<DirectedCluster> directed_replication() {
@@ -250,6 +275,10 @@ std::vector<DirectedCluster> directed_replication() {
        replica_fails_during_a_migration},
       {"25-14", "one of two replicas fails, and then the primary", "data",
        one_of_two_replicas_misses_writes},
+      {"29-2", "the host of a VM with a standby is isolated", "S2",
+       host_of_a_vm_with_a_standby_is_isolated},
+      {"29-4", "the primary is lost before the first mount", "data",
+       primary_is_lost_before_the_first_mount},
   };
 }
 

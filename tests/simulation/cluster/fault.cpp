@@ -95,6 +95,10 @@ struct Describe {
   std::string operator()(const fault::SlowDisk& it) const {
     return "every write on " + who(it.host) + " takes " + ms(it.takes);
   }
+  std::string operator()(const fault::FailStandbys& it) const {
+    constexpr const char* how[] = {" crash", " hang", " fail to take over"};
+    return "the standbys on " + who(it.host) + how[static_cast<int>(it.how)];
+  }
   std::string operator()(const fault::CrashGuest& it) const {
     return it.instance.value + " crashed";
   }

@@ -146,20 +146,24 @@ struct InterruptReplication {  // Kills the agent in the middle of its next step
   HostId host;
   Duration restart_after{};
 };
+struct FailStandbys {                        // Strikes the standbys that the host has now.
+  enum class How { crash, hang, takeover };  // `takeover`: the next one fails half way.
+  HostId host;
+  How how = How::crash;
+};
 
 }  // namespace fault
 
-using Fault =
-    std::variant<fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent,
-                 fault::PowerCut, fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze,
-                 fault::Thaw, fault::FreezeHost, fault::ThawHost, fault::Isolate, fault::Cut,
-                 fault::Switch, fault::Heal, fault::Lose, fault::KillGuard, fault::StartGuard,
-                 fault::HangHypervisor, fault::StopHypervisor, fault::StartHypervisor,
-                 fault::FailStarts, fault::FailMigrations, fault::FillDisk, fault::FreeDisk,
-                 fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
-                 fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks,
-                 fault::FillReplicas, fault::FailDisk, fault::InterruptReplication,
-                 fault::FailCable, fault::FailLinkSwitch, fault::AnnounceShutdown>;
+using Fault = std::variant<
+    fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent, fault::PowerCut,
+    fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze, fault::Thaw, fault::FreezeHost,
+    fault::ThawHost, fault::Isolate, fault::Cut, fault::Switch, fault::Heal, fault::Lose,
+    fault::KillGuard, fault::StartGuard, fault::HangHypervisor, fault::StopHypervisor,
+    fault::StartHypervisor, fault::FailStarts, fault::FailMigrations, fault::FillDisk,
+    fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
+    fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,
+    fault::FailDisk, fault::InterruptReplication, fault::FailCable, fault::FailLinkSwitch,
+    fault::AnnounceShutdown, fault::FailStandbys>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

@@ -77,6 +77,30 @@ std::string find_missing_redundancy(Simulator& cluster) {
   return text;
 }
 
+std::string find_wrong_standbys(const Simulator& cluster) {
+  const Leader* leader = acting_leader(cluster);
+  if (leader == nullptr) return "no leader; ";
+  std::map<InstanceName, StandbyStatus> wanted = plan(leader->cluster()).standbys;
+  std::string text;
+  for (const HostView& host : leader->cluster().hosts) {
+    if (!cluster.is_up(host.id)) continue;
+    for (const Standby& standby : cluster.hypervisor(host.id).standbys()) {
+      const auto known = wanted.extract(standby.instance);
+      if (!known || known.mapped().host != host.id ||
+          known.mapped().state != StandbyStatus::State::ready)
+        text += "the standby of " + standby.instance.value + " on " + host.name +
+                " is surplus or not ready; ";
+    }
+  }
+  for (const auto& [name, status] : wanted) {
+    const auto record = cluster.disk_record(name);
+    const bool lacks_replica = record && record->replication.state == ReplicationState::degraded;
+    if (!status.blocked && !lacks_replica)
+      text += name.value + " has no standby: " + status.reason + "; ";
+  }
+  return text;
+}
+
 std::uint64_t count_generations(const Simulator& cluster) {
   const Leader* leader = acting_leader(cluster);
   std::uint64_t sum = 0;

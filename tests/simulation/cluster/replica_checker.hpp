@@ -19,4 +19,7 @@ namespace cierzo::simulation {
 // The sum of all instances' generations, which stands still in a cluster without faults.
 [[nodiscard]] std::uint64_t count_generations(const Simulator& cluster);
 
+// Describes each standby that is left over, or is missing although a host could run it.
+[[nodiscard]] std::string find_wrong_standbys(const Simulator& cluster);
+
 }  // namespace cierzo::simulation

@@ -522,7 +522,7 @@ std::string Simulator::open_work() {
   if (!options_.replicates) return open_plan();
   const std::string planned = open_plan(ReasonCode::replica_missing);
   if (!planned.empty()) return planned;
-  const std::string missing = find_missing_redundancy(*this);
+  const std::string missing = find_missing_redundancy(*this) + find_wrong_standbys(*this);
   return missing.empty() ? missing : missing + open_plan();
 }
 

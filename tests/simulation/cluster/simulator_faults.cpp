@@ -404,6 +404,16 @@ void Simulator::inject(const Fault& ordered) {
       cluster.host_of(it.host).machine.sync =
           healed ? cluster.options_.sync : Latency{it.takes, it.takes};
     }
+    void operator()(const fault::FailStandbys& it) const {
+      using How = fault::FailStandbys::How;
+      FakeProvider& hypervisor = cluster.provider(it.host);
+      for (const Standby& standby : hypervisor.standbys()) {
+        if (it.how == How::crash) hypervisor.crash(standby.instance);
+        if (it.how == How::hang) hypervisor.hang_guest(standby.instance);
+        if (it.how == How::takeover)
+          hypervisor.fail_next("take_over", {FailureKind::other, "cannot attach a volume"}, 1);
+      }
+    }
     void operator()(const fault::CrashGuest& it) const {
       for (const auto& host : cluster.hosts_) {
         if (!host->hypervisor->vms().contains(it.instance)) continue;
