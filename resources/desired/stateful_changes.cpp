@@ -29,7 +29,7 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
   (void)assign_identities(declared, type, &before, scope, false);
   (void)carry_over_scaling(*before.resource, declared, type);
   const std::vector<Instance> after = expand(declared, type);
-  std::vector<std::string> removed, stateless, reimaged;
+  std::vector<std::string> removed, stateless, reimaged, with_standby;
   for (const Instance& old : before.instances) {
     if (!old.stateful || !storage_traits(old.disk).managed) continue;
     const auto now = std::ranges::find(after, old.name, &Instance::name);
@@ -39,6 +39,8 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
       stateless.push_back(old.name.value);
     } else if (now->image != old.image && !mounted_volumes(old.volumes).empty()) {
       reimaged.push_back(old.name.value);  // Without volumes, the leader asks for --new-disks.
+    } else if (now->standby && !old.standby) {
+      with_standby.push_back(old.name.value);
     }
   }
   std::vector<std::string> errors;
@@ -52,6 +54,8 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
       stateless);
   report("stateful VMs would get another image, and keep only the files on their volumes",
          reimaged);
+  report("stateful VMs would get a standby, whose takeover keeps only the files on their volumes",
+         with_standby);
   return errors;
 }
 

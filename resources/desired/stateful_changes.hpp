@@ -10,8 +10,8 @@
 namespace cierzo {
 
 // Returns one error for a deletion of the resource, and one for each of these kinds of stateful
-// instance: removed, made stateless, or given a new root disk next to its volumes. Their disks
-// would be deleted at once, after the retention period, or at the next failover.
+// instance: removed, made stateless, or given a standby or a new root disk next to its volumes.
+// Their disks would be deleted at once, after the retention period, or at the next failover.
 [[nodiscard]] std::vector<std::string> find_discarded_disks(const Resource& stored,
                                                             const Type& stored_type,
                                                             Resource declared, const Type& type);

@@ -18,6 +18,18 @@ bool may_replace_root_disk(const Context& ctx, const Subject& s) {
   });
 }
 
+// A snapshot would end with the retention of the root disk that a takeover replaces.
+bool has_disk_with_snapshots(const Context& ctx, const Subject& s) {
+  const auto is_its_disk = [&](const SnapshotHolder& holder) {
+    return holder.instance == s.name && holder.retained.empty() &&
+           std::ranges::any_of(holder.snapshots,
+                               [](const auto& one) { return one.second.volumes.contains(""); });
+  };
+  return std::ranges::any_of(ctx.cluster.hosts, [&](const HostView& host) {
+    return std::ranges::any_of(host.snapshot_holders, is_its_disk);
+  });
+}
+
 }  // namespace
 
 std::string why_no_standby(const Context& ctx, const Subject& s) {
@@ -77,7 +89,7 @@ bool may_restart_on_standby(const Context& ctx, const Subject& s) {
   const auto& move = ctx.cluster.move;
   return s.instance.standby && (s.instance.stateful || s.instance.volumes.empty()) &&
          may_replace_root_disk(ctx, s) && !ctx.cluster.requests.contains(s.name) &&
-         !(move && move->instance == s.name);
+         !(move && move->instance == s.name) && !has_disk_with_snapshots(ctx, s);
 }
 
 const HostedStandby* find_ready_standby(const Context& ctx, const Subject& s, HostId on) {

@@ -20,7 +20,8 @@ namespace cierzo::reconciler {
                                                  HostId on = {});
 
 // True when the instance may leave an available disk for its standby, as after a crash or in a
-// rolling update. That needs all of its volumes to follow it, and no request of a user.
+// rolling update. That needs all of its volumes to follow it, no snapshot, and no request of a
+// user.
 [[nodiscard]] bool may_restart_on_standby(const Context& ctx, const Subject& s);
 
 // Returns a standby that can take over without a loss of data, or nullptr. A nonzero `on` selects
