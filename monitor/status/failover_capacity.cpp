@@ -52,7 +52,7 @@ class LossSimulation {
   void put(const Placed& placed, HostId on, int count);
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool can_fetch_image(const Instance& instance) const;
-  Placement find(const Placed& placed);
+  Placement find(const Placed& placed, bool is_new = false);
   [[nodiscard]] const Overflow* overflow_of(const Placed& placed) const {
     return find_overflow(*cluster_.desired[placed.resource].resource, *placed.instance);
   }
@@ -111,11 +111,12 @@ bool LossSimulation::can_fetch_image(const Instance& instance) const {
          });
 }
 
-Placement LossSimulation::find(const Placed& placed) {
+Placement LossSimulation::find(const Placed& placed, bool is_new) {
   static const std::vector<const Observed*> nothing_failed;
   const Instance& instance = *placed.instance;
-  const PlacementRequest request{&instance, &siblings_[placed.resource][instance.roles.front()],
-                                 &nothing_failed};
+  PlacementRequest request{&instance, &siblings_[placed.resource][instance.roles.front()],
+                           &nothing_failed};
+  request.spares_standbys = is_new;
   evaluations_ += cluster_.hosts.size();
   Placement placement = place(request, ledger_);
   if (!placement.host && can_fetch_image(instance)) placement.host = place_copy(request, ledger_);
@@ -219,7 +220,8 @@ bool LossSimulation::settle() {
   for (const Placed& placed : missing) {
     const bool skips_hosts =
         needs_cloud(*cluster_.desired[placed.resource].resource, *placed.instance);
-    Placement placement = skips_hosts ? Placement{} : find(placed);
+    Placement placement =
+        skips_hosts ? Placement{} : find(placed, index_.observed(placed.instance->name).empty());
     const HostView* host = placement.host;
     if (!host && put_in_cloud(placed)) continue;
     if (!host && overflow_of(placed)) {

@@ -61,7 +61,9 @@ class SeatSimulation {
     const HostView* host = home ? index_.host(home->host) : nullptr;
     const bool is_current = host && vm && vm->spec == instance.spec;
     if (!host) {
-      const Placement placement = place({&instance, &siblings, &nothing_failed}, ledger_);
+      PlacementRequest request{&instance, &siblings, &nothing_failed};
+      request.spares_standbys = true;
+      const Placement placement = place(request, ledger_);
       if (!placement.host) return instance.name.value + ": " + placement.reason.text;
       host = placement.host;
     } else if (!is_current) {
