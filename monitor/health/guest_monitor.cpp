@@ -141,7 +141,9 @@ void GuestMonitor::ping() {
             access_ != GuestAccess::none && (!lacks_shell() || now >= probe_due_);
         if (answers) return may_probe ? probe() : turn_after(ping_every_slow);
         if (is_lasting) return turn_after(ping_every_refused);
-        const bool booting = now - answers_since_ < slow_ping_after;
+        // Nothing waits for the agent of a guest that Cierzo does not enter, and most have none.
+        const bool is_awaited = access_ != GuestAccess::none || last_answer_;
+        const bool booting = is_awaited && now - answers_since_ < slow_ping_after;
         turn_after(std::max(booting ? ping_every : ping_every_slow, 2 * took));
       }));
 }
