@@ -89,10 +89,24 @@ std::string uplink_problem(const PlacementRequest& request, const HostView& host
   return flees && state.suspect ? "has recently had a network fault too" : "";
 }
 
+std::uint64_t usable_memory(const FreeCapacity& capacity, bool beside_kept) {
+  const std::uint64_t kept = beside_kept ? capacity.memory_reserved_kib : 0;
+  return capacity.memory_free_kib - std::min(capacity.memory_free_kib, kept);
+}
+
+int usable_cpus(const FreeCapacity& capacity, bool beside_kept) {
+  return std::max(capacity.cpus_free - (beside_kept ? capacity.cpus_kept : 0), 0);
+}
+
+// Like capacity_problem(), without the cost of its text.
+bool fits(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
+  return usable_memory(capacity, beside_kept) >= instance.memory_kib &&
+         usable_cpus(capacity, beside_kept) >= instance.vcpus;
+}
+
 Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
   const std::uint64_t memory_kept = beside_kept ? capacity.memory_reserved_kib : 0;
-  const std::uint64_t memory =
-      capacity.memory_free_kib - std::min(capacity.memory_free_kib, memory_kept);
+  const std::uint64_t memory = usable_memory(capacity, beside_kept);
   if (memory < instance.memory_kib) {
     // The host's reserved memory is mentioned only if it makes the difference.
     return {ReasonCode::insufficient_capacity,
@@ -104,7 +118,7 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, 
                      : " (another " + mebibytes(capacity.host->capacity.memory_reserved_kib) +
                            " is reserved for the host)")};
   }
-  const int cpus = std::max(capacity.cpus_free - (beside_kept ? capacity.cpus_kept : 0), 0);
+  const int cpus = usable_cpus(capacity, beside_kept);
   if (cpus < instance.vcpus) {
     return {ReasonCode::insufficient_capacity, "has " + std::to_string(cpus) +
                                                    " free vCPUs but the VM needs " +
@@ -127,8 +141,12 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
   const HostId id = capacity.host->id;
   const Failure* failure = failed_start(*request.tried, id);
   const int failures = failure ? failure->count : 0;
+  // Finding the instance's network parses addresses, and most hosts have no fault at all.
+  const bool has_fault =
+      std::ranges::any_of(capacity.host->network_states,
+                          [](const NetworkState& state) { return !state.fault.empty(); });
   return {request.towards.has_value() && request.towards != id,
-          !network_state(*capacity.host, *request.instance).fault.empty(),
+          has_fault && !network_state(*capacity.host, *request.instance).fault.empty(),
           request.avoid == id,
           failures < starts_before_other_host ? 0 : failures,
           displaces_standby(capacity, *request.instance),
@@ -181,6 +199,7 @@ class Refusals {
     code_ = std::max(code_, why.code);
     lacks_capacity_ = lacks_capacity_ || why.code == ReasonCode::insufficient_capacity;
   }
+  [[nodiscard]] bool only_counts() const { return count_ >= reasons_max; }
   // The most specific code. A missing image or file is not the cause while a host with it is full.
   [[nodiscard]] ReasonCode code() const {
     const bool lacks_image =
@@ -201,17 +220,19 @@ class Refusals {
   bool lacks_capacity_ = false;
 };
 
-// Returns the host of the instance's pool that has the smallest key, or nullptr. `key_of` gets a
-// host and its rank in the pool, and returns none for an ineligible host.
-template <class KeyOf>
-const HostView* best_host(const Instance& instance, const CapacityLedger& ledger, KeyOf key_of) {
+// Returns the eligible host of the instance's pool that has the smallest key, or nullptr. `key_of`
+// gets a host and its rank in the pool. `is_eligible` costs much more, so it is called only for a
+// host that would be the best so far.
+template <class KeyOf, class IsEligible>
+const HostView* best_host(const Instance& instance, const CapacityLedger& ledger, KeyOf key_of,
+                          IsEligible is_eligible) {
   const HostView* best = nullptr;
   std::invoke_result_t<KeyOf, const FreeCapacity&, std::size_t> best_key;
   for (const FreeCapacity& capacity : ledger.all()) {
     const auto rank = pool_rank(instance, *capacity.host);
     if (!rank) continue;
     const auto key = key_of(capacity, *rank);
-    if (!key || (best && !(key < best_key))) continue;
+    if ((best && !(key < best_key)) || !is_eligible(capacity)) continue;
     best = capacity.host;
     best_key = key;
   }
@@ -629,14 +650,20 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
     if (is_of_cluster(name, ledger)) continue;
     refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but not in the cluster"});
   }
-  const auto key_of = [&](const FreeCapacity& capacity,
-                          std::size_t rank) -> std::optional<Preference> {
-    const Reason why = refusal(request, ledger, capacity);
-    if (why.empty()) return preference(request, capacity, rank);
-    refusals.add(capacity.host->name, why);
-    return std::nullopt;
+  const auto key_of = [&](const FreeCapacity& capacity, std::size_t rank) {
+    return preference(request, capacity, rank);
   };
-  const HostView* best = best_host(instance, ledger, key_of);
+  const auto is_eligible = [&](const FreeCapacity& capacity) {
+    if (refusals.only_counts() && request.home != capacity.host->id &&
+        !fits(capacity, instance, request.beside_kept)) {
+      refusals.add({}, {});
+      return false;
+    }
+    const Reason why = refusal(request, ledger, capacity);
+    if (!why.empty()) refusals.add(capacity.host->name, why);
+    return why.empty();
+  };
+  const HostView* best = best_host(instance, ledger, key_of, is_eligible);
   if (!best && request.only) return {.reason = refusal_of_only(request, ledger)};
   if (!best) return {.reason = {refusals.code(), refusals.text()}};
   const Failure* failure = failed_start(*request.tried, best->id);
@@ -647,42 +674,49 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
 const HostView* place_copy(const PlacementRequest& request, const CapacityLedger& ledger,
                            const std::function<bool(const HostView&)>& allows) {
   const Instance& instance = *request.instance;
-  using Key = std::optional<std::tuple<bool, bool, int, Preference>>;
-  return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
+  const std::vector<std::string> images = copied_images(instance);
+  const auto has_all = [&](const FreeCapacity& capacity) {
+    return std::ranges::all_of(
+        images, [&](const std::string& one) { return capacity.host->images.contains(one); });
+  };
+  if (std::ranges::all_of(ledger.all(), has_all)) return nullptr;
+  const auto key_of = [&](const FreeCapacity& capacity, std::size_t rank) {
     const HostView& host = *capacity.host;
-    if (allows && !allows(host)) return std::nullopt;
-    const std::string image = next_image_to_copy(host, instance);
-    if (image.empty() || !unusable_image(host, image).empty() || !closed(host, &request).empty() ||
-        !live_problem(request, host).empty() || !uplink_problem(request, host).empty() ||
-        !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
-        !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
-        (request.spares_standbys && displaces_standby(capacity, instance)) ||
-        !space_problem(request, ledger, capacity).empty() ||
-        !ledger.affinity().against(instance, host.id).empty()) {
-      return std::nullopt;
-    }
+    const std::string image = host.copies.empty() ? "" : next_image_to_copy(host, instance);
     const ImageCopy* copy = copy_to(host, image);
     const bool busy = std::ranges::any_of(host.copies, [&](const ImageCopy& other) {
       return other.in_progress && other.image != image;
     });
     return std::tuple(!copy || !copy->in_progress, busy, copy ? copy->failure.count : 0,
                       preference(request, capacity, rank));
+  };
+  return best_host(instance, ledger, key_of, [&](const FreeCapacity& capacity) {
+    const HostView& host = *capacity.host;
+    if (!fits(capacity, instance, request.beside_kept) || (allows && !allows(host))) return false;
+    const std::string image = next_image_to_copy(host, instance);
+    return !image.empty() && unusable_image(host, image).empty() &&
+           closed(host, &request).empty() && live_problem(request, host).empty() &&
+           uplink_problem(request, host).empty() &&
+           ledger.storage_problem(instance, host, request.live_from != nullptr).empty() &&
+           cannot_take_with_image(capacity, instance, request.beside_kept).empty() &&
+           !(request.spares_standbys && displaces_standby(capacity, instance)) &&
+           space_problem(request, ledger, capacity).empty() &&
+           ledger.affinity().against(instance, host.id).empty();
   });
 }
 
 const HostView* place_later(const PlacementRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
-  using Key = std::optional<std::tuple<bool, bool, Preference>>;
-  return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
-    if (!closed(*capacity.host, &request).empty() || !could_ever_take(*capacity.host, instance) ||
-        !uplink_problem(request, *capacity.host).empty() ||
-        !ledger.storage_problem(instance, *capacity.host).empty() ||
-        !ledger.affinity().against(instance, capacity.host->id).empty()) {
-      return std::nullopt;
-    }
+  const auto key_of = [&](const FreeCapacity& capacity, std::size_t rank) {
     return std::tuple(!capacity.host->images.contains(instance.image),
-                      !capacity_problem(capacity, instance, true).empty(),
-                      preference(request, capacity, rank));
+                      !fits(capacity, instance, true), preference(request, capacity, rank));
+  };
+  return best_host(instance, ledger, key_of, [&](const FreeCapacity& capacity) {
+    const HostView& host = *capacity.host;
+    return closed(host, &request).empty() && could_ever_take(host, instance) &&
+           uplink_problem(request, host).empty() &&
+           ledger.storage_problem(instance, host).empty() &&
+           ledger.affinity().against(instance, host.id).empty();
   });
 }
 
