@@ -20,6 +20,9 @@ using namespace std::chrono_literals;
 constexpr Duration coalesce = 5ms;  // The shortest time between two plans.
 // Added for each instance, so that planning takes a small part of a core in any cluster.
 constexpr Duration coalesce_per_instance = 20us;
+// A plan is followed by a rest of twice its length, in which the main loop serves heartbeats and
+// reports. VMs that wait for a host cost much more than the above allows for.
+constexpr Duration rest_after_plan_max = 250ms;
 // How long placement waits for all hosts to report whether they have an image.
 constexpr Duration image_report_timeout = 3s;
 
@@ -296,7 +299,8 @@ void Leader::converge_soon() {
   converge_pending_ = true;
   const Duration interval =
       coalesce + coalesce_per_instance * static_cast<std::int64_t>(cluster_.observed.size());
-  const Duration delay = std::max<Duration>(converged_at_ + interval - now(), Duration::zero());
+  const Duration delay = std::max<Duration>(
+      std::max(converged_at_ + interval, rests_until_) - now(), Duration::zero());
   deps_.executor.after(delay, lifetime_.bind([this] {
     converge_pending_ = false;
     converged_at_ = now();
@@ -306,6 +310,8 @@ void Leader::converge_soon() {
 
 void Leader::converge() {
   if (!deps_.election.may_act()) return;
+  const Time began = now();
+  if (began < rests_until_) return converge_soon();
   for (const auto& controller : controllers_) controller->before_plan();
   // The desired state is most of a large cluster's input, and it seldom changes.
   if (std::exchange(desired_changed_, false)) {
@@ -322,6 +328,7 @@ void Leader::converge() {
   auto status = cierzo::status(cluster_, planned);
   recorder_->record_transitions(status);
   deps_.observer.status_computed(std::move(status));
+  rests_until_ = now() + std::min<Duration>(2 * (now() - began), rest_after_plan_max);
   requeue(planned);
 }
 

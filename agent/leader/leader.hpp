@@ -178,7 +178,7 @@ class Leader {
   JobCoordinator* jobs_ = nullptr;
   bool ended_ = false;
   bool converge_pending_ = false;
-  Time converged_at_{};
+  Time converged_at_{}, rests_until_{};
   unsigned requeues_ = 0;  // Only the latest requeue timer counts.
   Lifetime lifetime_;
 };
