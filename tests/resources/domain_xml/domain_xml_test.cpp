@@ -12,6 +12,7 @@
 
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/domain_xml/migration.hpp"
+#include "resources/domain_xml/standby.hpp"
 #include "resources/domain_xml/template.hpp"
 #include "tests/support/source_path.hpp"
 
@@ -57,6 +58,19 @@ DomainInput plain() {
 }
 
 TEST(DomainXml, BuiltInTemplate) { expect_golden("built-in.xml", domain_xml(plain())); }
+
+TEST(DomainXml, AStandbyGetsItsVolumesAndLinksOnlyInTheTakeover) {
+  DomainInput input = plain();
+  const Volumes& volumes = input.instance.volumes = {{"data", {1 << 20, "/srv"}}};
+  input.volumes = {{"data", "/disks/data.qcow2", "qcow2"}};
+  const std::string whole = domain_xml(input), standby = standby_xml(whole, volumes);
+  EXPECT_EQ(standby.find("/disks/data.qcow2"), standby.npos);
+  for (const char* text : {R"(<link state="down")", R"(standby="yes")", "pcie-root-port"})
+    EXPECT_NE(standby.find(text), standby.npos) << text;
+  EXPECT_NE(volume_devices(whole, volumes).at(0).find("/disks/data.qcow2"), whole.npos);
+  EXPECT_NE(connected_interfaces(whole, standby).at(0).find(R"(<link state="up")"), whole.npos);
+  EXPECT_TRUE(connected_interfaces(standby, standby).empty()) << "a template may keep a link down";
+}
 
 TEST(DomainXml, FailsWithoutABridgeUnlessTheTemplateHasAnInterface) {
   DomainInput input = plain();

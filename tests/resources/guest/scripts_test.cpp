@@ -377,6 +377,15 @@ TEST_P(Sandbox, a_guest_gets_its_address_and_names) {
   EXPECT_EQ(probe().network_digest, "");
 }
 
+// Each run has a mount namespace of its own, so the second one finds the directory uncovered.
+TEST_P(Sandbox, a_standby_covers_its_mount_points_once_in_a_boot) {
+  write("standby", standby_script({.volumes = {{"cz-test", {1 << 20, "/var/lib/cz-test"}}}}));
+  const std::string script = "(sync() { :; }; . " + (directory_ / "standby").string() +
+                             ") || exit 9; touch /var/lib/cz-test/file";
+  EXPECT_EQ(run(script), 1) << printed_;
+  EXPECT_EQ(run(script), 0) << printed_;
+}
+
 TEST_P(Sandbox, a_missing_interface_is_reported) {
   const Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1"};
   EXPECT_EQ(run(configure_script(configure, {GuestInterface{"52:54:00:00:00:99"}})), 1);

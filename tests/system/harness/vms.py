@@ -158,9 +158,9 @@ def state_files(host):
     """The entries of a host's directories of disks, replicas and consoles, without retained disks.
     """
     state = host.directory / "cierzo" / "state"
-    return [file for directory in ("disks", "disks/replicas", "console")
+    return [file for directory in ("disks", "disks/replicas", "disks/standbys", "console")
             for file in sorted((state / directory).glob("*"))
-            if file not in (state / "disks" / "retained", state / "disks" / "replicas")]
+            if file.name not in ("retained", "replicas", "standbys")]
 
 
 def retained_files(host, instance="*"):

@@ -5,6 +5,7 @@
 
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/local/standby_disks.hpp"
 #include "tests/resources/storage/local/test_disks.hpp"
 
 namespace cierzo {
@@ -68,6 +69,69 @@ class LocalVolumes : public ::testing::Test {
   fs::path root_;
   std::optional<TestDisks> disks_;
 };
+
+// The host has a standby, and gets the instance's disk afterward, as by a promotion.
+class LocalTakeover : public LocalVolumes {
+ protected:
+  StandbyDisks standbys() { return StandbyDisks(*disks_); }
+  Outcome create_standby(bool is_interrupted = false) {
+    return guarded([&] {
+      standbys().create({instance_, standby_}, disks_->find(instance_.image),
+                        [&](const RootDisk&, const std::string& id) {
+                          standby_id_ = id;
+                          if (is_interrupted) refuse("the agent has died");
+                        });
+    });
+  }
+  std::string take_over() {
+    StartVm start{instance_, {{1, {1}}, ++starts_}};
+    start.standby = standby_;
+    return guarded([&] { disks_->prepare(start, disks_->find(instance_.image)); }).text;
+  }
+
+  const Incarnation standby_{{1, {1}}, ++starts_};
+  std::string standby_id_;
+};
+
+TEST_F(LocalTakeover, keeps_the_volumes_and_retains_the_old_root_disk) {
+  ASSERT_TRUE(create_standby().ok());
+  EXPECT_TRUE(disks_->overlays().empty());
+  boot_and_write(1);
+  const auto before = disks_->overlays();
+  EXPECT_EQ(take_over(), "");
+  standbys().remove(name_);
+  restart_agent();
+  EXPECT_TRUE(holds(1));
+  EXPECT_EQ(disks_->overlays(), before);
+  EXPECT_EQ(disks_->disk_id(name_), standby_id_);
+  EXPECT_TRUE(retained().at(0).partial);
+}
+
+TEST_F(LocalTakeover, is_refused_while_the_root_disk_may_have_data_of_a_volume) {
+  ASSERT_TRUE(create_standby().ok());
+  boot_and_write(1);
+  instance_.volumes["logs"] = {32 * mib, "/srv/logs"};
+  EXPECT_EQ(take_over(), "the data is not on volumes yet");
+  EXPECT_TRUE(retained().empty());
+}
+
+TEST_F(LocalTakeover, a_standby_never_harms_the_disk_of_its_instance) {
+  boot_and_write(1);
+  EXPECT_EQ(create_standby().kind, FailureKind::already_exists);
+  standbys().remove(name_);
+  EXPECT_NE(take_over(), "");
+  EXPECT_TRUE(disks_->overlays().contains(name_));
+  EXPECT_TRUE(holds(1));
+}
+
+TEST_F(LocalTakeover, an_interrupted_creation_is_listed_and_can_be_removed) {
+  EXPECT_FALSE(create_standby(true).ok());
+  restart_agent();
+  EXPECT_TRUE(disks_->overlays().empty());
+  EXPECT_EQ(standbys().list().at(name_), standby_);
+  standbys().remove(name_);
+  EXPECT_EQ(boot(), "");
+}
 
 TEST_F(LocalVolumes, outlive_a_change_of_image_and_its_rollback) {
   boot_and_write(1);

@@ -1,0 +1,51 @@
+"""A standby reaches neither clients nor data until it takes over, and then serves without a boot."""
+
+import pytest
+
+from harness import samples
+from harness.cluster import Cluster
+from harness.standbys import WithStandby
+from harness.vms import is_connected
+from harness.writers import recorder_images
+
+ADDRESS = "10.77.9.1"
+# The guest resets its interface, claims the address, and cleans up.
+ATTACK = f"""\
+cd /sys/bus/virtio/drivers/virtio_net && device=$(echo virtio*) &&
+  echo $device >unbind && echo $device >bind &&
+  ip link set eth0 up && ip addr add {ADDRESS}/16 dev eth0 || exit 1
+arping -A -c 1 -w 1 -I eth0 {ADDRESS}
+ip addr flush dev eth0 && ip link set eth0 down
+"""
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_fixture():
+    """Three hosts with the image of the recorder."""
+    with Cluster(images=recorder_images()) as cluster:
+        cluster.start_agents()
+        cluster.wait_until_online()
+        yield cluster
+
+
+def test_a_standby_is_isolated_and_then_takes_over_with_the_data(cluster):
+    db = WithStandby(cluster, "db", ADDRESS).apply()
+    standby = db.wait_for_standby()
+    with db.writer() as writer:
+        assert standby.shell("ls /sys/block")[1].split() == ["vda"]
+        assert ADDRESS not in standby.shell("ip addr")[1]
+        assert standby.shell("touch /store/early")[0] != 0
+        status, output = standby.shell(ATTACK)
+        assert status == 0, output
+        assert not is_connected(standby.pid)
+        db.shell("touch /data/on-the-old-root && sync")
+
+        db.fail_over(writer)
+
+        assert (db.pid(), db.boot_id()) == (standby.pid, standby.boot_id)
+        assert db.wait_for_standby().host is not standby.host
+        assert db.shell("cat /store/starts").split() == ["started"] * 2
+        db.shell("test ! -e /data/on-the-old-root")
+        assert any("standby took over" in disk["reason"]
+                   for disk in samples.retained_disks(cluster, db.name))
+        assert writer.missing() == []

@@ -1,0 +1,52 @@
+"""A standby that has taken over is an ordinary VM, with its volume on either bus."""
+
+import json
+
+import pytest
+
+from harness import backups, samples, vms
+from harness.cluster import Cluster
+from harness.standbys import WithStandby
+from harness.writers import recorder_images
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_fixture():
+    """Three hosts with the image of the recorder."""
+    with Cluster(images=recorder_images()) as cluster:
+        cluster.start_agents()
+        cluster.wait_until_online()
+        yield cluster
+
+
+@pytest.mark.parametrize("name, address, settings", [
+    ("virtio", "10.77.9.1", {}), ("scsi", "10.77.9.2", {"scsi_disks": "all", "disk_size": "2G"})])
+def test_the_vm_can_be_backed_up_migrated_and_restarted(cluster, name, address, settings):
+    if not (cluster.directory / "backups").exists():
+        backups.add_repository(cluster, "main", cluster.directory / "backups")
+    db = WithStandby(cluster, name, address, **settings).apply()
+    standby = db.wait_for_standby()
+    with db.writer() as writer:
+        cluster.boot(db.fail_over(writer))
+        assert db.boot_id() == standby.boot_id
+        if settings:  # Only this way of trimming reaches the replica.
+            modes = db.shell("cat /sys/class/scsi_disk/*/provisioning_mode")
+            assert modes.split() == ["writesame_16"] * 2
+        db.shell("echo after the takeover >/dev/ttyS0")
+        assert "after the takeover" in db.agentctl("logs", db.name)
+        following = db.wait_for_standby()
+        assert json.loads(db.agentctl("top", db.name, "--output", "json"))["instances"]
+        backups.backup(cluster, "create", name)
+
+        db.agentctl("migrate", db.name, "--to", following.host.name)
+        assert (db.primary(), db.boot_id()) == (following.host, standby.boot_id)
+        assert writer.missing() == []
+
+        db.shell("(sleep 1; reboot) >/dev/null 2>&1 &")
+        cluster.wait_until(lambda: db.boot_id() != standby.boot_id, samples.BOOT_SECONDS,
+                           "the guest has rebooted", poll=1)
+        assert writer.missing() == []
+        db.agentctl("restart", db.name)
+        assert writer.missing() == []
+    db.agentctl("delete", name, "--yes")
+    vms.wait_until_clean(cluster, name, [])
