@@ -1,5 +1,5 @@
 // Derives the XML of a standby, and that of the devices that its takeover adds or changes. Pure.
-// `whole` is the domain_xml() of the VM that the standby will become. (docs/design/TAKEOVER.md)
+// `whole` is the domain_xml() of the VM that the standby will become. (docs/design/STANDBY.md)
 #pragma once
 #include <string>
 #include <vector>

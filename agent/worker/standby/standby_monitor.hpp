@@ -1,5 +1,5 @@
 // Prepares the guests of this host's standbys for a takeover, and judges whether each is ready for
-// one. Main loop only. (docs/design/TAKEOVER.md)
+// one. Main loop only. (docs/design/STANDBY.md)
 #pragma once
 #include <map>
 #include <memory>

@@ -1,5 +1,5 @@
 // The root disks of a host's standbys, each in DISKS/standbys/INSTANCE/, where no rule for the
-// instance's own disk sees it. Errors and threads are as for Disks. (docs/design/TAKEOVER.md)
+// instance's own disk sees it. Errors and threads are as for Disks. (docs/design/STANDBY.md)
 #pragma once
 #include <functional>
 #include <map>

@@ -1,6 +1,6 @@
 // Starts, lists and removes the standbys of this host, and turns one into its instance's VM. The
 // calls block and throw Refused. Any thread may make them, one at a time for an instance.
-// (docs/design/TAKEOVER.md)
+// (docs/design/STANDBY.md)
 #pragma once
 #include <functional>
 #include <mutex>
