@@ -249,9 +249,9 @@ class Host:
         daemon.signal(number)
         daemon.wait()
 
-    def start_libvirtd(self):
+    def start_libvirtd(self, *options):
         """Starts the host's libvirtd and waits until it answers."""
-        self.start("libvirtd", "libvirtd", "--config", "/etc/libvirt/libvirtd.conf")
+        self.start("libvirtd", "libvirtd", "--config", "/etc/libvirt/libvirtd.conf", *options)
         wait_until(lambda: self.virsh("list") is not None, 30, f"libvirtd of {self.name} answers",
                    logs=self.log_tail, poll=0.05)
 
