@@ -1,9 +1,6 @@
 #include "resources/storage/replica/nbd_server.hpp"
 
 #include <fcntl.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -18,6 +15,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/tcp_socket.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/os/unix_socket.hpp"
 
@@ -62,27 +60,6 @@ bool signal_and_wait(int process, int signal, int milliseconds) {
   ::syscall(SYS_pidfd_send_signal, process, signal, nullptr, 0);
   pollfd ended{process, POLLIN, 0};
   return ::poll(&ended, 1, milliseconds) > 0;
-}
-
-// Returns no socket if the port is in use. The connections inherit TCP_NODELAY, which the server of
-// QEMU 7.2 does not set. Without it, small writes in parallel wait for delayed ACKs.
-UniqueFd bind_to(const std::string& address, std::uint16_t port) {
-  addrinfo hints{}, *found = nullptr;
-  hints.ai_socktype = SOCK_STREAM;
-  const bool has_ipv6 =
-      static_cast<bool>(UniqueFd(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)));
-  const char* host = !address.empty() ? address.c_str() : has_ipv6 ? "::" : "0.0.0.0";
-  if (const int error = ::getaddrinfo(host, std::to_string(port).c_str(), &hints, &found))
-    refuse("cannot listen on " + address + ": " + ::gai_strerror(error));
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, ::freeaddrinfo);
-  UniqueFd socket(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  const int on = 1, off = 0;
-  ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  if (found->ai_family == AF_INET6)
-    ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  if (::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0) return socket;
-  if (errno != EADDRINUSE) refuse_errno(std::string("cannot listen on ") + host);
-  return {};
 }
 
 // The server listens on descriptor 3, and its monitor on descriptor 4.
@@ -155,7 +132,7 @@ std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths&
   for (unsigned tried = 0; tried < ports; ++tried) {
     // The ports are used in turn, because the client of an earlier server may still be retrying.
     const auto port = static_cast<std::uint16_t>(listener_.first_port + next_++ % ports);
-    const UniqueFd socket = bind_to(listener_.address, port);
+    const UniqueFd socket = bind_tcp(listener_.address, port, PortReuse::after_time_wait);
     if (!socket) continue;
     // The filter comes first, or a stranger could take the server's few connections.
     if (listener_.admit) listener_.admit(port, client);

@@ -1,0 +1,36 @@
+#include "resources/os/tcp_socket.hpp"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <memory>
+
+#include "resources/os/files.hpp"
+
+namespace cierzo {
+
+UniqueFd bind_tcp(const std::string& address, std::uint16_t port, PortReuse reuse) {
+  addrinfo hints{}, *found = nullptr;
+  hints.ai_socktype = SOCK_STREAM;
+  const bool has_ipv6 =
+      static_cast<bool>(UniqueFd(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)));
+  const char* host = !address.empty() ? address.c_str() : has_ipv6 ? "::" : "0.0.0.0";
+  if (const int error = ::getaddrinfo(host, std::to_string(port).c_str(), &hints, &found))
+    refuse("cannot listen on " + address + ": " + ::gai_strerror(error));
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, ::freeaddrinfo);
+  UniqueFd socket(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int on = 1, off = 0;
+  ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  if (reuse == PortReuse::at_once)
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  if (found->ai_family == AF_INET6)
+    ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+  if (::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0) return socket;
+  if (errno != EADDRINUSE) refuse_errno(std::string("cannot listen on ") + host);
+  return {};
+}
+
+}  // namespace cierzo

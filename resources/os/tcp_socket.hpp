@@ -1,0 +1,21 @@
+// Blocking TCP sockets for servers.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo {
+
+// When the port of an earlier server counts as free.
+enum class PortReuse { after_time_wait, at_once };
+
+// Binds a socket to the address, or to all addresses of both families if that is empty. Returns no
+// socket if the port is in use, and throws Refused for other errors. Only a DNS name makes it
+// block.
+//
+// The connections inherit TCP_NODELAY, which the NBD server of QEMU 7.2 does not set. Without it,
+// small writes in parallel wait for delayed ACKs.
+[[nodiscard]] UniqueFd bind_tcp(const std::string& address, std::uint16_t port, PortReuse reuse);
+
+}  // namespace cierzo
