@@ -381,7 +381,8 @@ std::string Agent::explain_loss(const election::HostStatus& host) const {
 }
 
 void Agent::handle(const election::InventoryDigest& fact) {
-  check_report(node_.host(fact.host, now()));
+  // Asking for a report that the acknowledgment has overtaken would add to a busy leader's work.
+  if (!deps_.network.has_waiting_report(fact.host)) check_report(node_.host(fact.host, now()));
 }
 
 void Agent::handle(const election::ClusterFounded&) {

@@ -241,6 +241,9 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     transport_->set_invited(invited_);
   }
   std::vector<PeerLinks> peer_links() const override { return transport_->links(); }
+  bool has_waiting_report(HostId host) const override {
+    return transport_->has_waiting_report(host);
+  }
   Duration discover_links(HostId host) override { return transport_->discover_links(host); }
   void test_address(HostId host, const std::string& address,
                     std::function<void(bool)> done) override {

@@ -34,6 +34,8 @@ class PeerNetwork : public LinkNetwork {
   virtual void set_members(const election::Members& /*members*/) {}
   // Sets the public keys of the open invitations. Their holders may ask to join, and nothing else.
   virtual void set_invited(const std::set<std::string>& /*keys*/) {}
+  // True if a report of the host has arrived, and will be delivered soon.
+  [[nodiscard]] virtual bool has_waiting_report(HostId /*host*/) const { return false; }
   // Reopens every connection with another secret key. Do not call it while handling a message.
   virtual void use_secret_key(const std::string& /*key*/) {}
 };

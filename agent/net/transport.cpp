@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <deque>
 #include <map>
 #include <stdexcept>
 
@@ -22,6 +23,7 @@
 #include "agent/net/zap.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
@@ -97,8 +99,22 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
   [[nodiscard]] const std::map<HostId, PeerConnection>& peers() const { return peers_; }
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
+  [[nodiscard]] bool has_waiting_report(HostId host) const {
+    return find_by(reports_, &Received::from, host) != nullptr;
+  }
 
  private:
+  // A message from a known key that is not decoded yet.
+  struct Received {
+    HostId from;
+    std::string key;
+    int connection = -1;
+    Endpoint::Frames frames;
+  };
+
+  void queue_report(Received report);
+  void deliver_report_soon();
+  void deliver(const Received& received);
   void bind();
   void tick();
   void schedule_tick();
@@ -129,6 +145,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   std::map<HostId, PeerConnection> peers_;
   std::map<std::string, HostId> by_key_;
   std::map<HostId, std::string> next_keys_;
+  std::deque<Received> reports_;  // At most one of each host.
   std::set<std::string> invited_;
   JoinListener joiners_;
   AddressProbes probes_{shared_};
@@ -283,6 +300,38 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
     if (limiter_.unread(connection)) drop(connection);
     return;
   }
+  const bool is_report = is_encoded_report(frames.front().to_string_view());
+  Received received{from, known->first, connection, std::move(frames)};
+  if (is_report) return queue_report(std::move(received));
+  deliver(received);
+}
+
+void Transport::Impl::queue_report(Received report) {
+  const auto older = std::ranges::find(reports_, report.from, &Received::from);
+  if (older != reports_.end()) {
+    *older = std::move(report);
+    return;
+  }
+  reports_.push_back(std::move(report));
+  if (reports_.size() == 1) deliver_report_soon();
+}
+
+// One in each turn of the loop, so that the socket is read in between.
+void Transport::Impl::deliver_report_soon() {
+  asio::post(io_, [self = shared_from_this()] {
+    if (self->stopped_) return;
+    const Received report = std::move(self->reports_.front());
+    self->reports_.pop_front();
+    if (!self->reports_.empty()) self->deliver_report_soon();
+    // The key may have been removed meanwhile.
+    if (value_or(self->by_key_, report.key) == report.from) self->deliver(report);
+  });
+}
+
+void Transport::Impl::deliver(const Received& received) {
+  const auto& [from, key, connection, frames] = received;
+  const Instant now = instant_now();
+  PeerConnection& link = peers_.at(from);
   std::string error = "it has more than one frame";
   std::optional<PeerMessage> message;
   std::uint64_t copy_id = 0;
@@ -463,6 +512,7 @@ void Transport::set_peers(std::vector<Peer> peers) { impl_->set_peers(std::move(
 void Transport::set_invited(std::set<std::string> public_keys) {
   impl_->set_invited(std::move(public_keys));
 }
+bool Transport::has_waiting_report(HostId host) const { return impl_->has_waiting_report(host); }
 Duration Transport::discover_links(HostId host) { return impl_->discover_links(host); }
 void Transport::test_address(HostId host, const std::string& address,
                              std::function<void(bool)> done) {

@@ -14,6 +14,9 @@
 //
 // The connection to an on-demand peer exists only while it is used. Messages wait up to a second
 // for it to open.
+//
+// Reports are the bulk of a leader's work, so all other messages overtake them. A report that is
+// still waiting when its host sends the next one is never decoded.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -129,6 +132,9 @@ class Transport {
   // Sets the public keys of the open invitations. These keys may send only join requests. See
   // join_listener.hpp.
   void set_invited(std::set<std::string> public_keys);
+
+  // True if a report of the host has arrived, and will be delivered soon.
+  [[nodiscard]] bool has_waiting_report(HostId host) const;
 
   // See LinkNetwork.
   Duration discover_links(HostId host);

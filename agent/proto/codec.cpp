@@ -210,6 +210,15 @@ std::string encode(const PeerMessage& message, std::uint64_t copy_id) {
   return envelope.SerializeAsString();
 }
 
+// Fields are written in the order of their numbers, so the kind follows the version.
+bool is_encoded_report(std::string_view bytes) {
+  using Wire = pb::internal::WireFormatLite;
+  pb::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                              static_cast<int>(bytes.substr(0, 16).size()));
+  return Wire::SkipField(&in, in.ReadTag()) &&
+         Wire::GetTagFieldNumber(in.ReadTag()) == wire::Envelope::kReportFieldNumber;
+}
+
 std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
                                   std::uint64_t* copy_id) {
   // Protobuf would log every malformed message to stderr. The caller logs `error` once per peer.

@@ -30,6 +30,8 @@ inline constexpr std::size_t message_parts_max = 500'000;
 // On failure every decoder returns nothing and sets `error`, such as "unknown kind of message".
 [[nodiscard]] std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
                                                 std::uint64_t* copy_id = nullptr);
+// True if the bytes begin like the encoding of a Report. It decodes nothing else.
+[[nodiscard]] bool is_encoded_report(std::string_view bytes);
 
 // Returns the SHA-256 of the report's encoding without its ages, number and wall clock, so that
 // time alone never changes it. Only the reporting host computes it (Report::digest).

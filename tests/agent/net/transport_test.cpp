@@ -72,6 +72,24 @@ TEST_F(TransportTest, a_listed_key_cannot_speak_as_another_host) {
   EXPECT_EQ(host.reports.front().first, two);  // The agent checks the content's claim.
 }
 
+TEST_F(TransportTest, a_busy_receiver_takes_other_messages_first_and_only_the_newest_report) {
+  Host host(io_, one, keys_one_, {peer(two, keys_two_)});
+  zmq::socket_t socket = stranger(host, &keys_two_);
+  send_raw(socket, encode(result("connected")));
+  ASSERT_TRUE(eventually(io_, [&] { return host.has("connected"); }));
+  Report report;
+  for (report.host = {1}; report.host.value <= 5; ++report.host.value)
+    send_raw(socket, encode(report));
+  send_raw(socket, encode(result("urgent")));
+  asio::steady_timer(io_, 1s).wait();  // The loop is busy while they arrive.
+
+  ASSERT_TRUE(eventually(io_, [&] { return host.has("urgent"); }));
+  EXPECT_TRUE(host.reports.empty());
+  EXPECT_TRUE(host.transport->has_waiting_report(two));
+  ASSERT_TRUE(eventually(io_, [&] { return !host.transport->has_waiting_report(two); }));
+  EXPECT_EQ(host.reports, (std::vector{std::pair{two, HostId{5}}}));
+}
+
 // Image chunks use their own queue and connection, so heartbeats do not wait behind them.
 TEST_F(TransportTest, image_chunks_use_a_separate_connection) {
   Host first(io_, one, keys_one_, {peer(two, keys_two_)});
