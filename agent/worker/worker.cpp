@@ -18,6 +18,8 @@ constexpr Duration poll_deadline = 5s;  // After this the state of the VMs is un
 constexpr const char* no_reply = "no reply within 5 s";
 constexpr Duration coalesce = 10ms;                        // The shortest time between two reports.
 constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Rounding avoids needless reports.
+// A report lists all VMs, so a host with many sends fewer.
+constexpr Duration coalesce_per_vm = 500us;
 // How long to report that a VM with a shared disk ran here, which reserves its capacity.
 constexpr Duration shared_disk_report_time = 24h;
 
@@ -606,7 +608,8 @@ void Worker::report_soon() {
   if (changed_pending_) return;
   changed_pending_ = true;
   // Without a recent report, the change is reported at once.
-  const Duration pause = changed_at_ + coalesce - deps_.executor.now();
+  const Duration interval = std::max<Duration>(coalesce, coalesce_per_vm * std::ssize(locals_));
+  const Duration pause = changed_at_ + interval - deps_.executor.now();
   deps_.executor.after(std::max(pause, Duration::zero()), lifetime_.bind([this] {
     changed_pending_ = false;
     changed_at_ = deps_.executor.now();
