@@ -89,11 +89,13 @@ void EventReplication::request_missing(HostId from, bool ask_back) {
 void EventReplication::send_missing(HostId to, const std::vector<EventsKnown>& known) {
   std::map<std::string, std::uint64_t> up_to;
   for (const EventsKnown& one : known) up_to[one.process] = one.up_to;
-  std::vector<Event> missing = events_.replicable(0, false);
-  std::erase_if(missing, [&](const Event& event) {
+  EventLog::Filter filter;
+  filter.only = [&](const Event& event) {
     const auto found = up_to.find(event.process);
-    return found != up_to.end() && event.number <= found->second;
-  });
+    return found == up_to.end() || event.number > found->second;
+  };
+  std::vector<Event> missing;
+  for (Event& event : events_.list(filter)) missing.push_back(std::move(event));
   keep_newest(missing);
   if (!missing.empty())
     peers_.send(to, ReplicatedEvents{std::move(missing), {}, false, is_audit_log_});
