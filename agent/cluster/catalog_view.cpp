@@ -214,11 +214,14 @@ void Desired::update_resource(const CatalogEntry& entry) {
 
 void Desired::update_history(const election::Catalog& catalog) {
   history_types_.clear();
+  auto known = std::exchange(type_of_revision_, {});
   for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
+    if (type_of_revision_.insert(known.extract(entry.value)).inserted) continue;
     std::string error;
     const auto revision = decode_record<Revision>(entry.value, error);
-    if (revision) history_types_.insert(revision->resource.type_digest);
+    if (revision) type_of_revision_[entry.value] = revision->resource.type_digest;
   }
+  for (const auto& [bytes, type] : type_of_revision_) history_types_.insert(type);
 }
 
 std::vector<election::CatalogChange> Desired::settlement_changes(const ResourceName& name) const {

@@ -162,6 +162,7 @@ class Desired {
   std::map<InstanceName, std::string> stopped_instances_;
   std::map<ResourceName, std::map<RoleKey, Outputs>> outputs_;
   std::set<std::string> history_types_;
+  std::map<std::string, std::string> type_of_revision_;  // By its bytes, so it is decoded once.
   std::vector<std::string> errors_;
   std::set<ResourceName> unreadable_;
   std::optional<Recovered> recovered_;
