@@ -55,6 +55,9 @@ std::string run_text(const std::string& text, const std::string& file) {
 // names that holder, and replaces it with `mv`. Claims are removed only after the lock has changed,
 // so a run that gets a freed claim notices. A run that was killed with a claim is succeeded like a
 // holder.
+//
+// Clients wait for the first scripts of a former standby, so these create the lock without starting
+// a process. Another run may find that file empty and claim it, and the creator then gives up.
 constexpr std::string_view lock_part = R"sh(mine=$lock.new.$$
 name_in() {
   name=
@@ -84,15 +87,23 @@ take_lock() {
   done
   return 1
 }
+created=
+if [ -e /run/cierzo/standby ] && (set -C && echo "$$ $CIERZO_RUN" >"$lock") 2>/dev/null; then
+  if [ -e "$lock.after.." ] || ! name_in "$lock" || [ "${name%% *}" != $$ ]; then
+    echo "another script has started at the same time"
+    exit 1
+  fi
+  created=yes
+fi
 [ ! -e "$mine" ] || rm -f "$mine"
-if ! error=$({ echo "$$ $CIERZO_RUN" >"$mine"; } 2>&1); then
+if [ -z "$created" ] && ! error=$({ echo "$$ $CIERZO_RUN" >"$mine"; } 2>&1); then
   echo "cannot write $lock: $error"
   rm -f "$mine"
   exit 1
 fi
 waited=no
 tries=0
-until take_lock; do
+until [ -n "$created" ] || take_lock; do
   if lives; then
     [ $waited = yes ] || echo "waiting for an earlier script of this role to finish"
     waited=yes
@@ -140,10 +151,14 @@ constexpr std::string_view scope_part = R"sh(if [ -d /run/systemd/system ]; then
   read -r up rest </proc/uptime
   scope=cierzo-${fact##*/}-$$-${up%.*}.scope
   tries=0
+  is_in_scope() {
+    while read -r line; do [ "${line##*/}" != "$scope" ] || return 0; done </proc/$$/cgroup
+    return 1
+  }
   busctl --quiet --timeout=5 call org.freedesktop.systemd1 /org/freedesktop/systemd1 \
     org.freedesktop.systemd1.Manager StartTransientUnit 'ssa(sv)a(sa(sv))' "$scope" fail \
     2 PIDs au 2 $PPID $$ CollectMode s inactive-or-failed 0 >/dev/null 2>&1 &&
-    until grep -qs "/$scope" /proc/$$/cgroup || [ $tries = 20 ]; do
+    until is_in_scope || [ $tries = 20 ]; do
       tries=$((tries + 1))
       sleep 0.1
     done
@@ -246,8 +261,9 @@ fi
 )sh";
 
 constexpr std::string_view hosts_part = R"sh(
-# Replaces a file atomically.
+# Replaces a file atomically, except in a standby, which runs no role yet and must be quick.
 put() {
+  [ -n "$taking_over" ] && [ ! -L "$1" ] && printf %s "$2" >"$1" && return
   [ ! -e "$1.cierzo" ] && [ ! -L "$1.cierzo" ] || rm -f "$1.cierzo" || return 1
   printf %s "$2" >"$1.cierzo" && mv -f "$1.cierzo" "$1"
 }
@@ -283,7 +299,7 @@ fi
 
 // The takeover then finds its programs in the guest's page cache.
 constexpr std::string_view standby_done_part = R"sh(mkdir -p -m 700 /run/cierzo/outputs
-for program in busctl dd ip od sleep tail; do $program --help; done >/dev/null 2>&1
+for program in busctl ip od sleep tail; do $program --help; done >/dev/null 2>&1
 sync
 echo "$cierzo_boot" >/run/cierzo/standby
 )sh";
@@ -353,9 +369,9 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
   if (run.kind == ScriptKind::start) text += require_volumes_part(volumes);
   text += lock_part;
   // Only root reads it: attributes may be secrets.
-  text += "(umask 077; printf %s " + shell_quote(run.input.json) +
-          " >/run/cierzo/resource.json.new) &&\n"
-          "  mv -f /run/cierzo/resource.json.new /run/cierzo/resource.json || exit 1\n";
+  text += "(umask 077; file=/run/cierzo/resource.json new=\n[ ! -e $file ] || new=.new\n";
+  text += "printf %s " + shell_quote(run.input.json) +
+          " >$file$new && { [ -z \"$new\" ] || mv -f $file$new $file; }) || exit 1\n";
   if (has_member) {
     const std::string record = run.member.name.value + "." + run.member.role.value;
     text += "role=" + shell_quote(run.role.value) + " name=" + shell_quote(record) +

@@ -63,6 +63,13 @@ is_new() {
   ! is_ext4 && [ "$(mebibytes 0 16 | sha256sum)" = \
     "080acf35a507ac9849cfcba47dc2ad83e01b75663a516279c8b9d243b719643e  -" ]
 }
+# A quicker test for a takeover. It sets $blocks if the boot sector has no mark, and the superblock
+# has the magic number of ext4 and the time of a mount.
+was_in_use() {
+  set -- $(od -An -v -tu4 -N1084 "$device")
+  [ $# = 271 ] && [ "$1" = 0 ] && [ $((${271} % 65536)) = $((0xef53)) ] && [ "${268}" != 0 ] &&
+    blocks=${258}
+}
 mark() {
   printf '%s\0' "$1" | dd of="$device" bs=512 seek=$(($2 * 2048)) conv=sync,notrunc,fsync \
     2>/dev/null || volume_fails "cannot write to $device"
@@ -131,25 +138,28 @@ mount_volume() {
   [ -z "$taking_over" ] || await_volume "$@"
   locate "$@"
   read -r sectors <"/sys/block/${device##*/}/size"
-  size=$((sectors / 2048 - 1))
+  size=$((sectors / 2048 - 1)) blocks=
   if ! is_mounted; then
     [ -d "$directory" ] || mkdir -p "$directory" || volume_fails "cannot create $directory"
     is_mounted cierzo-standby || stop_users
-    if is_new; then
+    if ! { [ -n "$taking_over" ] && was_in_use; } && is_new; then
       ! is_mounted cierzo-standby || umount -l "$directory"
       format
     fi
     error=$(mount -t ext4 -o noatime "$device" "$directory" 2>&1) ||
       volume_fails "$device is not empty and cannot be mounted; repair it with e2fsck: $error"
   fi
-  [ "$(od -An -tu4 -j1028 -N4 "$device")" -ge $((size * 256)) ] || grow "$device" "${size}M"
-  echo "$directory" >>/run/cierzo/volumes.new
+  [ "${blocks:-$(od -An -tu4 -j1028 -N4 "$device")}" -ge $((size * 256)) ] ||
+    grow "$device" "${size}M"
+  echo "$directory" >>$mount_list
   [ -z "$taking_over" ] || return 0
   [ -d /run/systemd/system ] && uuid=$(blkid -p -s UUID -o value "$device") || return 0
   fstab="${fstab}UUID=$uuid $directory ext4 $fstab_options 0 2
 "
 }
-: >/run/cierzo/volumes.new
+mount_list=/run/cierzo/volumes
+[ -n "$taking_over" ] || mount_list=$mount_list.new
+: >$mount_list
 )sh";
 
 // A service may get the address before the volume is mounted, so the mount point is covered with a
@@ -170,10 +180,12 @@ expect_volume() {
 )sh";
 
 constexpr std::string_view mounted_part =
-    R"sh(mv -f /run/cierzo/volumes.new /run/cierzo/volumes || exit 1
+    R"sh([ -n "$taking_over" ] || mv -f $mount_list /run/cierzo/volumes || exit 1
 if [ -s /run/cierzo/stopped-units ]; then
-  systemctl start --no-block $(cat /run/cierzo/stopped-units)
-  rm /run/cierzo/stopped-units
+  set --
+  while read -r unit; do set -- "$@" "$unit"; done </run/cierzo/stopped-units
+  systemctl start --no-block "$@"
+  : >/run/cierzo/stopped-units
 fi
 )sh";
 

@@ -265,6 +265,18 @@ TEST_P(Sandbox, a_second_run_waits_for_the_first_and_finds_the_work_done) {
   EXPECT_EQ(read("tries"), "x\nx\n");
 }
 
+TEST_P(Sandbox, the_quick_lock_of_a_former_standby_excludes_other_runs) {
+  fs::create_directories(directory_ / "run/cierzo");
+  write("run/cierzo/standby", "boot-1\n");
+  const std::string script = role_script(start("sleep 1; echo ran >>/run/count", "d1"));
+  write("first", script);
+  EXPECT_EQ(run_beside_first(script), 0) << printed_;
+  fs::remove(directory_ / "run/cierzo/server.lock");
+  write("run/cierzo/server.lock.after..", "999999992 r2\n");
+  EXPECT_EQ(run(script), 1) << printed_;
+  EXPECT_EQ(read("run/count"), "ran\n");
+}
+
 TEST_P(Sandbox, a_second_run_does_the_work_where_the_first_failed) {
   const std::string tries = (directory_ / "tries").string();
   const auto script = role_script(start("echo x >>" + tries + "; sleep 0.5; [ -e " +
