@@ -72,6 +72,8 @@ foreach(program agentd agentctl cierzo-guard)
   target_compile_options(${program} PRIVATE ${cierzo_light_optimization} ${cierzo_hardening})
   # The programs run as root and agentd listens on the network, so resolve all symbols at startup.
   target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now,-z,noexecstack)
+  # Unused code and relocation records share resident pages with what is used.
+  target_link_options(${program} PRIVATE -Wl,--gc-sections,-z,pack-relative-relocs)
 endforeach()
 
 add_subdirectory(package)

@@ -1,5 +1,6 @@
 #include "agent/daemon.hpp"
 
+#include <malloc.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -152,6 +153,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     agent_.start();
     systemd::notify("READY=1");
     if (const auto every = systemd::watchdog_every()) feed_watchdog(*every);
+    trim_heap();
   }
   void stop() {
     systemd::notify("STOPPING=1");
@@ -169,6 +171,12 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   void feed_watchdog(Duration every) {
     systemd::notify("WATCHDOG=1");
     executor_.after(every, [this, every] { feed_watchdog(every); });
+  }
+
+  // By itself, glibc returns only the free end of each arena to the kernel.
+  void trim_heap() {
+    ::malloc_trim(0);
+    executor_.after(std::chrono::seconds(20), [this] { trim_heap(); });
   }
 
   void stop_after_store_failure(const std::string& reason) {
