@@ -43,6 +43,7 @@ cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(usage_service usage DEPENDS metrics os proto runtime usage)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker worker/network worker/checks worker/jobs worker/standby worker/upgrade DEPENDS health os proto runtime storage)
+cierzo_library(tunnel tunnel DEPENDS net os LINKS OpenSSL::SSL)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/snapshots leader/upgrade
   DEPENDS autoscale cluster ec2 notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
@@ -53,7 +54,7 @@ cierzo_library(api api api/access api/console api/handlers api/jobs api/notify a
   DEPENDS leader links login metrics problems status ui usage_service worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http images libvirt net store telemetry
-  wireguard EXCEPT main.cpp SEPARATE daemon.cpp)
+  tunnel wireguard EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 

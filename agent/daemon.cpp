@@ -30,10 +30,10 @@
 #include "agent/store/event_store.hpp"
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
+#include "agent/tunnel/socket_tunnel.hpp"
 #include "agent/worker/backup/performer.hpp"
 #include "agent/worker/checks/socket_probe.hpp"
 #include "agent/worker/jobs/scrub_task.hpp"
-#include "agent/worker/socket_tunnel.hpp"
 #include "agent/worker/upgrade/programs.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
@@ -53,7 +53,8 @@ constexpr Duration removed_peer_linger = 1s;  // Lets a removed host learn of it
 constexpr unsigned exit_timeout_seconds = 10;
 // DNS lookups use the thread pool of the clouds, whose calls wait for the network too.
 constexpr const char* name_lookup_strand = "cloud name lookup";
-constexpr Duration name_lookup_timeout = 800ms;  // Leaves time to answer an AddressTest.
+constexpr Duration name_lookup_timeout = 800ms;     // Leaves time to answer an AddressTest.
+constexpr Duration migration_lookup_timeout = 20s;  // Outlasts a name server that is down.
 
 // It has no peers, because Agent::start() sets the members.
 TransportConfig transport_config(const Config& config) {
@@ -88,11 +89,6 @@ LibvirtConfig provider_config(const Config& config) {
   return made;
 }
 
-SocketTunnelConfig tunnel_config(const Config& config) {
-  return {provider_config(config).migration_directory,
-          [uri = config.hypervisor] { return hypervisor_socket(uri); }};
-}
-
 CloudKey make_ssh_key_pair() {
   SshKey key = make_ssh_key();
   return {std::move(key.private_key), std::move(key.public_key)};
@@ -109,7 +105,7 @@ std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot)
   return std::make_unique<NoGuard>();
 }
 
-class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCarrier {
+class Daemon final : private PeerNetwork, private AgentProcess {
  public:
   // Locks the state directory, binds the sockets and connects to the hypervisor.
   Daemon(asio::io_context& io, const Config& config)
@@ -133,7 +129,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         hooks_(executor_, hook_directory(config.hooks)),
         agent_(config, boot_, dependencies(config)),
         transport_config_(transport_config(config)),
-        tunnel_(io, tunnel_config(config), *this, log_),
+        tunnel_(tunnel_config(config), log_),
         backups_(*drivers_->backup, config.state + "/backup"),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
@@ -255,13 +251,9 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   Duration discover_links(HostId host) override { return transport_->discover_links(host); }
   void test_address(HostId host, const std::string& address,
                     std::function<void(bool)> done) override {
-    if (!has_dns_name(address)) return transport_->test_address(host, address, std::move(done));
-    offload<std::string>(
-        executor_, name_lookup_strand, name_lookup_timeout,
-        [address] { return resolve_address(address); },
-        [this, host, done](const std::optional<std::string>& resolved) {
-          transport_->test_address(host, resolved.value_or(""), done);
-        });
+    resolve(address, name_lookup_timeout, [this, host, done](const std::string& resolved) {
+      transport_->test_address(host, resolved, done);
+    });
   }
 
   // The connection to a removed host stays open briefly. That to a replaced host does not.
@@ -272,20 +264,19 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
                        !stay_connected(members, transport_config_.self, member.id)});
     }
     std::vector<Peer> with_removed = peers;
-    for (const Peer& peer : peers_)
-      if (!members.is_member(peer.id)) with_removed.push_back(peer);
+    for (const Peer& peer : peers_) {
+      const election::Member* member = members.find(peer.id);
+      if (member == nullptr) with_removed.push_back(peer);
+      if (member == nullptr || (member->key != peer.public_key && member->key != peer.next_key))
+        tunnel_.disconnect(peer.id);
+    }
     peers_ = std::move(peers);
     transport_->set_peers(std::move(with_removed));
     executor_.after(removed_peer_linger, [this] { transport_->set_peers(peers_); });
   }
 
   Transport::Events transport_events() {
-    return {[this](HostId from, PeerMessage message) {
-              if (auto* part = std::get_if<TunnelPart>(&message)) {
-                return tunnel_.received(from, std::move(*part));
-              }
-              agent_.received(from, std::move(message));
-            },
+    return {[this](HostId from, PeerMessage message) { agent_.received(from, std::move(message)); },
             [this](HostId peer, bool up) {
               if (!up) agent_.connection_broken(peer);
             },
@@ -299,11 +290,36 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
             [this](HostId peer, const std::string& reason) { agent_.peer_refused(peer, reason); }};
   }
 
-  bool send_part(HostId to, const TunnelPart& part) override {
-    return transport_ && transport_->send(to, part);
+  SocketTunnelConfig tunnel_config(const Config& config) {
+    const LibvirtConfig provider = provider_config(config);
+    const std::string& address = provider.replication.address;  // It may name an interface.
+    return {provider.migration_directory,
+            [uri = config.hypervisor] { return hypervisor_socket(uri); },
+            has_dns_name(address) ? "" : address,
+            provider.replication.first_port,
+            provider.replication.last_port,
+            [this](HostId host, const std::function<void(std::string)>& found) {
+              resolve(transport_->data_address(host), migration_lookup_timeout,
+                      [found](const std::string& resolved) { found(without_port(resolved)); });
+            },
+            std::bind_front(&Daemon::addresses_of, this),
+            [this](std::function<void()> call) { asio::post(io_, std::move(call)); }};
   }
-  void set_tunnel_open(HostId other, bool is_open) override {
-    if (transport_) transport_->set_tunnel_open(other, is_open);
+
+  std::vector<std::string> addresses_of(HostId host) const {
+    std::vector<std::string> all;
+    if (const auto peer = std::ranges::find(peers_, host, &Peer::id); peer != peers_.end())
+      for (const std::string& address : peer->addresses) all.push_back(without_port(address));
+    return all;
+  }
+
+  // Replaces a DNS name in the address. The result is empty if that fails.
+  void resolve(const std::string& address, Duration timeout,
+               const std::function<void(const std::string&)>& done) {
+    if (!has_dns_name(address)) return done(address);
+    offload<std::string>(
+        executor_, name_lookup_strand, timeout, [address] { return resolve_address(address); },
+        [done](const std::optional<std::string>& resolved) { done(resolved.value_or("")); });
   }
 
   asio::io_context& io_;

@@ -351,8 +351,8 @@ const std::vector<Key>& keys() {
          if (const auto kib = f.memory_kib(0)) d.config.replication.scrub_rate = *kib * 1024;
        }},
       {"replication.ports", "7700-7899",
-       "The TCP ports on which this host receives replicated disks from other hosts. Each replica "
-       "takes one.",
+       "The TCP ports on which this host receives replicated disks and live migrations. Each "
+       "replica or migration takes one.",
        [](Draft& d, const Field& f) {
          ReplicationConfig& to = d.config.replication;
          if (const auto range = f.port_range()) std::tie(to.first_port, to.last_port) = *range;

@@ -26,8 +26,8 @@ class ConnectionLimiter {
   static constexpr std::size_t unauthenticated_max = 32;
   // An agent authenticates within a few round trips, or with its next Hello after a reconnect.
   static constexpr std::chrono::seconds authentication_timeout{15};
-  // Per host: the main connection, one for images, one for the migration tunnel, and one stale
-  // connection. Each redundant link adds two: its own and a stale one.
+  // Per host: the main connection, one for images, and a stale one of each.
+  // Each redundant link adds two: its own and a stale one.
   static constexpr std::size_t per_host_max = 4;
   // Rate-limited messages before a connection is dropped. It is not 1, because a new connection has
   // no allowance yet while an attacker floods with its host's key.

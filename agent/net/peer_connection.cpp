@@ -20,10 +20,6 @@ constexpr std::uint64_t malformed_in_a_row_max = 64;
 constexpr std::uint64_t unread_log_interval = 100'000;
 // Image chunks are requested one at a time, so more would be duplicates.
 constexpr int bulk_queued_max = 4;
-constexpr milliseconds tunnel_linger{1000};  // Time for the last data to be sent.
-// A ping waits behind megabytes of a VM's memory, and a reconnect loses data and fails the
-// migration. The tunnel therefore gets more time than the connections that carry heartbeats.
-constexpr milliseconds tunnel_link_timeout{10'000};
 constexpr milliseconds replaced_link_linger{1000};
 constexpr milliseconds bulk_idle_timeout{10'000};
 constexpr milliseconds held_message_lifetime{1000};
@@ -69,7 +65,7 @@ Duration PeerConnection::discover_links(Instant now) {
 
 // This is no failure, so it is neither logged nor reported.
 void PeerConnection::close_if_unused(Instant now) {
-  if (!peer_.on_demand || tunnel_ || now - used_at_ < shared_.config.idle_timeout) return;
+  if (!peer_.on_demand || now - used_at_ < shared_.config.idle_timeout) return;
   state_ = State::closed;
   status_.up = false;
   links_.clear();
@@ -107,7 +103,7 @@ PeerLinks PeerConnection::links() const {
 }
 
 bool PeerConnection::is_idle() const {
-  return owed_answers_.empty() && !replaced_ && !bulk_ && !tunnel_closed_at_ && held_.empty() &&
+  return owed_answers_.empty() && !replaced_ && !bulk_ && held_.empty() &&
          (state_ != State::active ||
           std::ranges::all_of(links_, [](const auto& link) { return link->is_idle(); }));
 }
@@ -156,15 +152,15 @@ std::uint32_t PeerConnection::data_link() const {
 }
 
 // The connection queues until it is established. Returns nothing if descriptors have run out.
-std::optional<PeerConnection::DataConnection> PeerConnection::connect_data(int queued_max,
-                                                                           Duration timeout) const {
+std::optional<PeerConnection::DataConnection> PeerConnection::connect_data() const {
   try {
     const std::uint32_t link = data_link();
     const std::string endpoint = endpoint_of(peer_.addresses[link]).value_or("");
     zmq::socket_t socket = sending_socket(shared_.context, endpoint, peer_.public_key,
-                                          {shared_.public_key, shared_.config.secret_key}, timeout);
+                                          {shared_.public_key, shared_.config.secret_key},
+                                          shared_.config.link_timeout);
     socket.set(zmq::sockopt::immediate, 0);
-    socket.set(zmq::sockopt::sndhwm, queued_max);
+    socket.set(zmq::sockopt::sndhwm, bulk_queued_max);
     socket.connect(endpoint);
     return DataConnection{std::move(socket), link};
   } catch (const zmq::error_t&) {
@@ -176,7 +172,7 @@ std::optional<PeerConnection::DataConnection> PeerConnection::connect_data(int q
 bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   note_use(now);
   if (!bulk_ || bulk_->link != data_link()) {
-    bulk_ = connect_data(bulk_queued_max, shared_.config.link_timeout);
+    bulk_ = connect_data();
   }
   if (!bulk_) return false;
   bulk_used_ = now;
@@ -184,22 +180,6 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   if (is_writable(bulk_->socket) && try_send(bulk_->socket, bytes)) return true;
   bulk_.reset();  // The peer does not read, or refused the connection (S7). Reconnect next time.
   return false;
-}
-
-void PeerConnection::set_tunnel_open(bool is, Instant now) {
-  if (is && tunnel_ && !tunnel_closed_at_) return;  // Already open for another VM.
-  rate_limit_ = is ? RateLimit::for_tunnel(now) : RateLimit::for_host(now);
-  tunnel_closed_at_.reset();
-  if (!is) {
-    tunnel_closed_at_ = now;
-    return shared_.request_tick();
-  }
-  // Without a connection, the migration times out.
-  tunnel_ = connect_data(queued_messages_max, tunnel_link_timeout);
-}
-
-bool PeerConnection::send_tunnel(const std::string& bytes) {
-  return tunnel_ && is_writable(tunnel_->socket) && try_send(tunnel_->socket, bytes);
 }
 
 // An oversized message is a bug that retries cannot fix, so it must not look like a slow peer. It
@@ -215,10 +195,6 @@ void PeerConnection::refuse_oversized(std::size_t bytes) {
 void PeerConnection::tick(Instant now) {
   if (now - replaced_at_ >= replaced_link_linger) replaced_.reset();
   if (bulk_ && now - bulk_used_ >= bulk_idle_timeout) bulk_.reset();
-  if (tunnel_closed_at_ && now - *tunnel_closed_at_ >= tunnel_linger) {
-    tunnel_closed_at_.reset();
-    tunnel_.reset();
-  }
   if (now - version_refused_at_ >= version_refusal_lasts) set_version_refusal({});
   close_if_unused(now);
   if (state_ == State::active) {

@@ -35,11 +35,8 @@ class PeerConnection {
   bool send(const PeerMessage& message, Instant now);
   // Sends over a separate, on-demand connection, so that send() does not wait behind bulk data.
   bool send_bulk(const std::string& bytes, Instant now);
-  // Sends in order over the migration tunnel's connection, while the tunnel is open. Returns false
-  // if the queue is full. Data in flight is lost if the connection breaks.
-  bool send_tunnel(const std::string& bytes);
-  // Opens or closes the migration tunnel. The peer has a much higher rate limit while it is open.
-  void set_tunnel_open(bool is, Instant now);
+  // Returns the link that images and live migrations take now.
+  [[nodiscard]] std::uint32_t data_link() const;
   // Sends Hello, detects timeouts and reconnects. Call it every tick_every, or every
   // tick_every_idle while is_idle().
   void tick(Instant now);
@@ -83,8 +80,7 @@ class PeerConnection {
   void update_links(Instant now);
   void update_status();
   void send_answers();
-  [[nodiscard]] std::uint32_t data_link() const;
-  [[nodiscard]] std::optional<DataConnection> connect_data(int queued_max, Duration timeout) const;
+  [[nodiscard]] std::optional<DataConnection> connect_data() const;
   void refuse_oversized(std::size_t bytes);
   void refuse_version(const Hello& hello, Instant now);
   void set_version_refusal(std::string reason);
@@ -105,8 +101,6 @@ class PeerConnection {
   std::set<std::uint32_t> owed_answers_;  // The links whose Hello is not answered yet.
   std::optional<DataConnection> bulk_;    // Empty unless used recently.
   Instant bulk_used_{};
-  std::optional<DataConnection> tunnel_;
-  std::optional<Instant> tunnel_closed_at_;
   std::string version_refusal_;  // Why the peer's protocol version is refused; empty: it is not.
   Instant version_refused_at_{};
   bool oversized_logged_ = false;

@@ -21,16 +21,11 @@ class RateLimit {
   static constexpr double mib = 1024.0 * 1024;
   static constexpr Rates of_host{1000, 4000, 32 * mib, 128 * mib};
   static constexpr Rates of_connection{200, 200, mib, 8 * mib};
-  // During a live migration: the capacity of a 10 Gbit/s link.
-  static constexpr Rates tunnel_rates{40'000, 40'000, 1250 * mib, 1250 * mib};
 
   // A host starts with a full bucket. A connection starts empty, so that reconnecting gains
   // nothing.
   [[nodiscard]] static RateLimit for_host(Instant now) {
     return {now, of_host, of_host.messages_burst, of_host.bytes_burst};
-  }
-  [[nodiscard]] static RateLimit for_tunnel(Instant now) {
-    return {now, tunnel_rates, tunnel_rates.messages_burst, tunnel_rates.bytes_burst};
   }
   [[nodiscard]] static RateLimit for_connection(Instant now) { return {now, of_connection, 0, 0}; }
 

@@ -92,7 +92,6 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void start(std::vector<Peer> peers);
   void stop();
   bool send(HostId to, const PeerMessage& message);
-  void set_tunnel_open(HostId other, bool is);
   void set_peers(std::vector<Peer> peers);
   void set_invited(std::set<std::string> public_keys);
   Duration discover_links(HostId host);
@@ -424,15 +423,9 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   }
   const auto link = peers_.find(to);
   if (link == peers_.end()) return false;
-  if (std::holds_alternative<TunnelPart>(message)) return link->second.send_tunnel(encode(message));
   const bool bulk = std::holds_alternative<ImageBytes>(message);
   return bulk ? link->second.send_bulk(encode(message), instant_now())
               : link->second.send(message, instant_now());
-}
-
-void Transport::Impl::set_tunnel_open(HostId other, bool is) {
-  const auto link = peers_.find(other);
-  if (link != peers_.end()) link->second.set_tunnel_open(is, instant_now());
 }
 
 void Transport::Impl::set_peers(std::vector<Peer> peers) {
@@ -507,7 +500,11 @@ Transport::Transport(boost::asio::io_context& io, TransportConfig config, Events
 Transport::~Transport() { impl_->stop(); }
 
 bool Transport::send(HostId to, const PeerMessage& message) { return impl_->send(to, message); }
-void Transport::set_tunnel_open(HostId other, bool is) { impl_->set_tunnel_open(other, is); }
+std::string Transport::data_address(HostId host) const {
+  const auto found = impl_->peers().find(host);
+  if (found == impl_->peers().end()) return {};
+  return found->second.peer().addresses.at(found->second.data_link());
+}
 void Transport::set_peers(std::vector<Peer> peers) { impl_->set_peers(std::move(peers)); }
 void Transport::set_invited(std::set<std::string> public_keys) {
   impl_->set_invited(std::move(public_keys));

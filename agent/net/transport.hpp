@@ -4,8 +4,8 @@
 // is one-way, so there are no routing IDs to spoof (PITFALLS.md R1-R3). The sender's key is looked
 // up for every message, so removing a key takes effect at once, even on open connections (S5).
 //
-// Images (ImageBytes) and live migrations (TunnelPart) use separate connections to the same socket,
-// so heartbeats do not wait behind them.
+// Images (ImageBytes) use a separate connection to the same socket, so heartbeats do not wait
+// behind them.
 //
 // Delivery is unordered across reconnections and links. It is at most once, unless a link delays a
 // copy for very long (agent/links/redundancy.hpp). Nothing is queued for a
@@ -121,9 +121,9 @@ class Transport {
   // once per peer. A message to this host is delivered through the loop.
   bool send(HostId to, const PeerMessage& message);
 
-  // Opens or closes the migration tunnel to a host. TunnelParts are sent only while it is open, and
-  // the host's rate limit is raised meanwhile.
-  void set_tunnel_open(HostId other, bool is);
+  // Returns the address of a peer on `data_link`, or on another link while that is down. It is
+  // empty for an unknown host.
+  [[nodiscard]] std::string data_address(HostId host) const;
 
   // Replaces the list of peers. Links that keep their address are not disturbed. If the list has
   // this host, no more links are used than it has addresses.

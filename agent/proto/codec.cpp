@@ -10,8 +10,6 @@
 
 namespace cierzo::codec {
 
-static_assert(has_same_order(TunnelEndpoint::disks, wire::TunnelEndpoint_MAX, 0));
-
 void describe(Table<Hello>& table) {
   table.add("version", &Hello::version);
   table.add("software", &Hello::software);
@@ -110,11 +108,17 @@ void describe(Table<ExpectVm>& table) {
   table.add("replica", &ExpectVm::replica);
 }
 
+void describe(Table<TunnelTicket>& table) {
+  table.add("port", &TunnelTicket::port);
+  table.add("key", &TunnelTicket::key);
+}
+
 void describe(Table<VmExpected>& table) {
   table.add("id", &VmExpected::id, required);
   table.add("instance", &VmExpected::instance, required);
   table.add("error", &VmExpected::error);
   table.add("there", &VmExpected::there);
+  table.add("ticket", &VmExpected::ticket);
 }
 
 void describe(Table<Event>& table) {
@@ -137,17 +141,6 @@ void describe(Table<ReplicatedEvents>& table) {
   table.add("known", &ReplicatedEvents::known);
   table.add("asks", &ReplicatedEvents::asks);
   table.add("audit", &ReplicatedEvents::audit);
-}
-
-void describe(Table<TunnelPart>& table) {
-  table.add("stream", &TunnelPart::stream);
-  table.add("instance", &TunnelPart::instance);
-  table.add("endpoint", &TunnelPart::endpoint);
-  table.add("offset", &TunnelPart::offset);
-  table.add("bytes", &TunnelPart::bytes, at_most(tunnel_bytes_max));
-  table.add("taken", &TunnelPart::taken);
-  table.add("end", &TunnelPart::end);
-  table.add("broken", &TunnelPart::broken);
 }
 
 void describe(Table<JobMessage>& table) { table.add("bytes", &JobMessage::bytes); }

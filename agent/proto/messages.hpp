@@ -131,12 +131,18 @@ struct ExpectVm {
   std::uint64_t disk_bytes = 0;
   std::uint64_t replica = 0;  // MigrateVm::replica
 };
+// What the source of a live migration needs to connect to the target (agent/tunnel).
+struct TunnelTicket {
+  std::uint16_t port = 0;  // The target's TCP port.
+  std::string key{};       // A secret, which is valid for this migration only.
+};
 // The response to ExpectVm. `there` comes from Migration::expect() and goes to migrate().
 struct VmExpected {
   Stamp id;
   InstanceName instance;
   std::string error;  // Empty if the target is ready.
   std::string there;
+  TunnelTicket ticket{};
 };
 
 // Voter to voter: replicates events for future leaders, on a best-effort basis
@@ -147,23 +153,6 @@ struct ReplicatedEvents {
   bool asks = false;
   bool audit = false;  // They belong to the audit log.
 };
-
-// A segment of the migration tunnel (socket_tunnel.hpp): data from one end of a stream, and an
-// acknowledgment of the other end's data. It uses a separate connection.
-enum class TunnelEndpoint { hypervisor, memory, disks };  // See MigrationSockets.
-struct TunnelPart {
-  std::uint64_t stream = 0;  // A random ID of the stream.
-  // Only the first segment from the source host has the instance and the endpoint.
-  InstanceName instance{};
-  TunnelEndpoint endpoint{};
-  std::uint64_t offset = 0;  // The position of `bytes` in the stream. A gap ends the stream.
-  std::string bytes;
-  std::uint64_t taken = 0;
-  bool end = false;     // Nothing follows these bytes.
-  bool broken = false;  // The stream has failed in both directions.
-};
-// The limit for one TunnelPart, which takes 5 ms at 100 Mbit/s.
-inline constexpr std::size_t tunnel_bytes_max = 64 * 1024;
 
 // Asks a host for its usage figures (agent/usage/service.hpp).
 struct UsageQuestion {
@@ -185,7 +174,6 @@ struct JobMessage {
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
-                 TunnelPart, JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion,
-                 UsageAnswer>;
+                 JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer>;
 
 }  // namespace cierzo

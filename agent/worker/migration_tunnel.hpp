@@ -6,12 +6,15 @@
 #pragma once
 #include <functional>
 
+#include "agent/proto/messages.hpp"
 #include "resources/providers/migration.hpp"
 
 namespace cierzo {
 
 class MigrationTunnel {
  public:
+  using Opened = std::function<void(Outcome, MigrationSockets)>;
+
   MigrationTunnel() = default;
   MigrationTunnel(const MigrationTunnel&) = delete;
   MigrationTunnel& operator=(const MigrationTunnel&) = delete;
@@ -19,10 +22,12 @@ class MigrationTunnel {
 
   // On the source: creates local sockets that lead to the destination. `opened` is called exactly
   // once, possibly before this returns, unless close() comes first.
-  virtual void open(HostId to, const InstanceName& instance,
-                    std::function<void(Outcome, MigrationSockets)> opened) = 0;
-  // On the destination: accepts connections from that host for this instance only.
-  virtual void admit(HostId from, const InstanceName& instance) = 0;
+  virtual void open(HostId to, const InstanceName& instance, const TunnelTicket& ticket,
+                    Opened opened) = 0;
+  // On the destination: accepts connections for this instance from the holder of `ticket`, which
+  // this call sets. Only that host may get it.
+  [[nodiscard]] virtual Outcome admit(HostId from, const InstanceName& instance,
+                                      TunnelTicket& ticket) = 0;
   // On either host: closes the tunnel and its connections, if there is one.
   virtual void close(const InstanceName& instance) = 0;
 };

@@ -113,11 +113,12 @@ void Migrator::received(HostId from, const VmExpected& answer) {
     return end(answer.instance, {FailureKind::other,
                                  move.order.to_name + " rejected the migration: " + answer.error});
   }
-  open(answer.instance, answer.there);
+  open(answer.instance, answer.ticket, answer.there);
 }
 
-void Migrator::open(const InstanceName& name, const std::string& there) {
-  tunnel_->open(outgoing_.at(name).order.to, name,
+void Migrator::open(const InstanceName& name, const TunnelTicket& ticket,
+                    const std::string& there) {
+  tunnel_->open(outgoing_.at(name).order.to, name, ticket,
                 while_current(name, [this, name, there](const Outcome& outcome,
                                                         const MigrationSockets& sockets) {
                   if (!outcome.ok()) return end(name, outcome);
@@ -273,9 +274,10 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
       lifetime_.bind([this, from, id = wanted.id, name, there](const Outcome& outcome) {
         if (!outcome.ok()) return answer(from, {id, name, outcome.text, {}});
         admitted_[name] = false;
-        tunnel_->admit(from, name);
+        TunnelTicket ticket;
+        const Outcome admission = tunnel_->admit(from, name, ticket);
         owner_.arrival_expected(name);
-        answer(from, {id, name, {}, *there});
+        answer(from, {id, name, admission.text, *there, ticket});
       }));
 }
 

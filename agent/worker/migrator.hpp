@@ -94,7 +94,7 @@ class Migrator {
     std::optional<VmExpected> answer{};  // Empty while the disk is being created.
   };
   void ask(const InstanceName& name, std::uint64_t disk_bytes);
-  void open(const InstanceName& name, const std::string& there);
+  void open(const InstanceName& name, const TunnelTicket& ticket, const std::string& there);
   void migrate(const InstanceName& name, const MigrationSockets& sockets, const std::string& there);
   void watch(const InstanceName& name);
   void supervise(const InstanceName& name);

@@ -1,6 +1,7 @@
 find_package(OpenSSL REQUIRED)
 cierzo_test(proto_test config proto store DEPENDS agent wire)
 cierzo_test(net_test net DEPENDS cluster net LINKS PkgConfig::ZMQ)
+cierzo_test(tunnel_test tunnel DEPENDS tunnel LINKS OpenSSL::SSL)
 cierzo_test(api_test api runtime telemetry DEPENDS agent fake_provider LINKS OpenSSL::SSL)
 cierzo_test(ctl_test ctl DEPENDS agent ctl_commands LINKS PkgConfig::ZMQ)
 cierzo_test(agent_test . cluster leader worker DEPENDS agent fake_provider LINKS PkgConfig::ZMQ)

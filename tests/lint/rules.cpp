@@ -86,6 +86,7 @@ const std::vector<Library>& libraries() {
       {"agent/net"},
       {"agent/worker", false, {"checks", "jobs", "network", "standby", "upgrade"}},
       {"agent/worker/backup"},
+      {"agent/tunnel"},
       {"agent/leader", false, {"backup", "controllers", "jobs", "snapshots", "upgrade"}},
       {"agent/telemetry"},
       {"agent/problems", true},
@@ -151,7 +152,8 @@ constexpr Gate gate_table[] = {
     {"curl/.*", "agent/notify/curl_sender\\.cpp|resources/providers/ec2/.*\\.cpp"},
     {"security/.*", "agent/login/pam\\.cpp"},
     {"openssl/.*",
-     "agent/login/certificate\\.cpp|resources/(common/(base64|digest)|providers/wireguard/"
+     "agent/(login/certificate|tunnel/tls_connection)\\.cpp|tests/agent/tunnel/.*|"
+     "resources/(common/(base64|digest)|providers/wireguard/"
      "keys)\\.cpp"},
     {"nlohmann/.*",
      "resources/(firmware/volume_writer|guest/qemu_agent_protocol|storage/local/qcow2_metadata)"

@@ -23,7 +23,7 @@ struct LibvirtConfig {
   // alone is not enough: under some hypervisors (PVM) it works, but no ordinary kernel boots.
   std::string virtualization = "auto";
   std::string pid_directory = "/run/libvirt/qemu";  // Where libvirt keeps NAME.pid.
-  // For the sockets of live migrations (agent/worker/socket_tunnel.hpp).
+  // For the sockets of live migrations (agent/tunnel/socket_tunnel.hpp).
   std::string migration_directory = "/run/libvirt/cierzo";
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
   ReplicationConfig replication{};

@@ -71,7 +71,7 @@ TEST(ConnectionLimiter, a_host_has_four_connections_and_the_newest_stay) {
   EXPECT_EQ(limiter.authenticated(10, one, start + 2s), std::nullopt) << "already authenticated";
   EXPECT_EQ(limiter.authenticated(12, one, start + 3s), std::nullopt) << "one may be for images";
   EXPECT_EQ(limiter.authenticated(13, one, start + 3s), std::nullopt)
-      << "one for the migration tunnel";
+      << "each may have a stale one";
   EXPECT_EQ(limiter.authenticated(14, one, start + 4s), 11) << "it was idle longest";
   EXPECT_EQ(limiter.authenticated(11, one, start + 5s), std::nullopt)
       << "a queued message of a dropped connection";
@@ -83,7 +83,7 @@ TEST(ConnectionLimiter, drops_the_flooding_connection_of_a_host_first) {
   for (int i = 0; i < 6; ++i) (void)limiter.accepted(10 + i, "192.0.2.1", start);
   EXPECT_EQ(limiter.authenticated(10, one, start), std::nullopt) << "the agent's main connection";
   EXPECT_EQ(limiter.authenticated(14, one, start), std::nullopt) << "the agent's image connection";
-  EXPECT_EQ(limiter.authenticated(15, one, start), std::nullopt) << "the agent's migration tunnel";
+  EXPECT_EQ(limiter.authenticated(15, one, start), std::nullopt) << "a stale connection";
   EXPECT_EQ(limiter.authenticated(11, one, start + 1s), std::nullopt);
   EXPECT_FALSE(limiter.unread(11));
   EXPECT_EQ(limiter.authenticated(12, one, start + 2s), 11);

@@ -60,7 +60,6 @@ struct Host {
         received.emplace_back(from, got->error);
       if (const auto* got = std::get_if<Report>(&message)) reports.emplace_back(from, got->host);
       if (const auto* got = std::get_if<ImageBytes>(&message)) part_offsets.push_back(got->offset);
-      if (const auto* got = std::get_if<TunnelPart>(&message)) passed.push_back(got->offset);
     };
     events.log = [this](const std::string& line) { logged.push_back(line); };
     events.refused = [this](HostId, const std::string& reason) { refusals.push_back(reason); };
@@ -83,7 +82,6 @@ struct Host {
   std::vector<std::pair<HostId, std::string>> received;
   std::vector<std::pair<HostId, HostId>> reports;
   std::vector<std::uint64_t> part_offsets;  // From ImageBytes.
-  std::vector<std::uint64_t> passed;        // From TunnelPart.
   std::vector<std::string> logged;
   std::vector<std::string> refusals;
   std::unique_ptr<Transport> transport;

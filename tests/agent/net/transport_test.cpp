@@ -110,55 +110,6 @@ TEST_F(TransportTest, image_chunks_use_a_separate_connection) {
   EXPECT_TRUE(eventually(io_, [&] { return second.has("beside"); }));
 }
 
-// The tunnel carries more than the normal rate limit, and each part must arrive once and in order.
-TEST_F(TransportTest, an_open_tunnel_raises_the_rate_limit) {
-  Host first(io_, one, keys_one_, {peer(two, keys_two_)});
-  Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
-  first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
-  ASSERT_TRUE(eventually(
-      io_, [&] { return first.up() && second.up(); }, 15s));
-  TunnelPart part;
-  part.bytes = std::string(tunnel_bytes_max, 'x');
-  EXPECT_FALSE(first.transport->send(two, part)) << "the tunnel is closed";
-  first.transport->set_tunnel_open(two, true);
-  second.transport->set_tunnel_open(one, true);
-  constexpr std::uint64_t parts = 3000;  // 188 MiB
-  ASSERT_TRUE(eventually(
-      io_,
-      [&] {
-        while (part.offset < parts && first.transport->send(two, part)) ++part.offset;
-        return second.passed.size() == parts;
-      },
-      60s))
-      << second.passed.size() << " of " << part.offset;
-  EXPECT_TRUE(std::is_sorted(second.passed.begin(), second.passed.end()));
-  EXPECT_TRUE(first.transport->send(two, result("beside")));
-  EXPECT_TRUE(eventually(io_, [&] { return second.has("beside"); }));
-  EXPECT_EQ(second.link().unread, 0U);
-  first.transport->set_tunnel_open(two, false);
-  EXPECT_TRUE(eventually(io_, [&] { return !first.transport->send(two, part); }));
-}
-
-TEST_F(TransportTest, a_tunnel_loses_nothing_while_its_receiver_is_busy) {
-  Host first(io_, one, keys_one_, {peer(two, keys_two_)});
-  Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
-  first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
-  first.transport->set_tunnel_open(two, true);
-  second.transport->set_tunnel_open(one, true);
-  TunnelPart part;
-  part.bytes = std::string(tunnel_bytes_max, 'x');
-  for (int i = 0; i < 8; ++i) {
-    while (first.transport->send(two, part)) ++part.offset;
-    std::this_thread::sleep_for(300ms);  // The receiver reads nothing for one link timeout.
-    const std::size_t before = second.passed.size();
-    ASSERT_TRUE(eventually(io_, [&] { return second.passed.size() > before; }));
-  }
-  ASSERT_GT(part.offset, std::uint64_t{received_messages_max});
-  EXPECT_TRUE(eventually(io_, [&] { return second.passed.size() == part.offset; }))
-      << second.passed.size() << " of " << part.offset;
-  EXPECT_TRUE(std::ranges::is_sorted(second.passed));
-}
-
 TEST_F(TransportTest, a_removed_key_is_refused_at_once) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   zmq::socket_t socket = stranger(host, &keys_two_);
@@ -482,21 +433,11 @@ TEST_F(TwoLinks, every_message_arrives_once_while_either_link_fails) {
 }
 
 TEST_F(TwoLinks, a_migration_takes_its_own_link_or_another_while_that_is_down) {
-  TunnelPart part;
-  part.bytes = std::string(32 * 1024, 'x');
-  const auto is_carried_by = [&](const Cable& cable) {
-    const std::size_t bytes = cable.carried(), parts = second_.passed.size();
-    first_.transport->set_tunnel_open(two, true);
-    EXPECT_TRUE(first_.transport->send(two, part));
-    EXPECT_TRUE(eventually(io_, [&] { return second_.passed.size() > parts; }));
-    first_.transport->set_tunnel_open(two, false);
-    return cable.carried() - bytes >= part.bytes.size();
-  };
-  EXPECT_TRUE(is_carried_by(to_second_[1]));
+  EXPECT_EQ(first_.transport->data_address(two), to_second_[1].endpoint());
   to_first_[1].cut();
   to_second_[1].cut();
   ASSERT_TRUE(links_become({true, false}));
-  EXPECT_TRUE(is_carried_by(to_second_[0]));
+  EXPECT_EQ(first_.transport->data_address(two), to_second_[0].endpoint());
 }
 
 TEST_F(TwoLinks, a_change_of_one_address_does_not_disturb_the_other_link) {

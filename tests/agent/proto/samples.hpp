@@ -89,7 +89,6 @@ inline std::vector<PeerMessage> one_of_each() {
   add(ImageBytes{});
   add(ExpectVm{});
   add(VmExpected{});
-  add(TunnelPart{});
   add(JobMessage{});
   add(LinkReport{});
   add(AddressTest{});

@@ -381,9 +381,11 @@ TEST_F(WorkerTest, KeepsTheGracePeriodIfARepeatedRequestFails) {
 // Rule 24: an admitted host can reach this host's hypervisor, so the leader must announce it.
 TEST_F(WorkerTest, AdmitsAMigrationOnceAndOnlyIfAnnounced) {
   struct CountingTunnel : MigrationTunnel {
-    void open(HostId, const InstanceName&,
-              std::function<void(Outcome, MigrationSockets)>) override {}
-    void admit(HostId, const InstanceName&) override { ++admitted; }
+    void open(HostId, const InstanceName&, const TunnelTicket&, Opened) override {}
+    Outcome admit(HostId, const InstanceName&, TunnelTicket&) override {
+      ++admitted;
+      return {};
+    }
     void close(const InstanceName&) override {}
     int admitted = 0;
   } tunnel;

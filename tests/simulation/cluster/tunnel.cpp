@@ -9,8 +9,7 @@ class Ways::End : public MigrationTunnel {
  public:
   End(Ways& ways, HostId host) : ways_(ways), host_(host) {}
 
-  void open(HostId to, const InstanceName& who,
-            std::function<void(Outcome, MigrationSockets)> opened) override {
+  void open(HostId to, const InstanceName& who, const TunnelTicket&, Opened opened) override {
     if (!ways_.connected_(host_, to) || !ways_.admitted_.contains({to, host_, who})) {
       return opened({FailureKind::unreachable, "the target host refuses the tunnel"}, {});
     }
@@ -18,8 +17,9 @@ class Ways::End : public MigrationTunnel {
     ways_.open_[name] = {host_, to, who};
     opened({}, {name, name, name});
   }
-  void admit(HostId from, const InstanceName& who) override {
+  Outcome admit(HostId from, const InstanceName& who, TunnelTicket&) override {
     ways_.admitted_.insert({host_, from, who});
+    return {};
   }
   void close(const InstanceName& who) override {
     std::erase_if(ways_.open_, [&](const auto& way) {
