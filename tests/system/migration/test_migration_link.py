@@ -1,0 +1,153 @@
+"""Live migration over a link that is slow, watched by strangers, or closed by a firewall.
+
+The tests run in order, and the last one cuts the power of a host.
+"""
+
+import contextlib
+import re
+import socket
+import subprocess
+
+import pytest
+
+from harness import samples
+from harness.cluster import Cluster
+from harness.network import port, run
+from harness.replication import Instance
+from harness.writers import RecordWriter, recorder_images, recorder_manifest
+
+ADDRESS = "10.77.9.1"
+LINK_BYTES_PER_SECOND = 25_000_000
+BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
+MARKER = "in-the-memory-of-the-guest"
+# The link needs 0.7 s for this file, and a VM may pause for only 0.3 s.
+FILL = f"""mkdir /fill; mount -t tmpfs none /fill; cd /fill
+yes {MARKER} | head -c 1048576 >block; for i in $(seq 16); do cat block; done >file"""
+REWRITE = """touch /fill/busy
+while [ -e /fill/busy ]; do dd if=/fill/file of=/fill/file bs=256k conv=notrunc
+done >/dev/null 2>&1 </dev/null &"""
+# An idle emulated guest has arrived with a stale kernel stack. QEMU 7.2's emulator probably misses
+# writes through entries that stay in its TLB, and each switch between processes flushes that.
+SWITCH_PROCESSES = "while :; do sleep 0.01; done >/dev/null 2>&1 </dev/null &"
+ALL_PROTOCOLS = 3  # ETH_P_ALL
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    """Three hosts whose heartbeats share a slow link and its deep queue with the migrations."""
+    with Cluster(hosts=3, images=recorder_images()) as created:
+        for host in created.hosts:
+            run("tc", "qdisc", "add", "dev", port(host.number), "root", "tbf", "rate",
+                f"{LINK_BYTES_PER_SECOND}bps", "burst", "256k", "latency", "500ms")
+            # Like Debian's default, this algorithm fills the queue. Every kernel has it.
+            host.run("sysctl", "net.ipv4.tcp_congestion_control=reno")
+        created.start_agents()
+        created.wait_until_online()
+        yield created
+
+
+@pytest.fixture(scope="module")
+def vm(cluster):
+    """An instance with many local disks, each of which needs a connection."""
+    samples.apply(cluster, cluster.leader(), recorder_manifest(
+        "db", ADDRESS, stateful=True, disk="local", vm_mem="192 MiB",
+        volumes={f"data{number}": {"size": "32M"} for number in range(7)}))
+    created = Instance(cluster, "db-vm-1")
+    created.shell(FILL)
+    created.shell(SWITCH_PROCESSES)
+    return created
+
+
+@pytest.fixture
+def source(vm):
+    """The VM's host."""
+    return vm.primary()
+
+
+@pytest.fixture
+def target(cluster, source):
+    """The next host."""
+    return cluster.host(source.number % 3 + 1)
+
+
+@contextlib.contextmanager
+def migration(cluster, vm, target):
+    """Yields the process of `agentctl migrate`, which must succeed and leave the guest unharmed."""
+    boot, term = vm.shell(BOOT_ID), cluster.status()["leader"]["term"]
+    with RecordWriter(cluster, ADDRESS) as writer:
+        writer.wait_for_writes()
+        with subprocess.Popen(cluster.agentctl_command(
+                target, "migrate", vm.name, "--to", target.name, "--timeout", "3m")) as command:
+            yield command
+        assert command.returncode == 0 and vm.hosts() == [target]
+        assert writer.missing() == []
+        print(f"longest stall: {writer.longest_stall(0):.1f} s")
+    assert (vm.shell(BOOT_ID), cluster.status()["leader"]["term"]) == (boot, term)
+
+
+def open_port(host):
+    """Returns the port on which the host awaits a migration, or None."""
+    words = host.run("ss", "-Hltn", "sport >= :7700 and sport <= :7899").split()
+    return int(words[3].rpartition(":")[2]) if words else None
+
+
+def test_a_guest_that_dirties_memory_faster_than_the_link_still_moves(cluster, vm, source, target):
+    seen = {"Dirty rate": 0, "Auto converge throttle": 0}
+
+    def has_ended():
+        with contextlib.suppress(RuntimeError):  # The VM has left.
+            job = source.virsh("domjobinfo", vm.name)
+            for name, value in re.findall(rf"({'|'.join(seen)}): *(\d+)", job):
+                seen[name] = max(seen[name], int(value))
+        return command.poll() is not None
+
+    cluster.make_leader(target)  # The answers to its heartbeats wait behind the VM's data.
+    vm.shell(REWRITE)
+    with migration(cluster, vm, target) as command:
+        cluster.wait_until(has_ended, 200, "the migration has ended", poll=0.5)
+    vm.shell("rm /fill/busy")
+    print(seen)
+    assert seen["Auto converge throttle"] > 0  # How far QEMU goes depends on the guest's speed.
+
+
+def test_a_stranger_can_neither_read_nor_disturb_a_migration(cluster, vm, source, target):
+    cluster.make_leader(source)
+    captured = 0
+    with contextlib.ExitStack() as sockets, migration(cluster, vm, target) as command:
+        tap = sockets.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
+        tap.bind((port(target.number), ALL_PROTOCOLS))
+        tap.settimeout(0.1)
+        number = cluster.wait_until(lambda: open_port(target), 30, "the port is open", poll=0.01)
+        for greeting in [b"", b"QEVM\0\0\0\3", b"\x16\3\1\x20\0"] * 60:
+            stranger = socket.create_connection((target.address, number))
+            sockets.enter_context(stranger).sendall(greeting)
+        while command.poll() is None:
+            with contextlib.suppress(TimeoutError):
+                frame = tap.recv(1 << 17)
+                captured += len(frame)
+                assert MARKER.encode() not in frame and vm.name.encode() not in frame
+    assert captured > 16 << 20
+    assert not open_port(target)
+
+
+def test_a_port_that_a_firewall_blocks_is_named(cluster, vm, source, target):
+    run("nft", "add rule bridge cuts pair tcp dport 7700-7899 drop")
+    try:
+        errors = samples.expect_failure(cluster, source, "migrate", vm.name, "--to", target.name,
+                                        seconds=60).errors
+    finally:
+        cluster.switch.heal()
+    print(errors)
+    assert f"{target.address} port 7" in errors and "firewalls" in errors
+    assert vm.hosts() == [source]
+    cluster.wait_until(lambda: not open_port(target), 30, "the port is closed")
+
+
+def test_a_source_that_loses_power_leaves_nothing_on_the_target(cluster, vm, source, target):
+    source.virsh("migrate-setspeed", vm.name, "8")  # MiB/s, so that the cut comes first.
+    cluster.agentctl(source, "migrate", vm.name, "--to", target.name, "--no-wait")
+    cluster.wait_until(lambda: "Data processed" in source.virsh("domjobinfo", vm.name), 60,
+                       "the migration is sending")
+    source.power_cut()
+    cluster.wait_until(lambda: not vm.hosts() and not open_port(target), 30,
+                       "the target has neither a VM nor an open port")
