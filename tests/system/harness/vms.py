@@ -69,6 +69,20 @@ def has_run(pid):
     return ticks > TICKS_TO_ARRIVE
 
 
+def is_connected(pid):
+    """True if QEMU has a volume open, or has ever sent a frame. A standby does neither (rule 29)."""
+    taps = []
+    for number in os.listdir(f"/proc/{pid}/fd"):
+        path = os.readlink(f"/proc/{pid}/fd/{number}")
+        if "volumes/" in path:
+            return True
+        if path == "/dev/net/tun":
+            taps.append(pathlib.Path(f"/proc/{pid}/fdinfo/{number}").read_text("ascii").split()[-1])
+    lines = pathlib.Path(f"/proc/{pid}/net/dev").read_text("ascii").splitlines()[2:]
+    return any(name.strip() in taps and int(counters.split()[0]) > 0
+               for name, counters in (line.split(":") for line in lines))
+
+
 def arguments(pid):
     """Returns the command line of a process as a list."""
     return pathlib.Path("/proc", str(pid), "cmdline").read_bytes().decode().split("\0")
