@@ -24,8 +24,8 @@ std::string standby_conflict(const Instance& instance) {
              name + " a `mount`, or remove `standby`";
   }
   const bool has_external_disk = instance.external_disks.size() > (uses_pool(instance) ? 1U : 0U);
-  if (has_external_disk || instance.domain_template.find("<hostdev") != std::string::npos)
-    return "a standby would share the writable disks and host devices of `vm_domain` with the "
+  if (has_external_disk)
+    return "a standby would share the writable disks of `vm_domain` with the "
            "running VM; remove those, or remove `standby`";
   return {};
 }

@@ -70,6 +70,27 @@ std::string standby_xml(const std::string& whole, const Volumes& volumes) {
   return printed(domain);
 }
 
+std::string find_unisolated_device(const std::string& domain_template) {
+  const pugi::xml_document document = parse_xml(domain_template);
+  const xml_node domain = document.document_element(), devices = domain.child("devices");
+  for (const xml_node device : devices.children()) {
+    const std::string name = device.name(), type = value_of(device, "type");
+    if (name == "hostdev" || name == "shmem") return "<" + name + ">";
+    // The first interface is put on a bridge. A libvirt network may hand out host devices.
+    const bool stays_up = name == "interface" && device != devices.child("interface") &&
+                          type != "bridge" && type != "direct" && type != "ethernet";
+    if (stays_up || type == "tcp" || type == "udp" || type == "dev")
+      return "<" + name + " type='" + type + "'>";
+  }
+  for (const xml_node argument : domain.child("qemu:commandline").children("qemu:arg")) {
+    const std::string word = value_of(argument, "value");
+    for (const char* option : {"-net", "-netdev", "-nic", "-chardev", "-device"}) {
+      if (word.starts_with('-') && word.ends_with(option)) return "the QEMU option " + word;
+    }
+  }
+  return {};
+}
+
 std::vector<std::string> volume_devices(const std::string& whole, const Volumes& volumes) {
   const pugi::xml_document document = parse_xml(whole);
   std::vector<std::string> disks;

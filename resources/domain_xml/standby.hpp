@@ -11,6 +11,10 @@ namespace cierzo {
 // Returns the domain with all links down, and with free slots in place of its volumes.
 [[nodiscard]] std::string standby_xml(const std::string& whole, const Volumes& volumes);
 
+// Names a device of a domain template by which a standby could reach other systems although its
+// links are down, such as "<hostdev>". Returns an empty string if there is none.
+[[nodiscard]] std::string find_unisolated_device(const std::string& domain_template);
+
 // Returns the disks that standby_xml() has left out.
 [[nodiscard]] std::vector<std::string> volume_devices(const std::string& whole,
                                                       const Volumes& volumes);

@@ -2,8 +2,20 @@
 
 #include "resources/desired/expand.hpp"
 #include "resources/desired/standby_support.hpp"
+#include "resources/domain_xml/standby.hpp"
 
 namespace cierzo {
+namespace {
+
+std::string find_standby_error(const Instance& vm) {
+  const std::string device =
+      vm.domain_template.empty() ? "" : find_unisolated_device(vm.domain_template);
+  if (device.empty()) return standby_conflict(vm);
+  return "a standby must be isolated, but Cierzo cannot disconnect " + device +
+         " in `vm_domain`; remove that, or remove `standby`";
+}
+
+}  // namespace
 
 void check_standbys(const ResourceContext& context) {
   const Resource& resource = context.resource;
@@ -13,7 +25,7 @@ void check_standbys(const ResourceContext& context) {
   for (const auto& [name, role] : resource.roles) {
     if (!context.role_at.contains(name) || !(resource.standby || has_standby(role))) continue;
     for (const Instance* vm : vms_of_role(resource, name, all)) {
-      const std::string conflict = vm->standby ? standby_conflict(*vm) : "";
+      const std::string conflict = vm->standby ? find_standby_error(*vm) : "";
       if (conflict.empty()) continue;
       context.error(name, ".standby", conflict);
       break;

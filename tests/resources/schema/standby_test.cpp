@@ -1,6 +1,7 @@
 // The roles for which a manifest may have `standby: true`.
 #include <gtest/gtest.h>
 
+#include "resources/domain_xml/standby.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test {
@@ -33,6 +34,16 @@ TEST(StandbyAttribute, IsRefusedWhereNoStandbyCouldTakeOver) {
     EXPECT_NE(messages.find("m.yaml:4:5: generic.a.db.standby: "), messages.npos) << messages;
     EXPECT_NE(messages.find(expected), messages.npos) << messages;
   }
+}
+
+TEST(StandbyAttribute, NeedsDevicesThatCanBeDisconnected) {
+  const auto find_beside_first_interface = [](const std::string& device) {
+    return find_unisolated_device("<domain><devices><interface type='network'/>" + device +
+                                  "</devices></domain>");
+  };
+  EXPECT_EQ(find_beside_first_interface("<interface type='bridge'/><serial type='pty'/>"), "");
+  for (const std::string tag : {"<hostdev", "<interface type='hostdev'", "<serial type='tcp'"})
+    EXPECT_EQ(find_beside_first_interface(tag + "/>"), tag + ">");
 }
 
 }  // namespace
