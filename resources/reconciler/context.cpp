@@ -101,7 +101,8 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
   const bool urgent = replicate && replicate->step == Replicate::Step::detach;
   const bool is_shutdown = is_graceful_stop(work);
   const int in_progress = is_shutdown ? capacity->shutdowns : capacity->actions;
-  if (loads_host(work) && !urgent &&
+  const bool takes_over = std::holds_alternative<StartVm>(work) && !boots_guest(work);
+  if (loads_host(work) && !urgent && !takes_over &&
       in_progress >= (is_shutdown ? shutdowns_per_host_max : actions_per_host_max)) {
     return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
                                                std::to_string(in_progress) +

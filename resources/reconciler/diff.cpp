@@ -420,7 +420,9 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       "the old root disks, which are retained), " +
           how,
       on_new_root);
-  add("VMs to replace by their standbys, on new root disks (the old ones are retained), " + how,
+  add("VMs to replace by their standbys if possible, on new root disks (the old ones are "
+      "retained), " +
+          how,
       on_standby);
   add("Volumes to detach and retain", volumes_gone);
   add("VMs that keep their UEFI variables, so Secure Boot stays off until they enroll keys",

@@ -9,6 +9,7 @@
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
+#include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/storage/promotion.hpp"
@@ -507,7 +508,8 @@ Decision Redundancy::rebuild(const Subject& s) {
   }
   const bool is_recorded = record.host == vm.host && record.next_host == HostId{};
   if (!vm.primary.is_settled() || find_unrecorded_link(record.replication, vm) || !is_recorded ||
-      current_.has_dropped || !record.restore.empty() || record.abandoned) {
+      current_.has_dropped || !record.restore.empty() || record.abandoned ||
+      is_finishing_takeover(ctx_, s)) {
     return pause(ReasonCode::replica_sync, "preparing a replica");
   }
   const ReplicaPlacement there = place(s, vm.host);

@@ -90,6 +90,23 @@ Placement place_standby(Context& ctx, const Subject& s) {
   return best;
 }
 
+// True from the promotion or the takeover of any instance with a standby until it serves.
+bool is_any_taking_over(Context& ctx) {
+  for (std::size_t resource = 0; resource < ctx.cluster.desired.size(); ++resource) {
+    const std::vector<Instance>& instances = ctx.cluster.desired[resource].instances;
+    for (std::size_t which = 0; which < instances.size(); ++which) {
+      if (!instances[which].standby) continue;
+      const Subject s = ctx.subject(resource, which);
+      if (s.vm ? is_finishing_takeover(ctx, s)
+               : find_ready_standby(ctx, s) &&
+                     (ctx.index.in_flight(s.name) ||
+                      find_by(ctx.plan.actions, &Action::instance, s.name)))
+        return true;
+    }
+  }
+  return false;
+}
+
 // An object lasts for one plan.
 class StandbyProvisioning {
  public:
@@ -189,6 +206,8 @@ class StandbyProvisioning {
     if (ctx_.cluster.losing_quorum) return losing_quorum_text;
     // A rolling update waits for this standby.
     if (!restart_reason(ctx_.cluster, s.desired, s.instance, *s.vm).empty()) return {};
+    if (!is_any_taking_over_) is_any_taking_over_ = is_any_taking_over(ctx_);
+    if (*is_any_taking_over_) return "a takeover is in progress";
     return is_resource_starting(s.resource) ? "the resource is still starting" : "";
   }
 
@@ -231,6 +250,7 @@ class StandbyProvisioning {
   ImageDistribution& images_;
   std::map<HostId, std::uint64_t> memory_used_kib_;  // By the standbys that are kept.
   std::map<std::size_t, bool> starting_;             // By resource.
+  std::optional<bool> is_any_taking_over_;
 };
 
 }  // namespace
@@ -258,6 +278,8 @@ void plan_standbys(Context& ctx, ImageDistribution& images) {
 
 bool is_standby_coming(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (!may_restart_on_standby(ctx, s) || !why_no_standby(ctx, s).empty()) return false;
+  if (s.instance.stateful && ctx.record(s).replication.state != ReplicationState::in_sync)
+    return false;
   for (const auto& [host, standby] : ctx.index.standbys(s.name)) {
     if (!StateIndex::answers(*host)) continue;
     if (host->maintenance || standby->state == Standby::State::failed ||

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/desired/standby_support.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
@@ -110,6 +111,14 @@ void use_standby(const Context& ctx, const Subject& s, HostId on, StartVm& start
   if (!ready) return;
   start.standby = ready->standby->incarnation;
   reason += "; its standby takes over";
+}
+
+bool is_finishing_takeover(Context& ctx, const Subject& s) {
+  constexpr Duration head_start = std::chrono::seconds(5);
+  const bool is_finishing = s.instance.standby && (s.copies.lost || !s.copies.disks.empty()) &&
+                            ctx.cluster.now < s.vm->since + head_start && !is_ready(s);
+  if (is_finishing) ctx.requeue(s.vm->since + head_start);
+  return is_finishing;
 }
 
 Decision start_on_standby(Context& ctx, const Subject& s) {

@@ -33,6 +33,11 @@ namespace cierzo::reconciler {
 void use_standby(const Context& ctx, const Subject& s, HostId on, StartVm& start,
                  std::string& reason);
 
+// True for a few seconds while the VM that has replaced another one does not serve yet. Clients are
+// waiting, so work that can wait leaves the CPUs to it. It requeues for their end. Precondition:
+// the instance has a VM.
+[[nodiscard]] bool is_finishing_takeover(Context& ctx, const Subject& s);
+
 // Starts a stateless instance without a VM on its standby. Passes if none can take over.
 Decision start_on_standby(Context& ctx, const Subject& s);
 

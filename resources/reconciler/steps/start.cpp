@@ -180,7 +180,9 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   start.replaces = storage_traits(s.instance.disk).redundant && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
   start.replica = samples_for_start(ctx, s, disk);
-  if (s.instance.stateful) use_standby(ctx, s, disk.host, start, reason);
+  const bool has_lost_former_disk = s.copies.disks.size() == 1;
+  if (s.instance.stateful && (has_lost_former_disk || may_restart_on_standby(ctx, s)))
+    use_standby(ctx, s, disk.host, start, reason);
   return run_vm(ctx, s, disk.host, std::move(start), std::move(reason));
 }
 
