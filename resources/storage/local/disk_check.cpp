@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <sstream>
 
 #include "resources/common/digest.hpp"
@@ -153,6 +154,13 @@ std::string identity_line(const std::string& path) {
   return "\nleft " + identity.substr(0, identity.rfind('-')) + "\n";
 }
 
+// The text of the stamp file between a promotion and the first start.
+std::string checked_note(const VolumePaths& files) {
+  std::string text = "checked\n";
+  for (const auto& [volume, path] : files) text += file_identity(path) + "\n";
+  return text;
+}
+
 // A damaged bitmap keeps QEMU from opening the file, but costs no data.
 bool check_structure_without_bitmaps(const VolumePaths& files) {
   try {
@@ -218,8 +226,9 @@ DiskSample sample_disk(const std::string& path) {
 void check_disk(const Disks& disks, const StartVm& start) {
   const VolumePaths files = disks.files(start.instance.name, &start.instance.volumes);
   if (!start.existing_disk || start.new_disk || !path_exists(files.at(""))) return;
-  const bool is_quick = check_structure_without_bitmaps(files);
   const std::string stamp_file = disks.stamp_path(start.instance.name);
+  if (start.replica.empty() && file_text(stamp_file) == checked_note(files)) return;
+  const bool is_quick = check_structure_without_bitmaps(files);
   const Incarnation expected = parse_stamp(file_text(stamp_file));
   for (const auto& [volume, path] : files) {
     const std::string block = Qcow2File(path, O_RDONLY).read(stamp_offset, stamp_bytes);
@@ -236,6 +245,11 @@ void check_disk(const Disks& disks, const StartVm& start) {
       refuse(FailureKind::unfit, path + " lacks writes that its replica has");
     }
   }
+}
+
+// The note need not be durable, because its loss costs only the check.
+void note_checked(const Disks& disks, const InstanceName& name) {
+  std::ofstream(disks.stamp_path(name)) << checked_note(disks.files(name));
 }
 
 // The files come first, because a stamp that is newer than expected does no harm.

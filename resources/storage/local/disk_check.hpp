@@ -23,6 +23,9 @@ namespace cierzo {
 // stamp_disk(), or is behind StartVm::replica. It changes nothing but damaged bitmaps.
 void check_disk(const Disks& disks, const StartVm& start);
 
+// Spares the next check_disk() the structure of a promoted replica, which has just been checked.
+void note_checked(const Disks& disks, const InstanceName& name);
+
 // Writes a new stamp into each file of the disk, so that an older copy of a file can be recognized.
 // A disk that has changed since its VM stopped loses its bitmaps. (rule 25.12)
 void stamp_disk(const Disks& disks, const StartVm& start);

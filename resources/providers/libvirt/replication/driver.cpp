@@ -12,6 +12,7 @@
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/replication/link_sockets.hpp"
+#include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/nbd/digests.hpp"
 #include "resources/storage/replica/saved_blocks.hpp"
@@ -165,8 +166,9 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
         if (hypervisor_.find(name)) {
           refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         }
-        if (step.verify) replicas_.verify(name, step.generation);
-        return replicas_.promote(name, step.generation, step.incarnation);
+        const bool is_checked = step.verify && replicas_.verify(name, step.generation);
+        replicas_.promote(name, step.generation, step.incarnation);
+        if (is_checked) note_checked(disks_, name);
     }
   });
 }
