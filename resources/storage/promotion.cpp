@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/storage/disk_lineage.hpp"
 
 namespace cierzo {
 namespace {
@@ -189,7 +190,7 @@ bool may_be_last_copy(const ClusterState& cluster, const ReplicationRecord& reco
                       const Replica& replica, const std::string& disk_id) {
   const bool diverged = replica.generation / timeline_length < record.generation / timeline_length;
   return (replica.complete || replica.reverts) &&
-         (diverged || replica.disk_id != disk_id ||
+         (diverged || lineage_of(replica.disk_id) != lineage_of(disk_id) ||
           replica.generation < first_trusted_generation(cluster));
 }
 

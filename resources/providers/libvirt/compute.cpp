@@ -313,8 +313,10 @@ Outcome LibvirtCompute::start_standby(const StartStandby& start) {
     const Instance& instance = start.instance;
     wait_for_name(hypervisor_.link.get(), instance.name, steady_clock::now() + name_timeout);
     const Image image = storage_.of(instance.disk).image_to_start(instance);
-    const VmMetadata made =
-        standbys_.start(start, image, [&](const RootDisk& disk, const std::string& disk_id) {
+    std::uint64_t promised_bytes = 0;
+    const std::vector<Replica> replicas = replication_.replicas().list(promised_bytes);
+    const VmMetadata made = standbys_.start(
+        start, image, replicas, [&](const RootDisk& disk, const std::string& disk_id) {
           return prepare_domain({instance, start.incarnation}, image, disk, disk_id);
         });
     if (!test_driver_) ports_.connect(made);

@@ -15,6 +15,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -236,6 +237,10 @@ void Disks::clear_unfinished() const {
       remove(name);
     }
   }
+  const StandbyDisks standbys(*this);
+  for (const auto& [name, incarnation] : standbys.list()) {
+    if (!path_exists(standbys.disk_path(name))) standbys.remove(name);
+  }
   retention_.clear_unfinished();
   cleared_ = true;
 }
@@ -449,7 +454,9 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   const std::string sample = sample_of(image.path);
   if (path_exists(path) && !start.new_disk) {
     require_complete(name);
-    for (const auto& file : files(name)) remove_invalid_backup_bitmaps(file.second);
+    if (start.standby == Incarnation{}) {  // A takeover follows a promotion, which leaves none.
+      for (const auto& file : files(name)) remove_invalid_backup_bitmaps(file.second);
+    }
     commit_snapshots(path);
     rebase_onto_moved_image(name, image, sample);
   }
@@ -498,6 +505,9 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
       takes_over ? standbys.disk_path(name) : path + std::string(unfinished_suffix);
   if (takes_over && (!path_exists(made) || standbys.owner_of(name).samples[image.path] != sample))
     refuse("the disk of the standby is missing, or its image has changed");
+  // The copies of the lineage that its ID names would count as outdated ones of the new data.
+  if (takes_over && instance.stateful && !plan.keeps_volumes)
+    refuse("the standby was made for a disk that is no longer in use");
   if (!plan.superseded) clear_volumes(name);
   DiskOwner owner;
   owner.id = takes_over ? standbys.owner_of(name).id : new_disk_id();
@@ -508,6 +518,7 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   // The disk of another image takes the old one's place in the catalog's record, even if its first
   // start fails.
   const DiskOwner before = owner_of(name);
+  if (takes_over && plan.keeps_volumes) owner.id = continue_lineage(before.id, owner.id);
   owner.unused = !plan.keeps_volumes || before.unused;
   owner.last = owner.unused ? start.incarnation : before.last;
   if (plan.keeps_volumes) owner.volumes = before.volumes;

@@ -1,6 +1,8 @@
 #include "resources/storage/local/standby_disks.hpp"
 
 #include "resources/os/files.hpp"
+#include "resources/storage/disk_lineage.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 
 namespace cierzo {
 
@@ -26,7 +28,7 @@ std::map<InstanceName, Incarnation> StandbyDisks::list() const {
 }
 
 void StandbyDisks::create(
-    const StartStandby& start, const Image& image,
+    const StartStandby& start, const Image& image, const std::string& replica_id,
     const std::function<void(const RootDisk&, const std::string&)>& open) const {
   const InstanceName& name = start.instance.name;
   RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name)};
@@ -38,7 +40,7 @@ void StandbyDisks::create(
     disk.volumes.push_back({volume, disks_.volumes_path(name) + "/" + volume + ".qcow2", "qcow2"});
 
   DiskOwner owner;
-  owner.id = new_disk_id();
+  owner.id = continue_lineage(replica_id, new_disk_id());
   owner.samples[image.path] = sample_of(image.path);
   owner.last = start.incarnation;
   make_private_directory(directory({}));
@@ -47,6 +49,7 @@ void StandbyDisks::create(
   sync_directory(directory({}));
   create_qcow2(disk.path, &image, {}, "the disk of the standby");
   grow_disk(disk.path, start.instance.disk_bytes);
+  if (storage_traits(start.instance.disk).replicated) add_bitmap(disk.path, standby_bitmap);
   open(disk, name.value + "-" + owner.id);
   rename_file(disk.path, disk_path(name));
 }
@@ -59,6 +62,16 @@ void StandbyDisks::remove(const InstanceName& name) const {
     disks_.remove_vm_files(name);
   }
   remove_tree(directory(name));
+}
+
+void StandbyDisks::undo_takeover(const InstanceName& name, const std::string& disk_id) const {
+  if (disks_.disk_id(name) == disk_id) return;
+  const std::vector<RetainedDisk> retained = disks_.retention().list();
+  for (auto disk = retained.rbegin(); disk != retained.rend(); ++disk) {
+    if (disk->instance != name || !disk->partial || !disk->only_volumes.empty()) continue;
+    if (name.value + "-" + disks_.retention().owner(name, disk->id).id == disk_id)
+      return disks_.restore(name, {disk->id, {}});
+  }
 }
 
 }  // namespace cierzo

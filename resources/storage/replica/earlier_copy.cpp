@@ -8,6 +8,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/snapshots.hpp"
@@ -55,8 +56,9 @@ bool has_layout(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
     return layout.sizes.contains(file.first) &&
            virtual_size(file.second) <= layout.sizes.at(file.first);
   };
-  return copy.disk_id == layout.id && copy.files.size() == layout.sizes.size() &&
-         std::ranges::all_of(copy.files, fits) && backing_file(copy.files.at("")) == image.path;
+  return lineage_of(copy.disk_id) == lineage_of(layout.id) &&
+         copy.files.size() == layout.sizes.size() && std::ranges::all_of(copy.files, fits) &&
+         (copy.disk_id != layout.id || backing_file(copy.files.at("")) == image.path);
 }
 
 bool is_intact(const ReplicaDirectory& replica) {

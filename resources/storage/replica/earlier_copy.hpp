@@ -18,7 +18,8 @@ struct EarlierCopy {
   std::string disk_id;  // DiskLayout::id
 };
 
-// True when the copy has the disk's identity, image and volumes, and none of them is larger.
+// True when the copy has the disk's lineage and volumes, and none of them is larger. The image
+// must be the same too, unless a takeover has replaced the root disk.
 [[nodiscard]] bool has_layout(const EarlierCopy& copy, const DiskLayout& layout,
                               const Image& image);
 

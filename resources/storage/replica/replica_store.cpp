@@ -51,6 +51,19 @@ ReplicaMarker require_marker(const ReplicaDirectory& replica) {
   return *marker;
 }
 
+// Empties the root disk of a copy from before a takeover. The bitmap of the new root disk marks all
+// that it has beyond its image. The ID comes last, so that an interrupted call is repeated.
+void renew_root_disk(const InstanceName& name, const ReplicaDirectory& replica, const Image& image,
+                     std::uint64_t bytes, const DiskOwner& owner) {
+  const std::string made = replica.file("") + ".new";
+  create_qcow2(made, &image, bytes, "the replica");
+  sync_with_mode(made, 0600);
+  rename_file(made, replica.file(""));
+  remove_file(replica.changes_path(""));
+  sync_directory(replica.path);
+  write_owner(replica.owner_path(), name, owner);
+}
+
 }  // namespace
 
 std::uint64_t rounded_allocation(const VolumePaths& files) {
@@ -201,7 +214,9 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   }
   if (step.reuses_disk) {
     make_private_directory(replica.path);
-    write_owner(replica.owner_path(), name, make_owner(name, step, image));
+    DiskOwner owner = make_owner(name, step, image);
+    owner.id = disks_.owner_of(name).id;
+    write_owner(replica.owner_path(), name, owner);
     if (!demote_disk(disks_, name, step.reuses, replica, marker)) return false;
   } else {
     // After an interrupted demotion, the former disk has the same files.
@@ -212,6 +227,8 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   }
   sync_directory(root_);
   replica.reopen();
+  if (copy.disk_id != step.layout.id)
+    renew_root_disk(name, replica, image, step.layout.sizes.at(""), make_owner(name, step, image));
   // With the snapshot, each block that is sent takes new space.
   marker.reverts = !step.lacks_space;
   for (const auto& [volume, path] : replica.files()) {

@@ -123,6 +123,8 @@ void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
       if (takes_over && !next.volumes.empty()) {  // The application's data is on the volumes.
         next.data = old.data;
         next.number = old.number;
+        next.id = old.id;  // It stands for the lineage.
+        next.bitmaps = old.bitmaps;
         next.was_replica = old.was_replica;
       }
     }

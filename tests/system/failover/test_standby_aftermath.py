@@ -6,6 +6,7 @@ import pytest
 
 from harness import backups, samples, vms
 from harness.cluster import Cluster
+from harness.network import run
 from harness.standbys import WithStandby
 from harness.writers import recorder_images
 
@@ -50,3 +51,21 @@ def test_the_vm_can_be_backed_up_migrated_and_restarted(cluster, name, address, 
         assert writer.missing() == []
     db.agentctl("delete", name, "--yes")
     vms.wait_until_clean(cluster, name, [])
+
+
+def test_the_former_disk_needs_only_the_changes_after_a_rolling_update(cluster):
+    db = WithStandby(cluster, "rolling", "10.77.9.3").apply()
+    former, following = db.primary(), db.wait_for_standby().host
+    db.write_ballast(2)
+    with db.writer() as writer:
+        writer.wait_for_writes()
+        db.apply(vm_mem="160M")
+        assert db.primary() is following and writer.missing() == []
+    replica = db.wait_until_in_sync()
+    assert replica.host is former
+    assert f"{former.name} needs only the blocks that have changed" in str(
+        [event for event in cluster.events(cluster.leader()) if db.name in str(event)])
+    db.shell("test ! -e /data/ballast")
+    db.compare_copies()
+    run("qemu-img", "compare", "-U", str(db.disk_file().with_suffix(".volumes") / "store.qcow2"),
+        str(replica.directory / "volumes/store.qcow2"))

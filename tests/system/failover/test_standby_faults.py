@@ -55,6 +55,16 @@ def test_a_standby_that_hangs_unnoticed_gives_way_to_a_boot(cluster, db, writer)
     assert db.primary() is standby.host and db.boot_id() != standby.boot_id
 
 
+def test_a_failed_hot_plug_gives_way_to_a_boot_of_the_former_root_disk(cluster, db, writer):
+    standby = db.wait_for_standby()
+    db.shell("touch /data/former && sync")
+    obstacle = standby.host.directory / "obstacle.img"
+    obstacle.write_bytes(bytes(1 << 20))
+    standby.host.virsh("attach-disk", db.name, obstacle, "vdb")
+    cluster.boot(db.fail_over(writer))
+    db.shell("test -e /data/former")
+
+
 @pytest.mark.parametrize("moment", ["the root disk is exchanged", "the volume is attached"])
 def test_the_agent_dies_during_the_takeover(cluster, db, writer, moment):
     standby = db.wait_for_standby()

@@ -125,6 +125,17 @@ void begin_empty_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t genera
   disk.bitmaps[name] = {true};
 }
 
+void inherit_bitmaps(BlockNodes& nodes, const std::string& written) {
+  GraphDisk& root = nodes.disks.front();
+  for (const auto& [name, bitmap] : nodes.disks.back().bitmaps) {
+    if (generation_of_bitmap(name) == 0 || !value_or(root.bitmaps, written).is_valid) continue;
+    nodes.call("transaction",
+               {{"actions", Json::array({add_action(root.top, name, true),
+                                         merge_action(root.top, name, Json::array({written}))})}});
+  }
+  drop_bitmap(nodes, root, written);
+}
+
 void remove_bitmap(BlockNodes& nodes, std::uint64_t generation) {
   std::map<std::uint64_t, std::uint64_t> kept = find_valid_bitmaps(nodes);
   kept.erase(generation);

@@ -40,4 +40,8 @@ void remove_inconsistent_bitmaps(BlockNodes& nodes);
 void shrink_bitmap(BlockNodes& nodes, std::uint64_t generation,
                    const std::function<void()>& secure);
 
+// Gives the root disk of a standby the replicas' bitmaps that its volumes have, in place of the
+// bitmap `written`. They mark its differences from an empty root disk.
+void inherit_bitmaps(BlockNodes& nodes, const std::string& written);
+
 }  // namespace cierzo::libvirt

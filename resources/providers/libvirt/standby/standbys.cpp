@@ -7,7 +7,7 @@
 #include "resources/domain_xml/standby.hpp"
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
-#include "resources/providers/libvirt/replication/monitor.hpp"
+#include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -19,6 +19,16 @@ constexpr auto standby_end_poll = std::chrono::milliseconds(5);
 // These are in the directory of a standby's disk.
 constexpr const char *whole_xml_file = "/domain.xml", *addresses_file = "/addresses";
 
+// A failure costs only a comparison with the former disk.
+void continue_bitmaps(const DomainFound& domain, const RootDisk& disk) {
+  VolumePaths files{{"", disk.path}};
+  for (const VolumeDisk& volume : disk.volumes) files[volume.name] = volume.path;
+  (void)guarded([&] {
+    BlockNodes nodes(domain.handle.get(), files);
+    inherit_bitmaps(nodes, standby_bitmap);
+  });
+}
+
 }  // namespace
 
 std::optional<DomainFound> Standbys::find(const InstanceName& name) {
@@ -29,7 +39,7 @@ std::optional<DomainFound> Standbys::find(const InstanceName& name) {
 }
 
 VmMetadata Standbys::start(const StartStandby& start, const Image& image,
-                           const PrepareDomain& prepare) {
+                           const std::vector<Replica>& replicas, const PrepareDomain& prepare) {
   const Instance& instance = start.instance;
   const std::string directory = disks_.directory(instance.name);
   const auto boot = [&](const RootDisk& disk, const std::string& disk_id) {
@@ -42,8 +52,12 @@ VmMetadata Standbys::start(const StartStandby& start, const Image& image,
     if (!Domain(virDomainCreateXML(connection.get(), xml.c_str(), 0)))
       hypervisor_.refuse_last(connection, "starting the standby of " + instance.name.value);
   };
+  std::string replica_id;  // The newest is last.
+  for (const Replica& replica : replicas) {
+    if (replica.instance == instance.name) replica_id = replica.disk_id;
+  }
   remove(instance.name);
-  const Outcome outcome = guarded([&] { disks_.create(start, image, boot); });
+  const Outcome outcome = guarded([&] { disks_.create(start, image, replica_id, boot); });
   if (!outcome.ok()) remove(instance.name);
   require_ok(outcome);
   const auto made = find(instance.name);
@@ -116,9 +130,11 @@ void Standbys::convert(const StartVm& start) {
   metadata.resource = instance.resource;
   metadata.roles = instance.roles;
   metadata.on_isolation = instance.on_isolation;
-  metadata.new_disk = storage_.root_disk(start, image).fresh;
+  const RootDisk disk = storage_.root_disk(start, image);
+  metadata.new_disk = disk.fresh;
   hypervisor_.processes.kill_after(domain.name, hotplug_limit);
   connect(domain, whole);
+  if (storage_traits(instance.disk).replicated) continue_bitmaps(domain, disk);
   hypervisor_.write_metadata(domain, metadata);
   hypervisor_.processes.cancel_kill(domain.name);
   hypervisor_.processes.follow(domain.name, start.incarnation);
@@ -128,14 +144,18 @@ void Standbys::convert(const StartVm& start) {
 
 bool Standbys::take_over(const StartVm& start) {
   const InstanceName& name = start.instance.name;
-  if (start.standby != Incarnation{}) {
-    const Outcome outcome = guarded([&] { convert(start); });
-    if (outcome.ok()) return true;
-    const std::lock_guard lock(mutex_);
-    failures_.push_back(name.value +
-                        " is booted, because its standby could not take over: " + outcome.text);
+  if (start.standby == Incarnation{}) {
+    remove(name);
+    return false;
   }
+  const std::string former_disk = storage_.disk_id(name);
+  const Outcome outcome = guarded([&] { convert(start); });
+  if (outcome.ok()) return true;
   remove(name);
+  disks_.undo_takeover(name, former_disk);  // The standby's own root disk may be the cause.
+  const std::lock_guard lock(mutex_);
+  failures_.push_back(name.value +
+                      " is booted, because its standby could not take over: " + outcome.text);
   return false;
 }
 
@@ -163,6 +183,10 @@ void Standbys::fill(HostPoll& poll, const std::vector<DomainRow>& rows) {
     if (row.run != RunState::running) standby.error = "its VM does not run";
     if (!path_exists(disks_.disk_path(vm.instance)))
       standby.error = "its start or its takeover was interrupted";
+    const std::uint64_t used = allocated_size(disks_.disk_path(vm.instance));
+    poll.disks.promised_bytes += vm.disk_bytes - std::min(vm.disk_bytes, used);
+    if (poll.disks.space.total > 0 && used > poll.disks.space.free)
+      standby.error = "its disk takes more space than its host has left";
     poll.standby_vms[vm.instance] = vm;
   }
   for (auto& [name, standby] : found) {

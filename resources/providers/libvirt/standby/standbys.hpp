@@ -22,8 +22,10 @@ class Standbys {
   Standbys(Hypervisor& hypervisor, const Disks& disks, StorageDriver& storage)
       : hypervisor_(hypervisor), disks_(disks), storage_(storage) {}
 
-  // Boots a standby in place of any earlier one, and returns its metadata.
+  // Boots a standby in place of any earlier one, and returns its metadata. `replicas` are those of
+  // this host.
   [[nodiscard]] VmMetadata start(const StartStandby& start, const Image& image,
+                                 const std::vector<Replica>& replicas,
                                  const PrepareDomain& prepare);
   // Destroys the instance's standby and deletes its disk, unless it is newer than `up_to`.
   void remove(const InstanceName& name, const std::optional<Incarnation>& up_to = {});

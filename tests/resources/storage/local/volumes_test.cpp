@@ -77,7 +77,7 @@ class LocalTakeover : public LocalVolumes {
   Outcome create_standby(bool is_interrupted = false) {
     return guarded([&] {
       standbys().create({instance_, standby_}, disks_->find(instance_.image),
-                        [&](const RootDisk&, const std::string& id) {
+                        "db-data-1-0123456789abcdef", [&](const RootDisk&, const std::string& id) {
                           standby_id_ = id;
                           if (is_interrupted) refuse("the agent has died");
                         });
@@ -98,13 +98,28 @@ TEST_F(LocalTakeover, keeps_the_volumes_and_retains_the_old_root_disk) {
   EXPECT_TRUE(disks_->overlays().empty());
   boot_and_write(1);
   const auto before = disks_->overlays();
+  const std::string lineage = disks_->owner_of(name_).id.substr(0, 8);
   EXPECT_EQ(take_over(), "");
   standbys().remove(name_);
   restart_agent();
   EXPECT_TRUE(holds(1));
   EXPECT_EQ(disks_->overlays(), before);
-  EXPECT_EQ(disks_->disk_id(name_), standby_id_);
+  EXPECT_EQ(disks_->owner_of(name_).id, lineage + standby_id_.substr(standby_id_.size() - 8));
   EXPECT_TRUE(retained().at(0).partial);
+  EXPECT_TRUE(standby_id_.starts_with("db-data-1-01234567"));
+}
+
+TEST_F(LocalTakeover, can_be_undone) {
+  ASSERT_TRUE(create_standby().ok());
+  boot_and_write(1);
+  const auto before = disks_->overlays();
+  const std::string id = disks_->disk_id(name_);
+  ASSERT_EQ(take_over(), "");
+  standbys().undo_takeover(name_, id);
+  EXPECT_EQ(disks_->overlays(), before);
+  EXPECT_EQ(boot(), "");
+  EXPECT_EQ(disks_->disk_id(name_), id);
+  EXPECT_TRUE(holds(1));
 }
 
 TEST_F(LocalTakeover, is_refused_while_the_root_disk_may_have_data_of_a_volume) {
@@ -124,12 +139,11 @@ TEST_F(LocalTakeover, a_standby_never_harms_the_disk_of_its_instance) {
   EXPECT_TRUE(holds(1));
 }
 
-TEST_F(LocalTakeover, an_interrupted_creation_is_listed_and_can_be_removed) {
+TEST_F(LocalTakeover, an_interrupted_creation_is_cleared_by_the_next_agent) {
   EXPECT_FALSE(create_standby(true).ok());
   restart_agent();
   EXPECT_TRUE(disks_->overlays().empty());
-  EXPECT_EQ(standbys().list().at(name_), standby_);
-  standbys().remove(name_);
+  EXPECT_TRUE(standbys().list().empty());
   EXPECT_EQ(boot(), "");
 }
 

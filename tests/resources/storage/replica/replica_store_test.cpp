@@ -131,6 +131,26 @@ TEST_F(ReplicaStoreTest, a_promoted_replica_has_the_data_and_the_identity_of_the
   EXPECT_TRUE(run({"qemu-io", disks_->volumes(name_).at("data"), "-c", "read -P 9 0 4k"}).ok);
 }
 
+TEST_F(ReplicaStoreTest, a_copy_from_before_a_takeover_keeps_only_its_volumes) {
+  Replicate first = serving(2), second = reusing(2, 4), foreign = reusing(4, 6);
+  first.layout.id = "db-main-1-aaaaaaaa11111111";
+  second.layout.id = "db-main-1-aaaaaaaa22222222";
+  foreign.layout.id = "db-main-1-bbbbbbbb22222222";
+  store_->serve(name_, first);
+  for (const char* volume : {"", "data"})
+    ASSERT_TRUE(through_server(volume, list().at(0).key, "write -P 7 0 64k").ok);
+  store_->confirm(name_, 2);
+  store_->serve(name_, second);
+  const Replica replica = list().back();
+  EXPECT_EQ(replica.method, SyncMethod::bitmap);
+  EXPECT_EQ(replica.disk_id, second.layout.id);
+  EXPECT_TRUE(through_server("", replica.key, "read -P 0 0 64k").ok);
+  EXPECT_TRUE(through_server("data", replica.key, "read -P 7 0 64k").ok);
+  store_->confirm(name_, 4);
+  store_->serve(name_, foreign);
+  EXPECT_EQ(await_server().method, SyncMethod::comparison);
+}
+
 TEST_F(ReplicaStoreTest, the_server_refuses_a_client_without_its_key) {
   store_->serve(name_, serving(2));
   const std::string key = list().at(0).key;
