@@ -142,6 +142,10 @@ void Agent::report_changed() {
   reports_.publish_if_changed();
 }
 
+bool Agent::choose_link(Action& action) {
+  return links_.choose_link_for(action, config_.migration_link, config_.replication_link);
+}
+
 void Agent::start() {
   deps_.drivers.compute.listen([this](const VmEvent& event) {
     deps_.executor.post([this, event] { worker_.event(event); });
@@ -203,8 +207,10 @@ void Agent::received(HostId from, PeerMessage message) {
     const bool of_this_run = run.empty() || run == report->process;
     if (leader != nullptr && of_this_run) leader->report(*report);
   } else if (auto* command = std::get_if<Command>(&message)) {
+    // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
+    deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
     // Only the owner of a term may send its commands.
-    if (command->id.term.owner == from) take_command(std::move(*command));
+    if (command->id.term.owner == from) worker_.command(*command);
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
     if (leader != nullptr) leader->result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
@@ -246,19 +252,6 @@ void Agent::received(HostId from, PeerMessage message) {
   }
 }
 
-// To the protocol, a postponed command is a delayed message. If another command overtakes it, the
-// leader plans it again. (rule 17)
-void Agent::take_command(Command command) {
-  if (const Duration wait = links_.prepare_links(command.action); wait > Duration::zero()) {
-    return deps_.executor.after(std::chrono::ceil<std::chrono::milliseconds>(wait),
-                                [this, command] { take_command(command); });
-  }
-  // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
-  deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
-  choose_replication_link(command);
-  worker_.command(command);
-}
-
 void Agent::take_shared_state(const std::string& text) {
   if (shared_text_ == text) return;
   shared_text_ = text;
@@ -276,13 +269,6 @@ void Agent::use_shared_state() {
 void Agent::handle(const election::MembersChanged& fact) {
   deps_.network.set_members(fact.members);
   use_shared_state();
-}
-
-// The leader names a replica's host by its first address. Only this host knows which links work.
-void Agent::choose_replication_link(Command& command) const {
-  auto* step = std::get_if<Replicate>(&command.action.work);
-  if (step == nullptr || step->address.empty()) return;
-  step->address = links_.choose_address(step->address, config_.replication_link);
 }
 
 void Agent::peer_refused(HostId peer, const std::string& reason) {

@@ -79,6 +79,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void on_fact(const election::Fact& fact) override;
   [[nodiscard]] election::CommandContext host_lease() const override;
   void report_changed() override;
+  [[nodiscard]] bool choose_link(Action& action) override;
 
   // There is one overload for each kind of election::Fact.
   void handle(const election::LeaderChanged& fact);
@@ -100,10 +101,8 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void handle(const election::ClusterRecovered& fact);
   void handle(const election::RivalCluster& fact);
 
-  void take_command(Command command);
   void take_shared_state(const std::string& text);
   void use_shared_state();
-  void choose_replication_link(Command& command) const;
   void load_host_events();
   // Emits the event "HOST `text`" and notifies the leader.
   void host_changed(HostId host, HostState state, const std::string& text);

@@ -114,27 +114,31 @@ std::string LinkMonitor::metrics() const {
   return out.text();
 }
 
-Duration LinkMonitor::prepare_links(const Action& action) {
-  if (const auto* migrate = std::get_if<MigrateVm>(&action.work)) {
-    if (action.on == self_) return network_.discover_links(migrate->to);
-    network_.discover_links(action.on);  // The target has time while the source waits.
-  } else if (const auto* step = std::get_if<Replicate>(&action.work)) {
-    for (const election::Member& member : node_.members().all()) {
-      if (without_port(member.address) == step->address) return network_.discover_links(member.id);
-    }
-  }
-  return {};
+std::optional<std::uint32_t> LinkMonitor::find_link(HostId host, std::uint32_t preferred) {
+  const bool is_new = network_.discover_links(host) > Duration::zero();
+  const std::vector<PeerLinks> all = network_.peer_links();
+  const PeerLinks* peer = find_by(all, &PeerLinks::host, host);
+  if (peer == nullptr) return 0;
+  if (is_new && (preferred >= peer->up.size() || !peer->up[preferred])) return std::nullopt;
+  return choose_link(peer->up, preferred);
 }
 
-std::string LinkMonitor::choose_address(const std::string& address, std::uint32_t preferred) const {
-  for (const PeerLinks& peer : network_.peer_links()) {
-    const election::Member* member = node_.members().find(peer.host);
-    if (member == nullptr || without_port(member->address) != address) continue;
-    const std::vector<std::string> addresses = member->addresses();
-    const std::uint32_t link = choose_link(peer.up, preferred);
-    if (link < addresses.size()) return without_port(addresses[link]);
+bool LinkMonitor::choose_link_for(Action& action, std::uint32_t migration_link,
+                                  std::uint32_t replication_link) {
+  // The transport makes the same choice for the tunnel.
+  if (const auto* migrate = std::get_if<MigrateVm>(&action.work))
+    return find_link(migrate->to, migration_link).has_value();
+  auto* step = std::get_if<Replicate>(&action.work);
+  if (step == nullptr || step->step != Replicate::Step::copy) return true;
+  // The leader names a replica's host by its first address.
+  for (const election::Member& member : node_.members().all()) {
+    if (without_port(member.address) != step->address) continue;
+    const auto link = find_link(member.id, replication_link);
+    const std::vector<std::string> addresses = member.addresses();
+    if (link && *link < addresses.size()) step->address = without_port(addresses[*link]);
+    return link.has_value();
   }
-  return address;
+  return true;
 }
 
 }  // namespace cierzo

@@ -30,13 +30,11 @@ class LinkMonitor {
   [[nodiscard]] HostLinks host_links() const;
   // Returns this host's view of its links in Prometheus' text format.
   [[nodiscard]] std::string metrics() const;
-  // Returns how long to postpone an action that chooses a link to another host, because the state
-  // of those links is still being discovered. No action of a failover is postponed.
-  [[nodiscard]] Duration prepare_links(const Action& action);
-  // `address` is the first address of a peer, without its port. Returns that peer's address on link
-  // `preferred`, or on another link if only that one works.
-  [[nodiscard]] std::string choose_address(const std::string& address,
-                                           std::uint32_t preferred) const;
+  // Prepares a live migration or the copy to a replica, and ignores other actions. Each takes its
+  // preferred link, or another if only that one works. Returns false while a new connection to the
+  // other host has yet to show that.
+  [[nodiscard]] bool choose_link_for(Action& action, std::uint32_t migration_link,
+                                     std::uint32_t replication_link);
 
  private:
   using LinkOfHost = std::pair<HostId, std::uint32_t>;
@@ -46,6 +44,7 @@ class LinkMonitor {
   };
 
   [[nodiscard]] std::vector<PeerLinks> lasting_links() const;
+  [[nodiscard]] std::optional<std::uint32_t> find_link(HostId host, std::uint32_t preferred);
   void report_failures(HostId leader, Time now);
   void announce_changes(Time now);
 

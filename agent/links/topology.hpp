@@ -18,7 +18,7 @@ namespace cierzo {
 
 // An on-demand connection is closed after this time without a message in either direction.
 inline constexpr Duration on_demand_idle_timeout = std::chrono::seconds(30);
-// The working links of a new connection are up after this time, which is about ten round trips.
-inline constexpr Duration link_discovery_time = std::chrono::milliseconds(300);
+// The working links of a new connection are up after this time, even if a packet is lost.
+inline constexpr Duration link_discovery_time = std::chrono::seconds(2);
 
 }  // namespace cierzo

@@ -20,6 +20,7 @@ constexpr Duration coalesce = 10ms;                        // The shortest time 
 constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Rounding avoids needless reports.
 // A report lists all VMs, so a host with many sends fewer.
 constexpr Duration coalesce_per_vm = 500us;
+constexpr Duration link_poll_every = 20ms;
 // How long to report that a VM with a shared disk ran here, which reserves its capacity.
 constexpr Duration shared_disk_report_time = 24h;
 
@@ -245,6 +246,13 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   const auto found = locals_.find(name);
   Queued& next = queue.front();
   if (!next.durable || next.begun) return;
+  if (!deps_.owner.choose_link(next.command.action)) {
+    return deps_.executor.after(link_poll_every,
+                                lifetime_.bind([this, action = next.command.action] {
+                                  if (Local* local = find_value(locals_, action.instance))
+                                    run_next(action.instance, local->queue_of(action));
+                                }));
+  }
   next.begun = true;
   // The leader has decided by a report, which may be older than a failure of the standby.
   if (auto* start = std::get_if<StartVm>(&next.command.action.work);

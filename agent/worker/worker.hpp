@@ -67,6 +67,9 @@ class WorkerOwner {
   [[nodiscard]] virtual election::CommandContext host_lease() const = 0;
   // Called when Worker::report() may have changed.
   virtual void report_changed() = 0;
+  // Chooses the link for an action that sends data to another host. Returns false while the action
+  // must wait for that, which takes 2 s at most.
+  [[nodiscard]] virtual bool choose_link(Action& /*action*/) { return true; }
 };
 
 // All of these outlive the worker.

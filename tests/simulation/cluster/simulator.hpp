@@ -195,7 +195,7 @@ class Simulator {
 
    private:
     struct OnDemand {
-      Time links_known_at{}, closes_at{};
+      Time opened_at{}, closes_at{};
     };
 
     Simulator& simulator_;

@@ -84,7 +84,9 @@ std::vector<PeerLinks> Simulator::AgentEnvironment::peer_links() const {
   for (const auto& [peer, count] : host_.links) {
     const OnDemand* use = find_value(on_demand_, peer);
     const Time now = host_.executor->now();
-    const bool is_known = use == nullptr || (use->links_known_at <= now && now < use->closes_at);
+    const bool is_known =
+        use == nullptr ||
+        (use->opened_at + 10 * simulator_.options_.network.min <= now && now < use->closes_at);
     all.push_back(is_known ? simulator_.links_between(host_, peer) : PeerLinks{peer});
   }
   return all;
@@ -94,13 +96,15 @@ void Simulator::AgentEnvironment::note_use(HostId peer) {
   OnDemand* use = find_value(on_demand_, peer);
   if (use == nullptr) return;
   const Time now = host_.executor->now();
-  if (now >= use->closes_at) use->links_known_at = now + link_discovery_time;
+  if (now >= use->closes_at) use->opened_at = now;
   use->closes_at = now + on_demand_idle_timeout;
 }
 
 Duration Simulator::AgentEnvironment::discover_links(HostId host) {
   note_use(host);
-  return std::max<Duration>(value_or(on_demand_, host).links_known_at - host_.executor->now(), {});
+  if (!on_demand_.contains(host)) return {};
+  return std::max<Duration>(
+      on_demand_[host].opened_at + link_discovery_time - host_.executor->now(), {});
 }
 
 void Simulator::AgentEnvironment::test_address(HostId host, const std::string& address,
