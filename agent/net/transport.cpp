@@ -144,7 +144,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   std::map<HostId, PeerConnection> peers_;
   std::map<std::string, HostId> by_key_;
   std::map<HostId, std::string> next_keys_;
-  std::deque<Received> reports_;  // At most one of each host.
+  std::deque<Received> reports_;  // One per connection, since a slow link brings older ones.
   std::set<std::string> invited_;
   JoinListener joiners_;
   AddressProbes probes_{shared_};
@@ -306,7 +306,9 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
 }
 
 void Transport::Impl::queue_report(Received report) {
-  const auto older = std::ranges::find(reports_, report.from, &Received::from);
+  const auto older = std::ranges::find_if(reports_, [&](const Received& one) {
+    return one.from == report.from && one.connection == report.connection;
+  });
   if (older != reports_.end()) {
     *older = std::move(report);
     return;
