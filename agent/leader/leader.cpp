@@ -173,6 +173,8 @@ void Leader::result(HostId host, const CommandResult& result) {
 void Leader::host_changed(HostId host, HostState state) {
   if (state == HostState::lost) {
     dispatcher_.host_lost(host);
+    if (std::exchange(rests_until_, {}) > now())
+      converge_pending_ = false;  // A failover cannot wait.
   } else if (dispatcher_.is_lost(host)) {
     dispatcher_.host_returned(host);
     inventory_.forget(host);
