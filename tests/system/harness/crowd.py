@@ -7,7 +7,6 @@ would overflow the kernel's ARP table. Their VMs have real disks, but no process
 import json
 import os
 import pathlib
-import re
 import shutil
 import signal
 import subprocess
@@ -155,20 +154,21 @@ retention: {{min_free: 0}}
         return {row["name"]: row["host"] for resource in self.status()["resources"]
                 for row in resource["instances"] if row["state"] == "running"}
 
-    def deploy(self, count):
-        """Applies `count` stateless VMs, and waits until they run."""
+    def deploy(self, count, pool=()):
+        """Applies `count` stateless VMs on the hosts of `pool` or on any, and waits for them."""
+        where = f" pool: {[host.name for host in pool]}," if pool else ""
         manifest = self.directory / "manifest.yaml"
         manifest.write_text("plain:\n" + "".join(
-            f"  farm{number}: {{ensure: running, vm_mem: 32 MiB, channel: none, server: {{image:"
-            f" empty.qcow2, ips: 10.77.{number}.1-{min(count - first, VMS_PER_RESOURCE)}}}}}\n"
+            f"  farm{number}: {{ensure: running, vm_mem: 32 MiB, channel: none,{where}"
+            " server: {image: empty.qcow2,"
+            f" ips: 10.77.{number}.1-{min(count - first, VMS_PER_RESOURCE)}}}}}\n"
             for number, first in enumerate(range(0, count, VMS_PER_RESOURCE), 1)), encoding="utf-8")
         self.agentctl("--types", self.types, "apply", "--no-wait", manifest)
         self.wait_until(lambda: len(self.placement()) == count, f"{count} VMs run")
 
-    def terms(self):
-        """Returns the terms that have had a leader."""
-        return {int(term) for host in self.hosts
-                for term in re.findall(r" leads in term (\d+)", host.log())}
+    def term(self):
+        """Returns the leader's term, which counts the elections, including the failed ones."""
+        return self.wait_until(self.status, "there is a leader")["leader"]["term"]
 
     def self_fenced(self):
         """Returns the names of the hosts whose guard has seen their lease expire."""

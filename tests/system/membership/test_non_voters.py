@@ -26,12 +26,11 @@ def test_an_image_is_copied_between_non_voters_whose_connections_then_close(crow
     wait_for_peers(crowd, crowd.non_voters, {1, 2, 3})
     source, victim = crowd.hosts[-1], crowd.hosts[-2]
     crowd.provide_image([source])
-    crowd.deploy(20)
-    crowd.wait_until(lambda: all((host.directory / "images" / "empty.qcow2").exists()
-                                 for host in crowd.hosts), "all hosts have the image")
-    assert any(host.peers() > {1, 2, 3} for host in crowd.non_voters)
+    term = crowd.term()
+    crowd.deploy(2, pool=[victim])
+    assert victim.peers() == {1, 2, 3, source.number}
     wait_for_peers(crowd, crowd.non_voters, {1, 2, 3})
-    assert len(crowd.terms()) == 1 and crowd.self_fenced() == []
+    assert crowd.term() == term and crowd.self_fenced() == []
 
     victim.freeze()
     victim.guard.send_signal(signal.SIGCONT)
