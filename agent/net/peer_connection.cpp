@@ -66,6 +66,7 @@ Duration PeerConnection::discover_links(Instant now) {
 // This is no failure, so it is neither logged nor reported.
 void PeerConnection::close_if_unused(Instant now) {
   if (!peer_.on_demand || now - used_at_ < shared_.config.idle_timeout) return;
+  last_data_link_ = data_link();
   state_ = State::closed;
   status_.up = false;
   links_.clear();
@@ -147,7 +148,9 @@ bool PeerConnection::send_over_links(const std::string& bytes, bool copies, Inst
   return sent || (replaced_ && replaced_->send(bytes, now));
 }
 
+// A long migration opens further streams after the on-demand connection has closed.
 std::uint32_t PeerConnection::data_link() const {
+  if (!status_.up && last_data_link_ < peer_.addresses.size()) return last_data_link_;
   return choose_link(links().up, shared_.config.data_link);
 }
 

@@ -90,7 +90,8 @@ class PeerConnection {
   PeerStatus status_;
   State state_;
   Instant active_since_{};
-  Instant used_at_{};  // The last message, or the peer's last Hello while answering.
+  Instant used_at_{};                 // The last message, or the peer's last Hello while answering.
+  std::uint32_t last_data_link_ = 0;  // When the connection was last closed.
   std::deque<HeldMessage> held_;
   std::vector<std::unique_ptr<LinkConnection>> links_;  // By number. Empty while closed.
   // The connection to a former address. It carries messages while the new one is being established,

@@ -487,6 +487,8 @@ TEST_F(OnDemandPeers, discover_which_links_work) {
   EXPECT_TRUE(eventually(io_, [&] { return first_.links_up() == std::vector{false, true}; }));
   EXPECT_TRUE(second_.links_up().empty()) << "it only answers";
   EXPECT_TRUE(eventually(io_, [&] { return first_.transport->discover_links(two) == 0s; }));
+  ASSERT_TRUE(eventually(io_, [&] { return are_closed(); }));
+  EXPECT_EQ(first_.transport->data_address(two), second_.transport->endpoint());
 }
 
 TEST_F(OnDemandPeers, answer_a_new_voter_that_they_take_for_a_non_voter) {
