@@ -232,6 +232,9 @@ class StandbyProvisioning {
       return missing_standby(host.name + " still has an older disk of the instance");
     }
     if (gets_vm(s, host.id)) return missing_standby("the instance is migrating");
+    // The standby's root disk takes its identity from the replica.
+    if (s.instance.stateful && !find_by(host.replicas, &Replica::instance, s.name))
+      return missing_standby("its replica is being created");
     const StandbyStatus status = booting(s, host.id);
     const Failure* failure = find_standby_failure(ctx_, s, host.id);
     if (failure && retry_at(*failure) > ctx_.cluster.now) {
