@@ -1,5 +1,8 @@
 #include "agent/runtime/asio_executor.hpp"
 
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <deque>
 #include <map>
@@ -7,9 +10,20 @@
 #include <utility>
 
 #include "agent/runtime/asio.hpp"
+#include "agent/runtime/priority.hpp"
 
 namespace cierzo {
 namespace {
+
+// Asio wakes the main loop while it holds the loop's mutex, and the loop waits for a pool's threads
+// when it wakes them. A thread of a lower priority that is preempted there would stall the loop, so
+// every thread has the loop's priority while it is inside Asio (a priority ceiling).
+int own_nice() { return ::getpriority(PRIO_PROCESS, 0); }
+void set_own_nice(int nice) { ::setpriority(PRIO_PROCESS, 0, nice); }
+void adopt_loop_priority() {
+  set_own_nice(::getpriority(PRIO_PROCESS, static_cast<id_t>(::getpid())));
+}
+const int normal_nice = own_nice();
 
 // The race between a call and its deadline. Main loop only, except for `phase`, which decides
 // atomically whether the call begins or expires.
@@ -76,9 +90,11 @@ struct AsioExecutor::State {
     }
     const Waiting& first = strand.front();
     asio::post(pool_of(name), [this, name, call = first.call, race = first.race]() mutable {
+      set_own_nice(normal_nice);
       // The deadline may have passed while all threads were busy.
       if (race->try_enter(Race::Phase::begun)) call();
       call = nullptr;  // Destroys the captures here instead of later on another thread.
+      adopt_loop_priority();
       asio::post(io, [this, name, race] {
         race->end(true);
         strands[name].pop_front();
@@ -96,7 +112,9 @@ struct AsioExecutor::State {
       upgrades, usage;
 };
 
-AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
+AsioExecutor::AsioExecutor(asio::io_context& io) {
+  raise_priority([&] { state_ = std::make_unique<State>(io); });
+}
 
 AsioExecutor::~AsioExecutor() {
   State& s = *state_;
@@ -115,7 +133,14 @@ AsioExecutor::~AsioExecutor() {
 
 Time AsioExecutor::now() const { return state_->clock.now(); }
 
-void AsioExecutor::post(std::function<void()> then) { asio::post(state_->io, std::move(then)); }
+void AsioExecutor::post(std::function<void()> then) {
+  if (state_->io.get_executor().running_in_this_thread())
+    return asio::post(state_->io, std::move(then));
+  const int nice = own_nice();
+  adopt_loop_priority();
+  asio::post(state_->io, std::move(then));
+  set_own_nice(nice);
+}
 
 void AsioExecutor::after(Duration delay, std::function<void()> then) {
   auto timer = std::make_shared<asio::steady_timer>(state_->io, delay);

@@ -3,6 +3,7 @@
 #include <exception>
 #include <utility>
 
+#include "agent/runtime/priority.hpp"
 #include "agent/store/database.hpp"
 
 namespace cierzo {
@@ -20,6 +21,8 @@ SqliteStore::SqliteStore(asio::io_context& io, const std::string& directory,
       database_(std::make_unique<Database>(directory)),
       loaded_(database_->read()) {
   database_->note_boot(boot);
+  // The leases of a new term wait for this thread. (rule 20)
+  asio::post(writer_, [] { raise_priority([] {}); });
 }
 
 SqliteStore::~SqliteStore() { writer_.join(); }
