@@ -96,13 +96,14 @@ class Crowd:
         (self.types / "plain" / "type.yaml").write_text(TYPE, encoding="utf-8")
         self.hosts = [CrowdHost(number, self.directory, programs) for number in range(1, hosts + 1)]
         self.voters, self.non_voters = self.hosts[:voters], self.hosts[voters:]
-        members = [{"id": host.number, "name": host.name, "voter": host in self.voters,
-                    "address": f"127.0.0.1:{host.port}", "key": host.key} for host in self.hosts]
+        members = "".join("\n  - " + json.dumps(
+            {"id": host.number, "name": host.name, "voter": host in self.voters,
+             "address": f"127.0.0.1:{host.port}", "key": host.key}) for host in self.hosts)
         for host in self.hosts:
             (host.directory / "agentd.yaml").write_text(f"""\
 host: {{id: {host.number}, name: {host.name}}}
 listen: 127.0.0.1:{host.port}
-hosts: {json.dumps(members)}
+hosts:{members}
 secret_key_file: {host.directory}/key
 hypervisor: test:///default
 images: {host.directory}/images
