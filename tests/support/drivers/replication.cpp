@@ -410,6 +410,9 @@ Outcome FakeReplication::serve(const InstanceName& name, const Replicate& step) 
                 {step.image, ++host_.disks_.made, false, {}, true}};
   stored.disk.id = step.layout.id;
   stored.disk.was_replica = true;
+  for (const auto& [volume, bytes] : step.layout.sizes) {
+    if (!volume.empty()) stored.disk.volumes[volume].bytes = bytes;
+  }
   if (!reuse_copy(name, step, stored)) stored.listed.method = step.method;
   if (stored.listed.method == SyncMethod::comparison) {
     stored.listed.preparing = true;
