@@ -1,0 +1,6 @@
+web:
+  shop:
+    ensure: running
+    balancer: {ip: 10.1.0.10, image: mini.qcow2, pool: [node2, node3], standby: true}
+    server: {ips: 10.1.0.11-10.1.0.12, image: mini.qcow2, pool: [node2, node3]}
+    database: {ip: 10.1.0.20, image: mini.qcow2, pool: [node1]}
