@@ -40,8 +40,9 @@ TEST(Reason, PlacementNamesTheMostSpecificObstacle) {
   instance.memory_kib = 1024;
   const auto obstacle = [&] {
     const StateIndex index(cluster);
-    PlacementRequest request;
-    request.instance = &instance;
+    const std::map<HostId, int> siblings;
+    const std::vector<const Observed*> tried;
+    const PlacementRequest request{&instance, &siblings, &tried};
     return place(request, CapacityLedger(cluster, index)).reason.code;
   };
   instance.image = "/srv/web.qcow2";
