@@ -13,12 +13,13 @@ import subprocess
 import time
 
 from . import enclosure, guard_memory
-from .cluster import AGENT_PORT, BUILD, CommandFailed
+from .cluster import BUILD, CommandFailed
 from .network import run
 from .waiting import wait_until
 
 TYPE = "type: plain\nsummary: VMs without services\nroles:\n  server: {count: 1..}\n"
 VMS_PER_RESOURCE = 100
+PORT_BASE = 20000  # Above all other ports of an agent.
 ESTABLISHED = "01"  # In /proc/net/tcp.
 
 
@@ -26,7 +27,7 @@ class CrowdHost:
     """The files and processes of the host node<number>."""
 
     def __init__(self, number, directory, programs):
-        self.number, self.name, self.port = number, f"node{number}", AGENT_PORT + number
+        self.number, self.name, self.port = number, f"node{number}", PORT_BASE + number
         self.directory, self.programs = directory / self.name, programs
         for part in ("state", "images"):
             (self.directory / part).mkdir(parents=True)
@@ -79,7 +80,7 @@ class CrowdHost:
         own = {os.path.realpath(link).rpartition("/")[2]
                for link in pathlib.Path(f"/proc/{self.agent.pid}/fd").iterdir()}
         rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text("utf-8").splitlines())
-        return {int(row[2][-4:], 16) - AGENT_PORT for row in rows
+        return {int(row[2][-4:], 16) - PORT_BASE for row in rows
                 if row[3] == ESTABLISHED and f"socket:[{row[9]}]" in own
                 and int(row[1][-4:], 16) != self.port}
 
