@@ -8,7 +8,7 @@
 namespace cierzo {
 
 void raise_priority(const std::function<void()>& start_threads) {
-  constexpr int nice = -20;
+  constexpr int nice = -19;  // A guard without a real-time policy has -20.
   // A policy that the administrator has chosen stays.
   if ((::sched_getscheduler(0) & ~SCHED_RESET_ON_FORK) != SCHED_OTHER) return start_threads();
   const sched_param none{};
