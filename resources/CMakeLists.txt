@@ -13,7 +13,7 @@ cierzo_library(guest guest DEPENDS model LINKS nlohmann_json::nlohmann_json)
 cierzo_library(cloud cloud DEPENDS guest)
 cierzo_library(domain_xml domain_xml domain_xml/devices domain_xml/import domain_xml/templates DEPENDS filter lab LINKS pugixml::pugixml)
 cierzo_library(storage storage HOT DEPENDS model)
-cierzo_library(desired desired DEPENDS domain_xml)
+cierzo_library(desired desired desired/standby DEPENDS domain_xml)
 cierzo_library(backup backup DEPENDS desired)
 cierzo_library(schema schema schema/backup schema/checks schema/cloud schema/export schema/lab schema/legacy schema/network
   DEPENDS backup cloud)
@@ -37,7 +37,8 @@ cierzo_library(os os DEPENDS common)
 cierzo_library(firmware firmware DEPENDS domain_xml os LINKS nlohmann_json::nlohmann_json)
 cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
 cierzo_library(nbd_client storage/nbd DEPENDS os LINKS PkgConfig::LIBNBD)
-cierzo_library(local_storage storage/local DEPENDS firmware guest os storage LINKS nlohmann_json::nlohmann_json)
+cierzo_library(local_storage storage/local storage/local/standby
+  DEPENDS firmware guest os storage LINKS nlohmann_json::nlohmann_json)
 cierzo_library(image_import storage/import DEPENDS domain_xml local_storage LINKS nlohmann_json::nlohmann_json)
 cierzo_library(replica_storage storage/replica DEPENDS local_storage nbd_client
   LINKS nlohmann_json::nlohmann_json Threads::Threads)

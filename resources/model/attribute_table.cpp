@@ -436,7 +436,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .vm = {[](const VmSettings& vm) { return manifests::join(vm.cdroms, "\n"); }, parse_cdroms,
               copy_of(&VmSettings::cdroms)},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "cdrom"},
-      {.name = "standby", .summary = "`true` keeps a second VM booted, for a failover without a boot",
+      {.name = "standby",
+       .summary = "`true` keeps a second VM booted, for a failover without a boot",
        .vm = choice_of(&VmSettings::standby, {{"false", false}, {"true", true}})},
   };
   // clang-format on

@@ -6,7 +6,7 @@
 
 #include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
-#include "resources/model/unreachable_hosts.hpp"
+#include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/backoff.hpp"
 
 namespace cierzo::reconciler {

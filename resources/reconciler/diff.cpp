@@ -9,7 +9,7 @@
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/expand.hpp"
-#include "resources/desired/standby_support.hpp"
+#include "resources/desired/standby/support.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"

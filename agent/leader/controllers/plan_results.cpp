@@ -8,7 +8,7 @@
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/proto/codec.hpp"
 #include "resources/desired/scaling.hpp"
-#include "resources/model/unreachable_hosts.hpp"
+#include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
 
 namespace cierzo {

@@ -14,9 +14,9 @@
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/import/originals.hpp"
 #include "resources/providers/libvirt/network/ports.hpp"
-#include "resources/providers/libvirt/qemu_probe.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/standby/standbys.hpp"
+#include "resources/providers/libvirt/templates/qemu_probe.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/providers/storage_drivers.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "resources/desired/standby_support.hpp"
+#include "resources/desired/standby/support.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"

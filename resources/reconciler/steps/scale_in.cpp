@@ -5,7 +5,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
-#include "resources/model/unreachable_hosts.hpp"
+#include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/resume.hpp"

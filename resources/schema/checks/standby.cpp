@@ -1,7 +1,7 @@
 #include "resources/schema/checks/standby.hpp"
 
 #include "resources/desired/expand.hpp"
-#include "resources/desired/standby_support.hpp"
+#include "resources/desired/standby/support.hpp"
 #include "resources/domain_xml/standby.hpp"
 
 namespace cierzo {

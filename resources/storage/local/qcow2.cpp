@@ -21,7 +21,7 @@
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/snapshots.hpp"
-#include "resources/storage/local/standby_disks.hpp"
+#include "resources/storage/local/standby/disks.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 

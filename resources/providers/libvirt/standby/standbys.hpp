@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "resources/providers/libvirt/hypervisor.hpp"
-#include "resources/storage/local/standby_disks.hpp"
+#include "resources/storage/local/standby/disks.hpp"
 
 namespace cierzo::libvirt {
 

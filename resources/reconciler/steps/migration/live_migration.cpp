@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "resources/desired/interfaces.hpp"
-#include "resources/model/unreachable_hosts.hpp"
+#include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/start.hpp"

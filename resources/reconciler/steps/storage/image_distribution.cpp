@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
-#include "resources/model/unreachable_hosts.hpp"
+#include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {

@@ -5,7 +5,7 @@
 
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
-#include "resources/storage/local/standby_disks.hpp"
+#include "resources/storage/local/standby/disks.hpp"
 #include "tests/resources/storage/local/test_disks.hpp"
 
 namespace cierzo {

@@ -1,4 +1,4 @@
-#include "resources/providers/libvirt/qemu_probe.hpp"
+#include "resources/providers/libvirt/templates/qemu_probe.hpp"
 
 #include <sys/stat.h>
 

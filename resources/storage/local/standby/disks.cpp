@@ -1,4 +1,4 @@
-#include "resources/storage/local/standby_disks.hpp"
+#include "resources/storage/local/standby/disks.hpp"
 
 #include "resources/os/files.hpp"
 #include "resources/storage/disk_lineage.hpp"

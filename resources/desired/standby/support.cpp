@@ -1,4 +1,4 @@
-#include "resources/desired/standby_support.hpp"
+#include "resources/desired/standby/support.hpp"
 
 namespace cierzo {
 
