@@ -1,6 +1,6 @@
 """Polls the QEMU processes of all hosts every few milliseconds, and records changes until SIGTERM.
 
-    python3 -m chaos.watch FILE
+    python3 -m chaos.watch FILE [VM...]
 
 It is a separate process, so that the test cannot delay it. Each line of FILE is a JSON object with
 the monotonic time `at` in seconds and one of these values of `what`:
@@ -12,16 +12,18 @@ the monotonic time `at` in seconds and one of these values of `what`:
   end             the number of `polls`, and the `longest` gap in seconds
 
 A VM whose vCPUs libvirt has paused or not yet started counts as running. This is stricter than the
-guarantee. Only the destination of a live migration does not count until its guest has run.
+guarantee. Only the destination of a live migration does not count until its guest has run. The
+named VMs have standbys. A process of theirs counts once it has opened a volume or sent a frame.
 """
 
+import contextlib
 import json
 import os
 import signal
 import sys
 import time
 
-from harness.vms import domain_of, has_run
+from harness.vms import domain_of, has_run, is_connected
 
 POLL_INTERVAL = 0.005
 LATE = 0.025
@@ -53,8 +55,10 @@ def state_of(pid):
 class Poller:
     """Compares each poll with the previous one, and emits the changes."""
 
-    def __init__(self, emit):
+    def __init__(self, emit, with_standby=()):
         self._emit = emit
+        self._with_standby = with_standby
+        self._connected = set()  # (pid, start time)
         self._live = {}  # (pid, start time) -> [name, paused]
         self._others = {}  # pid of another process -> when it was first seen
         self._others_next = 0.0
@@ -96,10 +100,18 @@ class Poller:
         if state[0] in "Tt":
             self._emit(now, "paused", pid=pid, name=name)
 
+    def _is_standby(self, name, process):
+        if name not in self._with_standby:
+            return False
+        with contextlib.suppress(OSError):  # A descriptor was closed. The next poll decides.
+            if process not in self._connected and is_connected(process[0]):
+                self._connected.add(process)
+        return process not in self._connected
+
     def _compare(self, now):
         names = {}
         for (pid, started), (name, paused) in self._live.items():
-            if not paused:
+            if not paused and not self._is_standby(name, (pid, started)):
                 names.setdefault(name, []).append((pid, started))
         for name, vm_processes in names.items():
             # The first process may have been stopped before the second was read, so check again.
@@ -119,7 +131,7 @@ def runs_now(pid, started):
     return state is not None and state[1] == started and state[0] not in "Tt"
 
 
-def main(path):
+def main(path, *with_standby):
     """Polls until SIGTERM."""
     over = []
     signal.signal(signal.SIGTERM, lambda *_: over.append(True))
@@ -130,7 +142,7 @@ def main(path):
     with open(path, "w", encoding="utf-8", buffering=1) as file:
         def emit(at, what, **more):
             print(json.dumps({"at": round(at, 4), "what": what, **more}), file=file)
-        poller = Poller(emit)
+        poller = Poller(emit, with_standby)
         polls, longest, before = 0, 0.0, time.monotonic()
         while not over:
             now = time.monotonic()
@@ -145,4 +157,4 @@ def main(path):
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

@@ -14,6 +14,7 @@ from .guest import UnmanagedVm
 from .cluster import REPOSITORY, Cluster, CommandFailed
 
 TYPES = REPOSITORY / "tests" / "system" / "types"
+WEB_EXAMPLE = REPOSITORY / "manifests" / "examples" / "web.yaml"
 BOOT_SECONDS = 120  # Enough for four emulated guests on two busy cores.
 
 
@@ -47,6 +48,12 @@ def manifest(type_name, title, roles, **attributes):
     lines += [f"    {role}: {{ips: {json.dumps(ips)}, image: {image}}}"
               for role, ips in roles.items()]
     return "\n".join(lines) + "\n"
+
+
+def small_web_example():
+    """Returns the web example without its standbys and its volume, which most tests do not need."""
+    return re.sub(r", standby: true|,\s+volumes: \{.*?\}\}", "",
+                  WEB_EXAMPLE.read_text(encoding="utf-8"))
 
 
 def shared_image(cluster):
@@ -90,6 +97,13 @@ def resource(cluster, name, host=None):
 def instances(cluster, name, host=None):
     """Maps the name of each instance of a resource to its row in `agentctl status`."""
     return {row["name"]: row for row in resource(cluster, name, host)["instances"]}
+
+
+def is_protected(row):
+    """True if an instance runs, its replica is in sync, and its standby is ready, if it has them."""
+    return (row["state"] == "running"
+            and (row.get("replication") or {}).get("state", "in_sync") == "in_sync"
+            and (row.get("standby") or {}).get("state", "ready") == "ready")
 
 
 def retained_disks(cluster, instance=None):

@@ -38,6 +38,8 @@ def _parser():
                         help="begin no round after this time; a failing round takes about 2 minutes")
     parser.add_argument("--max-outage", type=float, default=judge.OUTAGE_MAX, metavar="SECONDS",
                         help=f"a longer outage fails the round (default: {judge.OUTAGE_MAX})")
+    parser.add_argument("--standby", action="store_true",
+                        help="give the services standbys, and add the operations crash and takeover")
     parser.add_argument("--programs", type=pathlib.Path, default=BUILD / "bin", metavar="DIRECTORY",
                         help="directory with agentd, cierzo-guard and agentctl (default: build/bin)")
     parser.add_argument("--output", choices=("text", "json"), default="text")
@@ -60,10 +62,10 @@ def main(arguments):
     """Plays the rounds and prints the report. Returns the exit status: 1 if a round has failed."""
     parser = _parser()
     options = parser.parse_args(arguments)
-    pairs = schedule.cells(options.operation, options.fault, options.service)
+    pairs = schedule.cells(options.operation, options.fault, options.service, options.standby)
     if not pairs:
-        parser.error(f"none of these operations applies to the service {options.service}")
-    fixed = {key: value for key in ("service", "victim", "delay", "duration")
+        parser.error("these operations need another --service, or --standby")
+    fixed = {key: value for key in ("service", "victim", "delay", "duration", "standby")
              if (value := getattr(options, key)) is not None}
     if options.leader:
         fixed["leader"] = options.leader == "yes"

@@ -93,7 +93,7 @@ def _hit_process(scene, what, find, hit):
     The victim's processes come first, and among them those of the round's service.
     """
     def hit_one():
-        found = [(host, name, pid) for host in scene.cluster.hosts
+        found = [(host, name, pid) for host in scene.cluster.hosts if host.powered
                  for name, pid in sorted(find(host).items())]
         found.sort(key=lambda row: (row[0] is not scene.victim,
                                     not row[1].startswith(scene.service)))
@@ -110,7 +110,7 @@ def _kill(_name, pid):
 
 
 def qemu_kill(scene):
-    """A QEMU process is killed. It may be the destination of a live migration."""
+    """A QEMU process is killed. It may be a standby, or the destination of a live migration."""
     _hit_process(scene, "QEMU", qemu_pids_on, _kill)
 
 

@@ -5,14 +5,18 @@ hits up to the second, and then takes back what would hinder the next round. The
 command fail. That is no finding, because only the clients judge.
 """
 
+import contextlib
 import dataclasses
 import json
 import math
+import os
+import signal
 import subprocess
 import time
 
 from harness.cluster import NO_LEADER, CommandFailed
-from harness.waiting import wait_until
+from harness.vms import qemu_pids_on
+from harness.waiting import Timeout, wait_until
 
 from .judge import WINDOW_MAX
 from .workload import ADDRESSES, REPLICATED, SHARED, STATELESS, Backup
@@ -152,19 +156,50 @@ def restore(scene):
         assert not client.restored, "the restore replaced a disk, and said that it had not"
 
 
+def _take_over(scene, end_vm):
+    """Ends the service's first VM, and notes in the result whether its standby has replaced it."""
+    name = f"{scene.service}-vm-1"
+    client, peer = scene.workload.clients[name], scene.hosts["peer"]
+    vm, standby = (qemu_pids_on(host)[name] for host in (scene.hosts["own"], peer))
+    yield
+    end_vm(vm)
+    count = len(client.acknowledged) + 1  # One reply may have been on its way.
+    with contextlib.suppress(Timeout):  # The round limits the outage.
+        wait_until(lambda: len(client.acknowledged) > count, WAIT_SECONDS, f"{name} serves")
+    yield
+    scene.result.took_over = (qemu_pids_on(peer).get(name) == standby
+                              and scene.row(name)["host"] == peer.name)
+
+
+def crash(scene):
+    """Kills the service's first VM."""
+    def kill(pid):
+        with contextlib.suppress(ProcessLookupError):  # The fault came first.
+            os.kill(pid, signal.SIGKILL)
+    return _take_over(scene, kill)
+
+
+def takeover(scene):
+    """Cuts the power of the service's host, which stays off until all clients are served."""
+    yield from _take_over(scene, lambda _: scene.hosts["own"].power_cut())
+    scene.workload.boot(scene.hosts["own"])
+
+
 @dataclasses.dataclass(frozen=True)
 class Operation:
     """A row of the matrix.
 
     `seconds` maps each service that the operation applies to to its usual duration without a fault.
     `window` is the time for which it may leave the replicated disk with one copy, if it acts on one
-    of the services in `resyncs`.
+    of the services in `resyncs`. If it `loses_host`, its duration begins when that host is lost.
     """
 
     steps: object
     seconds: dict
     resyncs: tuple = (REPLICATED,)
     window: float = WINDOW_MAX
+    needs_standby: bool = False
+    loses_host: bool = False
 
 
 # libvirt refuses to migrate the shared disk's VM, because the harness has no network file system.
@@ -179,4 +214,7 @@ OPERATIONS = {
     "resync": Operation(resync, {REPLICATED: 1}, ()),
     "backup": Operation(backup, {REPLICATED: 2.5, SHARED: 2.5, STATELESS: 3}, ()),
     "restore": Operation(restore, {REPLICATED: 11, SHARED: 10, STATELESS: 12}, window=math.inf),
+    "crash": Operation(crash, {REPLICATED: 1.5, STATELESS: 1}, needs_standby=True),
+    "takeover": Operation(takeover, {REPLICATED: 1, STATELESS: 0.5}, needs_standby=True,
+                          loses_host=True),
 }

@@ -16,6 +16,7 @@ def summary(result):
     verdict = f"FAILED: {result.failures[0].splitlines()[0]}" if result.failures else "passed"
     return (f"{verdict}; longest outage {max(result.outages.values(), default=0):.1f} s"
             + ("; the replicated VM waited for its only copy" if result.waited_for_host else "")
+            + ("; the standby took over" if result.took_over else "")
             + ("" if result.in_operation else "; the fault missed the operation")
             + f"; {result.seconds:.0f} s in all")
 

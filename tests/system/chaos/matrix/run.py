@@ -19,6 +19,7 @@ from .workload import REPLICATED_VM, Workload
 
 ROUNDS_PER_CLUSTER = 50  # The clients' records would fill the guests' disks after about 200.
 POLL_SECONDS = 0.2
+SECOND_LOSS_SECONDS = 3  # Longer than a host lease.
 
 
 @dataclasses.dataclass
@@ -31,6 +32,7 @@ class Result:
     outages: dict = dataclasses.field(default_factory=dict)  # VM -> its longest, in seconds
     waited_for_host: bool = False  # The exception applied. That wait is not among the outages.
     in_operation: bool = False  # The fault hit before the operation had ended.
+    took_over: bool = False  # After `crash` or `takeover`, the former standby is the VM.
     notes: list = dataclasses.field(default_factory=list)
     seconds: float = 0.0
     logs: str = ""
@@ -45,18 +47,20 @@ class Scene:
         self.notes = result.notes
         self.hosts = self._name_hosts()
         self.victim = self.hosts[result.round.victim]
+        self._lost = self.hosts["own"] if OPERATIONS[result.round.operation].loses_host else None
         self.admin = Administrator(self.cluster, next(
-            host for host in self.cluster.hosts if host is not self.victim))
-        self._result, self._round, self._outage_max = result, result.round, outage_max
+            host for host in self.cluster.hosts if host not in (self.victim, self._lost)))
+        self.result, self._round, self._outage_max = result, result.round, outage_max
         self._since = {}  # VM -> the time from which its outages count
         self._rows_at_fault = []
         self._single_for = 0.0
 
     def _name_hosts(self):
         row = self.workload.rows(self.cluster.leader())[f"{self.service}-vm-1"]
-        replica = (row.get("replication") or {}).get("replica")
+        peer = ((row.get("replication") or {}).get("replica")
+                or (row.get("standby") or {}).get("host"))
         hosts = sorted(self.cluster.hosts,
-                       key=lambda host: (host.name != row["host"], host.name != replica))
+                       key=lambda host: (host.name != row["host"], host.name != peer))
         return dict(zip(("own", "peer", "third"), hosts))
 
     def play(self, executor):
@@ -64,6 +68,8 @@ class Scene:
         self.notes.append(", ".join(f"{key} is {host.name}" for key, host in self.hosts.items()))
         if self._round.leader:
             self.cluster.make_leader(self.victim)
+        elif self._lost:
+            self.cluster.make_leader(self._lost)
         elif self.cluster.leader() is self.victim:
             self.cluster.make_leader(self.admin.host)
         steps = OPERATIONS[self._round.operation].steps(self)
@@ -75,7 +81,7 @@ class Scene:
         self._wait_until_served(operation, victim_is_away=bool(bring_back))
         if bring_back:
             bring_back()
-        if self._result.waited_for_host:
+        if self.result.waited_for_host:
             self._since[REPLICATED_VM] = time.monotonic()
             self._wait_until_served(operation)
         next(steps, None)
@@ -83,7 +89,7 @@ class Scene:
         self._wait_until_served(operation)
         for name, client in self.workload.clients.items():
             if lost := client.lost():
-                self._result.failures.append(
+                self.result.failures.append(
                     f"{name} lost {len(lost)} acknowledged writes, from {lost[0]} to {lost[-1]}")
 
     def _operate(self, steps):
@@ -91,42 +97,51 @@ class Scene:
         next(steps)
         self.notes.append(f"the operation took {time.monotonic() - began:.1f} s")
 
-    def _replicated_row(self):
-        return wait_until(lambda: self.workload.rows(self.admin.host)[REPLICATED_VM], 30,
+    def row(self, name):
+        """Waits for a leader, and returns an instance's row in its status."""
+        return wait_until(lambda: self.workload.rows(self.admin.host)[name], 30,
                           "a leader answers", poll=0.02)
 
     def _wait_for_the_fault(self):
         """Waits for the round's delay, and measures how long the disk has then had one copy."""
+        if self._lost:
+            wait_until(lambda: not self._lost.powered and any(
+                row["state"] == "lost" for row in self.cluster.status(self.admin.host)["hosts"]),
+                30, f"{self._lost.name} is lost", poll=0.02)
         redundant_at = began = time.monotonic()
         while (left := began + self._round.delay - time.monotonic()) > 0:
             time.sleep(min(left, 0.5))
-            if left > 0.5 and not judge.has_one_copy(self._replicated_row()):
+            if left > 0.5 and not judge.has_one_copy(self.row(REPLICATED_VM)):
                 redundant_at = time.monotonic()
         self._single_for = time.monotonic() - redundant_at
 
     def _inject(self, operation):
         fault = FAULTS[self._round.fault]
-        self._rows_at_fault.append(self._replicated_row())
-        self._result.in_operation = not operation.done()
+        self._rows_at_fault.append(self.row(REPLICATED_VM))
+        self.result.in_operation = not operation.done()
         self._since = dict.fromkeys(self.workload.clients, time.monotonic())
         self.notes.append(f"the fault began at {report.time_of_day()}")
         bring_back = fault.inject(self)
+        if bring_back and self._lost:  # One of three hosts has no quorum, and can heal nothing.
+            time.sleep(SECOND_LOSS_SECONDS)
+            bring_back()
+            return None
         # The operation may have given the replica up since the first look. A host that is shutting
         # down can do that too, which must not count.
         if bring_back and fault.sudden:
-            self._rows_at_fault.append(self._replicated_row())
+            self._rows_at_fault.append(self.row(REPLICATED_VM))
         return bring_back
 
     def _may_wait_for_host(self):
         operation = OPERATIONS[self._round.operation]
         allowed = operation.window if self.service in operation.resyncs else 0
         return judge.may_wait_for_host(allowed, self._single_for, self._rows_at_fault,
-                                       self._replicated_row(), self.victim.name)
+                                       self.row(REPLICATED_VM), self.victim.name)
 
     def _supervise(self):
         """Stands in for systemd, updates the outages, and ends the round if one is too long."""
         self.workload.restart_ended_agents()
-        now, outages = time.monotonic(), self._result.outages
+        now, outages = time.monotonic(), self.result.outages
         for name, since in self._since.items():
             outages[name] = round(
                 judge.longest_outage(self.workload.clients[name].times(), since, now), 1)
@@ -156,12 +171,12 @@ class Scene:
                 return
             is_last = unserved(max(began, time.monotonic() - 1)) == {REPLICATED_VM}
             if victim_is_away and is_last and self._may_wait_for_host():
-                self._result.waited_for_host = True
+                self.result.waited_for_host = True
                 return
             time.sleep(POLL_SECONDS)
 
     def wait_until_settled(self):
-        """Waits until all hosts are online, all VMs run, and the replica is in sync."""
+        """Waits until all hosts are online, all VMs run, and replicas and standbys are ready."""
         problems = ["no agent answers"]
 
         def settled():
@@ -175,7 +190,10 @@ class Scene:
 
 
 class Matrix(contextlib.AbstractContextManager):
-    """Plays rounds. `images` is the result of recorder_images()."""
+    """Plays rounds. `images` is the result of recorder_images().
+
+    Either all of its rounds have standbys, or none.
+    """
 
     def __init__(self, images, programs=BUILD / "bin", outage_max=judge.OUTAGE_MAX):
         self._images, self._programs, self._outage_max = images, programs, outage_max
@@ -194,7 +212,8 @@ class Matrix(contextlib.AbstractContextManager):
         with concurrent.futures.ThreadPoolExecutor(1) as executor:
             try:
                 if self._workload is None:
-                    self._workload, self._played = Workload(self._images, self._programs), 0
+                    self._workload = Workload(self._images, self._programs, this.standby)
+                    self._played = 0
                     self._workload.start()
                 scene = Scene(self._workload, result, self._outage_max)
                 scene.play(executor)

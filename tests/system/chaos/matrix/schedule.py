@@ -14,7 +14,7 @@ from .operations import OPERATIONS
 # The hosts, named by their relation to the round's service when the round begins, and their weights.
 VICTIMS = {
     "own": 3,    # runs the service's first VM
-    "peer": 2,   # has that VM's replica; without one, it is the first of the other hosts
+    "peer": 2,   # has that VM's replica or standby, or else is the first of the other hosts
     "third": 1,  # is the remaining host
 }
 
@@ -37,19 +37,22 @@ class Round:
     leader: bool
     delay: float
     duration: float = LASTING
+    standby: bool = False  # Whether the services have standbys.
 
     def options(self):
         """Returns the command-line options that select exactly this round."""
         return (f"--operation {self.operation} --service {self.service} --fault {self.fault} "
                 f"--victim {self.victim} --leader {'yes' if self.leader else 'no'} "
                 f"--delay {self.delay:g}"
-                + (f" --duration {self.duration:g}" if FAULTS[self.fault].timed else ""))
+                + (f" --duration {self.duration:g}" if FAULTS[self.fault].timed else "")
+                + (" --standby" if self.standby else ""))
 
 
-def cells(operations=None, faults=None, service=None):
+def cells(operations=None, faults=None, service=None, standby=False):
     """Returns the (operation, fault) pairs of the matrix, or of the named part of it."""
     return [(operation, fault) for operation in operations or OPERATIONS
             if service is None or service in OPERATIONS[operation].seconds
+            if standby or not OPERATIONS[operation].needs_standby
             for fault in faults or FAULTS]
 
 
@@ -68,4 +71,6 @@ def rounds(seed, pairs, **fixed):
                       delay=round(rng.uniform(0, OPERATIONS[operation].seconds[service]), 2),
                       duration=round(rng.uniform(*rng.choice(DURATIONS)), 2))
         drawn = dataclasses.replace(drawn, **fixed)
+        if OPERATIONS[operation].loses_host and drawn.victim == "own":
+            drawn = dataclasses.replace(drawn, victim="peer")
         yield drawn if FAULTS[fault].timed else dataclasses.replace(drawn, duration=LASTING)

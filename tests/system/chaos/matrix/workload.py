@@ -23,14 +23,16 @@ REPLICATED_VM = f"{REPLICATED}-vm-1"
 TIMEOUTS = {"hang_timeout": "10s", "boot_timeout": "45s", "shutdown_timeout": "20s"}
 SETTINGS = "recovery: {boot_grace_period: 10s}"
 
-MARKS = "/data/marks"
+WITH_STANDBY = (REPLICATED, STATELESS)  # A shared disk allows none.
+VOLUME = "/srv/data"  # With a standby, the replicated service keeps its records on a volume.
 
 
 class Client(RecordWriter):
     """The client of one VM. It knows which of its records a restore has undone."""
 
-    def __init__(self, cluster, service, address):
-        super().__init__(cluster, address)
+    def __init__(self, cluster, service, address, directory="/data"):
+        super().__init__(cluster, address, f"{directory}/records")
+        self._marks_file = f"{directory}/marks"
         self.service, self.address = service, address
         self.pause = 0.25 if service == STATELESS else 0.05  # Emulated guests are slow.
         self.restored = False
@@ -50,7 +52,7 @@ class Client(RecordWriter):
         """
         self._marks += 1
         with RecorderConnection(self.address) as connection:
-            connection.ask("write", MARKS, self._marks)
+            connection.ask("write", self._marks_file, self._marks)
         self.restored, self._expected = False, (self._marks, backup_began)
 
     def forbid_restore(self):
@@ -61,7 +63,7 @@ class Client(RecordWriter):
         with contextlib.ExitStack() as on_error:
             connection = on_error.enter_context(super().connect())
             expected = self._expected
-            if expected and expected[0] not in connection.ask("list", MARKS):
+            if expected and expected[0] not in connection.ask("list", self._marks_file):
                 self._undone |= {number for number, at in self.acknowledged.items()
                                  if at >= expected[1]}
                 self.restored, self._expected = True, None
@@ -86,8 +88,9 @@ class Backup:
 class Workload(contextlib.ExitStack):
     """A cluster whose services run after `start`. `clients` maps each VM's name to its client."""
 
-    def __init__(self, images, programs):
+    def __init__(self, images, programs, standby):
         super().__init__()
+        self.standby = standby
         self.cluster = self.enter_context(
             Cluster(hosts=3, images=images, programs=programs, settings=SETTINGS))
         self.clients = {}
@@ -101,8 +104,10 @@ class Workload(contextlib.ExitStack):
     def start(self):
         """Starts the watcher, the agents, the services and their clients."""
         self.watch_file.touch()
-        watcher = self.enter_context(
-            subprocess.Popen([enclosure.PYTHON, "-m", "chaos.watch", str(self.watch_file)]))
+        with_standby = [f"{service}-vm-{position}" for service in WITH_STANDBY if self.standby
+                        for position, _ in enumerate(ADDRESSES[service], 1)]
+        watcher = self.enter_context(subprocess.Popen(
+            [enclosure.PYTHON, "-m", "chaos.watch", str(self.watch_file), *with_standby]))
         self.callback(watcher.terminate)
         for host in self.cluster.hosts:
             self._note_boot(host)
@@ -112,9 +117,10 @@ class Workload(contextlib.ExitStack):
         for service, addresses in ADDRESSES.items():
             self.cluster.agentctl(self.cluster.leader(), "apply", "--no-wait",
                                   self.manifest(service))
+            directory = VOLUME if self.standby and service == REPLICATED else "/data"
             for position, address in enumerate(addresses, 1):
                 self.clients[f"{service}-vm-{position}"] = self.enter_context(
-                    Client(self.cluster, service, address))
+                    Client(self.cluster, service, address, directory))
         self.cluster.wait_until(lambda: not self.unsettled(self.cluster.leader()),
                                 samples.BOOT_SECONDS, "the services are running")
         for client in self.clients.values():
@@ -142,6 +148,10 @@ class Workload(contextlib.ExitStack):
                      SHARED: {"disk": "shared",
                               "image": str(self.cluster.directory / "shared.qcow2")},
                      STATELESS: {}}[service])
+        if self.standby and service in WITH_STANDBY:
+            role["standby"] = True
+            if service == REPLICATED:
+                role["volumes"] = {"data": {"size": "128M", "mount": VOLUME}}
         resource = {"ensure": "running", "vm_mem": "128 MiB", **TIMEOUTS, "vm": role,
                     **{key: value for key, value in self._changes[service].items() if value}}
         return samples.write(self.cluster, f"{service}.yaml",
@@ -204,6 +214,8 @@ class Workload(contextlib.ExitStack):
                 if row["state"] != "running" or disk != "in_sync":
                     found.append(f"{row['name']} is {row['state']}: {row['reason']}"
                                  + ("" if disk == "in_sync" else f"; its disk is {disk}"))
+                elif not samples.is_protected(row):
+                    found.append(f"{row['name']} has no ready standby: {row['standby']}")
         if not found and self._has_repository:
             found = [f"the {job['kind']} of {job['resource']} is {job['state']}: {job['message']}"
                      for job in backups.backup(self.cluster, "jobs", host=host)["jobs"]
