@@ -31,7 +31,7 @@ MANIFEST = "manifests/examples/web.yaml"
 RESOURCE = "myweb"
 DATABASE = "myweb-database-1"
 PAGE = "http://10.77.1.10/"  # The balancer's address in the manifest.
-UP_SECONDS = 180  # Enough to boot and configure four emulated VMs on two slow cores.
+UP_SECONDS = 180  # Enough to boot and configure six emulated VMs on two slow cores.
 RECOVERY_SECONDS = 180
 VISITS_BEFORE = 5  # Visits just before the power cut, which the database must not forget.
 ROUTINE_REASONS = ("action_planned", "action_in_progress", "guest_booting")  # These repeat the state.
@@ -181,6 +181,13 @@ class Demo:
         self._follow(status)
         return resource_state(status) == "running" and status
 
+    def _standbys(self):
+        """Maps the instances that have standbys to the hosts of those, once all are ready."""
+        standbys = {name: row["standby"] for name, row in instances(self.cluster.status()).items()
+                    if row.get("standby")}
+        return (all(standby["state"] == "ready" for standby in standbys.values())
+                and {name: standby["host"] for name, standby in standbys.items()})
+
     def _status_table(self):
         leader = self.cluster.leader()
         self.reporter.info(f"$ agentctl status                    (on {leader.name})")
@@ -217,16 +224,20 @@ class Demo:
         self._status_table()
 
     def move_leadership_to_the_database_host(self):
-        """Makes sure that the leader runs the database, and that its replica is in sync."""
+        """Makes sure that the leader runs the database, and that it can fail over at once."""
         def in_sync():
             disk = instances(self.cluster.status())[DATABASE]["replication"]
             return disk and disk["state"] == "in_sync" and disk
         disk = self.cluster.wait_until(in_sync, 60, "the database's replica is in sync")
         self.result["database_host"], self.result["replica_host"] = disk["primary"], disk["replica"]
+        standbys = self.cluster.wait_until(self._standbys, UP_SECONDS, "the standbys are ready")
         self.reporter.heading("Choosing the worst host to fail: the leader, with the database")
         self.reporter.info(f"The database is stateful, so its disk on {disk['primary']} is "
                            f"replicated to {disk['replica']}.")
         self.reporter.info("A write is acknowledged only when both hosts have stored it.")
+        for name, host in standbys.items():
+            self.reporter.info(f"{name} has a standby on {host}: a booted VM without its address "
+                               "or its data.")
         leader = self.cluster.leader()
         if leader.name != disk["primary"]:
             self.reporter.info(f"$ agentctl leader handover {disk['primary']}")
@@ -327,7 +338,7 @@ Other commands are passed to agentctl, for example:
   stop myweb    start myweb    apply manifests/examples/web.yaml
   drain node2    undrain node2    disk list
   scale myweb server=1    exec myweb-balancer-1 -- killall nginx
-The demo's guests run from memory. Only their /data directory is on the disk."""
+The demo's guests run from memory. Only their /data directory is on a disk."""
 
 
 def run_prompt(cluster, reporter, consoles):

@@ -18,11 +18,10 @@ import time
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(REPOSITORY / "tests" / "system"))
 
-from harness import enclosure  # noqa: E402  (needs the path above)
+from harness import enclosure, samples  # noqa: E402  (needs the path above)
 from harness.vms import qemu_pids  # noqa: E402,F401  (for the benchmarks)
 from harness.cluster import BUILD, IMAGES, Cluster  # noqa: E402
 
-MANIFEST = REPOSITORY / "manifests" / "examples" / "web.yaml"
 RESOURCE = "myweb"
 UP_SECONDS = 240  # Enough for four emulated guests on busy cores.
 
@@ -84,11 +83,11 @@ def plain_resource(directory, count, memory):
 
 
 def start_web_cluster(programs):
-    """Returns a cluster of three hosts that runs the web example."""
+    """Returns a cluster of three hosts that runs the web example, without standbys."""
     cluster = Cluster(hosts=3, programs=programs)
     try:
         cluster.start_agents()
-        cluster.agentctl(cluster.leader(), "apply", MANIFEST, seconds=UP_SECONDS)
+        samples.apply(cluster, cluster.leader(), samples.small_web_example(), seconds=UP_SECONDS)
         wait_until_running(cluster)
     except BaseException:
         cluster.close()

@@ -7,13 +7,12 @@ from aiosmtpd.controller import Controller
 from aiosmtpd.handlers import Message
 
 from harness import backups, samples
-from harness.cluster import REPOSITORY
 from harness.replication import Instance
 from harness.web_console import ask
 from consoles import Console, check_screen, check_serial
 from web_page import page_of
 
-EXAMPLE = (REPOSITORY / "manifests" / "examples" / "web.yaml").read_text("utf-8")
+EXAMPLE = samples.small_web_example()
 DATABASE = "myweb-database-1"
 MARKUP = "<img src=x onerror=alert(1)>"
 SECONDS = 180

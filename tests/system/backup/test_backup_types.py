@@ -4,7 +4,7 @@ import pytest
 
 from harness import backups, samples
 from harness.backups import backup
-from harness.cluster import REPOSITORY, Cluster
+from harness.cluster import Cluster
 from harness.restores import agentctl
 
 
@@ -40,7 +40,7 @@ lab:
 
 
 def test_the_test_vms_of_a_web_site_reach_each_other(cluster):
-    agentctl(cluster, "apply", REPOSITORY / "manifests" / "examples" / "web.yaml")
+    samples.apply(cluster, cluster.leader(), samples.small_web_example())
     assert backup(cluster, "create", "myweb")["job"]["warnings"] == []
     assert backup(cluster, "verify", "myweb")["job"]["warnings"] == []
     assert backups.leftovers(cluster) == []

@@ -69,6 +69,7 @@ def test_the_database_was_on_the_leader_and_restarts_on_its_replica(run):
     assert "myweb-database-1" in result["replaced"], narration
     assert result["database_host_after"] == result["replica_host"] != result["database_host"]
     assert f"replicated to {result['replica_host']}" in narration
+    assert f"myweb-database-1 has a standby on {result['replica_host']}" in narration
 
 
 def test_the_visit_counter_does_not_go_back(run):

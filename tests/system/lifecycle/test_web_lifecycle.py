@@ -15,10 +15,9 @@ import urllib.request
 import pytest
 
 from harness.vms import wait_until_clean, qemu_pids, retained_files, state_files
-from harness.cluster import REPOSITORY, outcomes
-from harness.samples import console
+from harness.cluster import outcomes
+from harness.samples import apply, console, small_web_example
 
-MANIFEST = REPOSITORY / "manifests" / "examples" / "web.yaml"
 PAGE = "http://10.77.1.10/"
 BOOT_SECONDS = 180  # Four guests under emulation on two busy cores.
 
@@ -52,7 +51,7 @@ def served(cluster):
 def web(cluster):
     cluster.start_agents()
     leader = cluster.leader()
-    cluster.agentctl(leader, "apply", MANIFEST, seconds=BOOT_SECONDS)
+    apply(cluster, leader, small_web_example(), seconds=BOOT_SECONDS)
     served(cluster)
     return cluster
 
@@ -64,7 +63,7 @@ def test_apply_waits_until_the_web_site_is_running(web):
 
 def test_applying_the_same_again_changes_nothing(web):
     before = qemu_pids()
-    result = json.loads(web.agentctl(web.host(3), "--output", "json", "apply", MANIFEST))
+    result = apply(web, web.host(3), small_web_example())
     assert outcomes(result["changes"]) == {"myweb": "unchanged"}
     assert "nothing to do" in web.agentctl(web.host(2), "plan")
     assert qemu_pids() == before
