@@ -44,6 +44,28 @@ def peers(result):
             " ".join(text)]
 
 
+def standby(result):
+    """Formats the outages with and without a standby, and the speed of a live migration."""
+    def seconds(section):
+        return unit(result.get(section, {}).get("seconds"), "s", 1)
+
+    def speed(side):
+        return unit(result.get("migration", {}).get(side, {}).get("mib_per_second"), "MiB/s", 0)
+
+    def ratio(name):
+        return result[name] and f"{result[name]:.2f}"
+    rows = [["`web` example, against a failover without a standby", seconds("web"),
+             seconds("web_cold"), ratio("standby_ratio"), "at most 0.45"],
+            ["Debian with PostgreSQL, against a failover without a standby", seconds("debian"),
+             seconds("debian_cold"), ratio("debian_ratio"), "at most 0.2"],
+            ["`web` example, against unfenced Pacemaker's order to restart", seconds("web"),
+             seconds("pacemaker"), ratio("pacemaker_ratio"), "at most 0.55"],
+            ["live migration, against plain libvirt with TLS", speed("cierzo"),
+             speed("libvirt_tls"), ratio("migration_ratio"), "at least 0.8"],
+            ["acknowledged writes that were lost", result["lost_writes"], None, None, 0]]
+    return table(["", "Cierzo", "baseline", "ratio", "goal"], rows)
+
+
 def _failover_row(result, section, name):
     row = result.get(section) or {}
     if name + "_p50_ms" not in row:

@@ -1,0 +1,159 @@
+"""The services of `standby`, and their clients.
+
+A service has the name of its `resource`, an image directory, a manifest, and clients like those of
+harness.writers. The first client is timed, and the last one writes directly to the database.
+"""
+
+import contextlib
+import json
+import re
+import shutil
+import socket
+import threading
+import time
+
+from bench_harness import IMAGES, RESOURCE
+from harness import disks, enclosure, samples
+from harness.writers import Writer
+
+CONNECT_SECONDS = 0.1  # TCP would repeat its attempt only after a second.
+
+
+class Visitors(Writer):
+    """Requests the page that counts visits. Like real visitors, requests do not wait for others."""
+
+    pause = 0.25
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self._counts = []
+        self._slots = threading.Semaphore(5)  # More requests would overload an emulated server.
+
+    def run(self):
+        while not self._done.wait(self.pause):
+            if self._slots.acquire(blocking=False):
+                threading.Thread(target=self._visit, args=[next(self._numbers)], daemon=True).start()
+
+    def _visit(self, number):
+        with contextlib.suppress(OSError), \
+                socket.create_connection(("10.77.1.10", 80), self.pause) as connection:
+            connection.settimeout(5)
+            connection.sendall(b"GET / HTTP/1.0\r\nHost: 10.77.1.10\r\n\r\n")
+            page = b"".join(iter(lambda: connection.recv(4096), b""))
+            if count := re.search(rb"visit (\d+)\n", page):
+                self._counts.append(int(count[1]))
+                self.acknowledged[number] = time.monotonic()
+        self._slots.release()
+
+    def missing(self):
+        """Returns the counts that the database has forgotten, and therefore given out again."""
+        self.wait_for_writes()
+        counts = sorted(self._counts)
+        return [count for count, later in zip(counts, counts[1:]) if count == later]
+
+
+class RedisWriter(Writer):
+    """Adds each record to a set in the web example's database."""
+
+    pause = 0.05
+
+    def connect(self, seconds=CONNECT_SECONDS):
+        connection = socket.create_connection(("10.77.1.20", 6379), seconds)
+        connection.settimeout(max(seconds, 1))
+        return connection
+
+    def write(self, connection, number):
+        connection.sendall(f"SADD numbers {number}\r\n".encode())
+        if connection.recv(256) != b":1\r\n":
+            raise ConnectionError("Redis has refused the write")
+
+    def stored(self):
+        with self.connect(30) as connection, connection.makefile() as lines:
+            connection.sendall(b"SMEMBERS numbers\r\nQUIT\r\n")
+            return {int(line) for line in lines if line.strip().isdigit()}
+
+
+class RowWriter(Writer):
+    """Commits one row for each record."""
+
+    pause = 0.1
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        import psycopg2  # pylint: disable=import-outside-toplevel  (the benchmark installs it)
+        self._driver, self.ERRORS = psycopg2, (OSError, psycopg2.Error)
+        self._query("CREATE TABLE numbers (number int PRIMARY KEY); SELECT 1")
+
+    def _open(self, **options):
+        connection = self._driver.connect(host=Debian.address, user="postgres", connect_timeout=30,
+                                          **options)
+        connection.autocommit = True
+        return contextlib.closing(connection)
+
+    def _query(self, text):
+        with self._open() as connection, connection.cursor() as cursor:
+            cursor.execute(text)
+            return {row[0] for row in cursor}
+
+    def connect(self):
+        socket.create_connection((Debian.address, 5432), CONNECT_SECONDS).close()
+        # These options end a query whose host has lost power.
+        return self._open(tcp_user_timeout=1000, keepalives_idle=1, keepalives_interval=1)
+
+    def write(self, connection, number):
+        connection.cursor().execute("INSERT INTO numbers VALUES (%s)", (number,))
+
+    def stored(self):
+        return self._query("SELECT number FROM numbers")
+
+
+def directory_with(image):
+    """Returns an image directory without large other images, which every agent would hash."""
+    images = enclosure.scratch() / f"{image.stem}-images"
+    if not images.exists():
+        shutil.copytree(IMAGES / "boot", images / "boot")
+        for file in (*IMAGES.glob("mini.qcow2*"), *image.parent.glob(f"{image.name}*")):
+            shutil.copy(file, images)
+    return images
+
+
+class Web:
+    """The web example. One of its servers is lost together with the database."""
+
+    resource = RESOURCE
+
+    @staticmethod
+    def images():
+        return directory_with(IMAGES / "web.qcow2")
+
+    @staticmethod
+    def manifest(standby):
+        text = samples.WEB_EXAMPLE.read_text(encoding="utf-8")
+        return text if standby else text.replace(", standby: true", "")
+
+    @staticmethod
+    def clients(cluster):
+        return [Visitors(cluster), RedisWriter(cluster)]
+
+
+class Debian:
+    """The guest `postgres` of tests/disks/build, whose role starts Debian's own unit."""
+
+    resource, address = "shop", "10.77.6.10"
+
+    @staticmethod
+    def images():
+        return directory_with(disks.DIRECTORY / "postgres.qcow2")
+
+    @classmethod
+    def manifest(cls, standby):
+        role = {"ip": cls.address, "image": "postgres.qcow2",
+                "volumes": {"data": {"size": "256M", "mount": "/var/lib/postgresql"}},
+                "start": "systemctl start postgresql@15-main", "health_check": {"tcp": 5432},
+                **({"standby": True} if standby else {})}
+        return json.dumps({"generic": {cls.resource: {
+            "ensure": "running", "vm_mem": "384 MiB", "database": role}}})
+
+    @staticmethod
+    def clients(cluster):
+        return [RowWriter(cluster)]
