@@ -35,12 +35,13 @@ class CrowdHost:
         self.guard = self.agent = None
         self.running = False
 
-    def start(self):
-        """Starts the guard and the agent."""
+    def start(self, own_cpu_share=False):
+        """Starts the guard and the agent. A session has a CPU share of its own; see sched(7)."""
         with open(self.directory / "log", "ab") as log:
             self.guard, self.agent = (
                 subprocess.Popen([self.programs / program, option, self.directory / file],
-                                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                 start_new_session=own_cpu_share)
                 for program, option, file in (("cierzo-guard", "--shared-memory", "guard.shm"),
                                               ("agentd", "--config", "agentd.yaml")))
         self.running = True
@@ -134,9 +135,12 @@ retention: {{min_free: 0}}
             shutil.copy2(image, host.directory / "images")
 
     def start(self):
-        """Starts all hosts at once, and waits until they are online."""
+        """Starts all hosts at once, and waits until they are online.
+
+        A real leader does not compete for its CPU with all other hosts, so each voter gets a share.
+        """
         for host in self.hosts:
-            host.start()
+            host.start(own_cpu_share=host in self.voters)
         self.wait_until_online(self.hosts)
 
     def agentctl(self, *arguments):
