@@ -243,7 +243,12 @@ Violations host_of_a_vm_with_a_standby_is_isolated(const RulesOff& off) {
 // The primary's guest runs no command, so the files of the mount point stay on its root disk.
 Violations primary_is_lost_before_the_first_mount(const RulesOff& off) {
   ReplicatedVault it(off, "node2, node3", ", standby: true, volumes: {a: {size: 1G, mount: /a}}");
-  it.cluster.provider(it.primary).hang_guest(vault);
+  it.cluster.provider(it.primary).set_guest_silent(vault, true);
+  // The standby boots only when the primary has exceeded the usual time for a boot.
+  for (int waits = 0; it.cluster.hypervisor(it.replica).standbys().empty(); ++waits) {
+    if (waits == 30) return {"setup: no standby was booted"};
+    it.cluster.run_for(10s);
+  }
   it.cluster.run_for(10s);
   if (!it.record().volumes.empty()) return {"setup: the volume was mounted"};
   Violations found = it.lose(it.primary);
