@@ -41,7 +41,7 @@ const std::vector<Library>& libraries() {
       {"resources/scheduler", true},
       {"resources/reconciler",
        true,
-       {"cloud", "instances", "replication", "snapshots", "steps", "steps/migration",
+       {"cloud", "instances", "replication", "snapshots", "standby", "steps", "steps/migration",
         "steps/storage"}},
       {"resources/os"},
       {"resources/firmware"},
