@@ -27,16 +27,25 @@ struct CloudInstance {
   State state = State::pending;
   std::string owner{}, token{};  // The values of the two tags; empty if a reply lacks them.
   std::string zone{};
-  std::string endpoint{};  // Its public IPv4 address, or else its private one.
-  std::string reason{};    // Why it has halted, in the cloud's words.
+  std::string endpoint{};        // Its public IPv4 address, or else its private one.
+  std::string reason{};          // Why it has halted, in the cloud's words.
   bool lacked_capacity = false;  // It was accepted, but then never started for lack of capacity.
+};
+
+// Something that a launch creates before its instance and that outlives it, such as a network port.
+// The call that creates it also marks it with the owner and the token. (rule 26.11)
+struct CloudAttachment {
+  std::string kind;  // A noun for events, such as "port". Only the driver branches on it.
+  std::string id;
+  std::string owner{}, token{};
+  bool in_use = false;  // An instance that may still exist holds it, whether ours or not.
 };
 
 // What a failed call proves. Code branches on this, never on the text.
 enum class CloudError {
   none,
   unknown,    // The call may have had its effect, or may still have it.
-  refused,    // This call had no effect: it was not sent, not allowed or not valid.
+  refused,    // It launched or deleted nothing: it was not sent, not allowed or not valid.
   throttled,  // The same, but it may succeed after a pause.
   // The next two also speak for all earlier calls with the same token.
   no_capacity,  // No instance was launched. Another type or placement may work.
@@ -47,7 +56,17 @@ struct CloudReply {
   CloudError error = CloudError::none;
   std::string text{};  // For an administrator: the cause and the next step. It has no secret.
   std::vector<CloudInstance> instances{};
+  std::vector<CloudAttachment> attachments{};  // Only in a listing.
   [[nodiscard]] bool ok() const { return error == CloudError::none; }
+};
+
+// Which clauses of rule 26 keep a launch from leaving two instances.
+enum class LaunchMode {
+  // The cloud recognizes a repeated token, and lists terminated instances for a while.
+  idempotent,
+  // Every call can create an instance, so none follows one that may have. The cloud lists an
+  // instance as soon as it has accepted it, and no longer once it is deleted.
+  at_most_once,
 };
 
 class CloudDriver {
@@ -57,18 +76,24 @@ class CloudDriver {
   CloudDriver& operator=(const CloudDriver&) = delete;
   virtual ~CloudDriver() = default;
 
+  // Constant. It does not block.
+  [[nodiscard]] virtual LaunchMode launch_mode() const { return LaunchMode::idempotent; }
   // Checks the credentials, the permissions and the network settings, and changes nothing. The text
   // of a success is a warning, if it is not empty.
   [[nodiscard]] virtual CloudReply verify(const Cloud& cloud, const std::string& owner) = 0;
-  // Launches one instance that is terminated when its guest powers off. It returns that instance,
-  // and the same one when it is repeated.
+  // Launches one instance and returns it. An idempotent driver returns the same one when the call
+  // is repeated. Any other sends its request once, and is called again only after `throttled`.
+  // A failed call may leave attachments behind.
   [[nodiscard]] virtual CloudReply launch(const Cloud& cloud, const LaunchRequest& request) = 0;
-  // Returns the instances with this owner tag, including those that were terminated recently. New
-  // ones may be missing for minutes.
+  // Returns the instances with this owner tag, and the owner's attachments, which it must read
+  // after the instances. An idempotent driver may miss new instances for minutes.
   [[nodiscard]] virtual CloudReply list(const Cloud& cloud, const std::string& owner) = 0;
-  // Begins to terminate an instance, and returns its state. An ID that the cloud does not know
-  // gives CloudError::unknown, since the instance may not be visible yet.
+  // Begins to terminate an instance, and returns its state if the cloud reports one. For an ID that
+  // the cloud does not know, an idempotent driver gives CloudError::unknown, since the instance may
+  // not be visible yet. Any other driver succeeds.
   [[nodiscard]] virtual CloudReply terminate(const Cloud& cloud, const std::string& id) = 0;
+  // Deletes an attachment that list() has returned. It succeeds if that is already gone.
+  [[nodiscard]] virtual CloudReply release(const Cloud&, const CloudAttachment&) { return {}; }
 };
 
 // What a leader needs for clouds. The key functions do not block.
