@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "agent/runtime/asio.hpp"
@@ -57,10 +58,13 @@ struct AsioExecutor::State {
     if (strand.starts_with("fence ")) return fences;
     if (strand.starts_with("images ")) return images;
     if (strand.starts_with("hook ")) return hooks;
-    // Most clusters have no cloud, and need not pay for its threads.
     if (strand.starts_with("planning "))
       return planning ? *planning : planning.emplace(planning_threads);
-    if (strand.starts_with("cloud ")) return clouds ? *clouds : clouds.emplace(cloud_threads);
+    // The second word selects the pool, so that a cloud that hangs does not delay another one.
+    if (const std::string_view prefix = "cloud "; strand.starts_with(prefix)) {
+      const std::string cloud = strand.substr(0, strand.find(' ', prefix.size()));
+      return clouds.try_emplace(cloud, cloud_threads).first->second;
+    }
     if (strand.starts_with("login ")) return logins ? *logins : logins.emplace(login_threads);
     if (strand.starts_with("console "))  // Typing must not wait for VMs that are starting.
       return consoles ? *consoles : consoles.emplace(console_threads);
@@ -108,8 +112,9 @@ struct AsioExecutor::State {
   std::map<std::string, Strand> strands;
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
-  std::optional<asio::thread_pool> clouds, consoles, logins, planning, snapshots, notifications,
-      upgrades, usage;
+  std::map<std::string, asio::thread_pool> clouds;
+  std::optional<asio::thread_pool> consoles, logins, planning, snapshots, notifications, upgrades,
+      usage;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) {
@@ -121,7 +126,7 @@ AsioExecutor::~AsioExecutor() {
   for (auto* pool :
        {&s.pool, &s.guests, &s.images, &s.unresponsive, &s.storage, &s.fences, &s.hooks, &s.polls})
     pool->join();
-  if (s.clouds) s.clouds->join();
+  for (auto& [name, pool] : s.clouds) pool.join();
   if (s.upgrades) s.upgrades->join();
   if (s.logins) s.logins->join();
   if (s.consoles) s.consoles->join();
