@@ -1,9 +1,11 @@
 #include "resources/cloud/lifecycle.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "resources/cloud/user_data.hpp"
 #include "resources/common/backoff.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
 
@@ -30,6 +32,52 @@ LaunchUpdate end_launch(CloudLaunch launch, LaunchPhase phase, Cause cause, std:
 
 bool belongs_to(const CloudInstance& seen, const CloudLaunch& launch) {
   return launch.id.empty() ? seen.token == launch.request.token : seen.id == launch.id;
+}
+
+// Takes the sighting of a wanted instance that was sent at most once and is not connected yet.
+LaunchUpdate take_build(const CloudLaunch& launch, const CloudInstance& seen,
+                        const CloudReply& listing, std::int64_t wall_seconds) {
+  LaunchUpdate update = take_sighting(launch, seen, wall_seconds);
+  // Both have the keys and compete for the port, and the deletion of either unbinds it.
+  // (rule 26.10)
+  if (std::ranges::count(listing.instances, launch.request.token, &CloudInstance::token) > 1) {
+    update.launch.phase = LaunchPhase::terminating;
+    return {update.launch, Cause::refused, "the cloud made several instances from one request"};
+  }
+  if (update.cause != Cause::halted) return update;
+  return {update.launch, Cause::refused, seen.id + " did not start (" + seen.reason + ")"};
+}
+
+// Takes a listing that lacks the instance of a launch that is sent at most once. Returns nothing if
+// that proves nothing yet. (rule 26.12)
+std::optional<LaunchUpdate> take_absence(const CloudLaunch& launch, const CloudReply& listing,
+                                         LaunchProgress& progress, Time began,
+                                         std::int64_t wall_seconds) {
+  const auto has_token = [&](const auto& one) { return one.token == launch.request.token; };
+  const auto is_held = [&](const CloudAttachment& one) { return has_token(one) && one.in_use; };
+  if (!progress.may_exist || progress.calling || began < progress.last_reply ||
+      std::ranges::any_of(listing.attachments, is_held)) {
+    return std::nullopt;
+  }
+  const bool stays_absent =
+      began >= std::max(*progress.unlisted_since, progress.last_reply) + absence_time;
+  if (launch.is_ending()) {
+    const bool is_gone = launch.id.empty() ? stays_absent : progress.termination_accepted;
+    if (!is_gone || std::ranges::any_of(listing.instances, has_token) ||
+        std::ranges::any_of(listing.attachments, has_token)) {
+      return std::nullopt;
+    }
+    progress.unlisted_since.reset();
+    return end_launch(launch, LaunchPhase::terminated, Cause::none, {}, wall_seconds);
+  }
+  if (!stays_absent) return std::nullopt;
+  const auto end = [&](Cause cause, const std::string& text) {
+    return end_launch(launch, LaunchPhase::terminating, cause, text, wall_seconds);
+  };
+  if (!launch.id.empty()) return end(Cause::halted, launch.id + " was deleted outside of Cierzo");
+  // A change of the leader is not the cloud's failure, and no reason to prefer another one.
+  if (progress.error.empty()) return end(Cause::none, "the leader changed during the launch");
+  return end(Cause::refused, progress.error);
 }
 
 }  // namespace
@@ -69,6 +117,7 @@ CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const Clou
 LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress) {
   if (launch.phase == LaunchPhase::terminated) return LaunchCall::none;
   if (launch.id.empty()) {
+    if (progress.may_exist && progress.mode == LaunchMode::at_most_once) return LaunchCall::none;
     return !launch.is_ending() || progress.may_exist ? LaunchCall::launch : LaunchCall::none;
   }
   const bool terminates = launch.is_ending() && !progress.termination_accepted;
@@ -128,25 +177,45 @@ LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
   return end_launch(next, phase, Cause::halted, text, wall_seconds);
 }
 
-LaunchUpdate take_listing(const CloudLaunch& launch, const std::vector<CloudInstance>& listed,
-                          LaunchProgress& progress, Time now, std::int64_t wall_seconds) {
+LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
+                          LaunchProgress& progress, Time began, std::int64_t wall_seconds) {
+  const bool is_sent_once = progress.mode == LaunchMode::at_most_once;
+  const auto& listed = listing.instances;
   const auto seen =
       std::ranges::find_if(listed, [&](auto& one) { return belongs_to(one, launch); });
   if (seen != listed.end()) {
     progress.unlisted_since.reset();
     progress.may_exist = true;
-    // The request is repeated if it has had no effect.
-    if (seen->state == State::running) progress.termination_accepted = false;
+    if (launch.id.empty()) progress.error.clear();
+    // The request is repeated if it has had no effect. A failed deletion leaves a server halted.
+    if (seen->state == State::running ||
+        (is_sent_once && began >= progress.last_reply + absence_time)) {
+      progress.termination_accepted = false;
+    }
+    if (is_sent_once && launch.endpoint.empty() && !launch.is_ending())
+      return take_build(launch, *seen, listing, wall_seconds);
     return take_sighting(launch, *seen, wall_seconds);
   }
-  if (!progress.unlisted_since) progress.unlisted_since = now;
-  const Duration unlisted = now - *progress.unlisted_since;
+  if (!progress.unlisted_since) progress.unlisted_since = began;
+  if (is_sent_once) {
+    if (auto update = take_absence(launch, listing, progress, began, wall_seconds)) return *update;
+  }
+  const Duration unlisted = began - *progress.unlisted_since;
   if (unlisted < listing_delay_max) return {launch};
   const bool is_purged = launch.is_ending() && unlisted >= 2 * listing_delay_max;
   return end_launch(
       launch, is_purged ? LaunchPhase::terminated : LaunchPhase::terminating, Cause::halted,
       "the cloud has not listed it for " + format_duration((is_purged ? 2 : 1) * listing_delay_max),
       wall_seconds);
+}
+
+LaunchUpdate end_if_stuck(const CloudLaunch& launch, const Cloud& cloud,
+                          std::int64_t wall_seconds) {
+  const Duration limit = std::max(cloud.timeout, cloud_timeout_default);
+  const Duration age = std::chrono::seconds(seconds_used(launch, wall_seconds));
+  if (!launch.endpoint.empty() || age < limit) return {launch};
+  return end_launch(launch, LaunchPhase::terminating, Cause::refused,
+                    launch.id + " did not start within " + format_duration(limit), wall_seconds);
 }
 
 void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::size_t choices,
@@ -183,6 +252,24 @@ std::vector<CloudInstance> find_orphans(const std::vector<CloudInstance>& listed
     if (std::ranges::none_of(launches, accounts_for_it)) orphans.push_back(seen);
   }
   return orphans;
+}
+
+std::vector<CloudAttachment> find_unused_attachments(
+    const CloudReply& listing, const std::string& owner,
+    const std::map<InstanceName, CloudLaunch>& launches) {
+  std::set<std::string> needed;
+  for (const auto& [name, launch] : launches) {
+    // Only this listing can show that the instance had its port when the attachments were read.
+    const CloudInstance* seen = find_by(listing.instances, &CloudInstance::id, launch.id);
+    const bool is_built = seen && seen->state == State::running && !seen->endpoint.empty();
+    if (!launch.is_ending() && !is_built) needed.insert(launch.request.token);
+  }
+  std::vector<CloudAttachment> unused;
+  for (const CloudAttachment& one : listing.attachments) {
+    if (!owner.empty() && one.owner == owner && !one.in_use && !needed.contains(one.token))
+      unused.push_back(one);
+  }
+  return unused;
 }
 
 Duration call_backoff(int errors, double jitter) {

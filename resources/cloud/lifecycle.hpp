@@ -15,6 +15,10 @@ namespace cierzo {
 // for this long is given up, and after twice this time it counts as terminated and purged.
 inline constexpr Duration listing_delay_max = std::chrono::minutes(5);
 
+// The same for LaunchMode::at_most_once, where only a call that is still under way can be missing.
+// Safety does not depend on it, because the instance of a later call is swept. (rule 26.12)
+inline constexpr Duration absence_time = cloud_call_limit;
+
 // An instance that is lost sooner counts as a failure, so that a guest which powers itself off is
 // not launched and billed without a pause.
 inline constexpr Duration useful_lifetime = std::chrono::minutes(10);
@@ -43,20 +47,22 @@ struct LaunchSeed {
 
 // What one leader knows about a launch beyond its record.
 struct LaunchProgress {
+  LaunchMode mode = LaunchMode::idempotent;  // That of its cloud's driver.
   // False only if this leader created the record, and no call for it can have had an effect.
   bool may_exist = true;
   bool calling = false;
   bool termination_accepted = false;
   int errors = 0;  // Consecutive failed calls.
   Time next_call{};
+  Time last_reply{};  // When the last call ended.
   std::optional<Time> unlisted_since;
   std::string error;
 };
 
 enum class LaunchCall { none, launch, terminate };
 
-// Returns the call that the stored record needs. A launch that is no longer wanted is repeated if
-// its outcome is unknown, because only that yields the ID to terminate.
+// Returns the call that the stored record needs. An idempotent launch that is no longer wanted is
+// repeated if its outcome is unknown, because only that yields the ID to terminate.
 [[nodiscard]] LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress);
 
 // The new state of a launch, and why it has ended against the planner's will.
@@ -72,10 +78,14 @@ struct LaunchUpdate {
                                              LaunchProgress& progress, std::int64_t wall_seconds);
 [[nodiscard]] LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
                                          std::int64_t wall_seconds);
-// `listed` is a complete listing of the launch's cloud.
-[[nodiscard]] LaunchUpdate take_listing(const CloudLaunch& launch,
-                                        const std::vector<CloudInstance>& listed,
-                                        LaunchProgress& progress, Time now,
+// `listing` is a complete listing of the launch's cloud, which was requested at `began`.
+[[nodiscard]] LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
+                                        LaunchProgress& progress, Time began,
+                                        std::int64_t wall_seconds);
+
+// Ends a launch whose instance has had no endpoint for the cloud's timeout, and at least for
+// cloud_timeout_default. An instance that never boots has no timer of its own.
+[[nodiscard]] LaunchUpdate end_if_stuck(const CloudLaunch& launch, const Cloud& cloud,
                                         std::int64_t wall_seconds);
 
 // Updates the history after a launch has ended. `choices` is the number of pairs of type and
@@ -87,6 +97,11 @@ void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::si
 // must be from the committed catalog, and must have been read after the listing arrived.
 [[nodiscard]] std::vector<CloudInstance> find_orphans(
     const std::vector<CloudInstance>& listed, const std::string& owner,
+    const std::map<InstanceName, CloudLaunch>& launches);
+
+// The same for the attachments that no instance holds and that no launch needs. (rule 26.11)
+[[nodiscard]] std::vector<CloudAttachment> find_unused_attachments(
+    const CloudReply& listing, const std::string& owner,
     const std::map<InstanceName, CloudLaunch>& launches);
 
 // Returns the pause after consecutive failed calls: from 1 s, doubling up to a minute. `jitter`

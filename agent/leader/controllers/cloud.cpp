@@ -105,7 +105,7 @@ class CloudController final : public Controller {
     Time pause_until{};  // The cloud has throttled a call, so all calls wait.
     int errors = 0, throttled = 0;
     std::string error;
-    std::set<std::string> swept;  // The IDs that the last sweep terminated.
+    std::set<std::string> swept;  // The actions of the last sweep.
   };
 
   [[nodiscard]] Duration pause_after(int errors) const {
@@ -126,6 +126,24 @@ class CloudController final : public Controller {
   // time. What is dropped meanwhile comes again with the next plan, listing or call.
   [[nodiscard]] const CloudLaunch* find_unchanged(const InstanceName& name) const {
     return changes_.contains(name) ? nullptr : find_value(stored_.launches, name);
+  }
+
+  [[nodiscard]] const CloudLaunch* find_by_token(const std::string& token) const {
+    for (const auto& [name, launch] : stored_.launches) {
+      if (launch.request.token == token) return &launch;
+    }
+    return nullptr;
+  }
+
+  [[nodiscard]] LaunchMode mode_of(const Cloud& cloud) const {
+    const CloudDriver* driver = value_or(host_.drivers.providers, cloud.provider);
+    return driver ? driver->launch_mode() : LaunchMode::at_most_once;
+  }
+
+  LaunchProgress& progress_of(const CloudLaunch& launch, const Cloud& cloud) {
+    LaunchProgress& progress = progress_[launch.request.token];
+    progress.mode = mode_of(cloud);
+    return progress;
   }
 
   // Returns the instance's history under the settings that its role has now.
@@ -195,11 +213,11 @@ class CloudController final : public Controller {
 
   // ---- Calls
 
-  // Makes a call on a thread. An overdue one has an unknown outcome.
+  // Makes a call on one of the cloud's own threads. An overdue one has an unknown outcome.
   template <class Call, class Done>
   void call(const Cloud& cloud, const std::string& subject, Call work, Done done) {
     offload<CloudReply>(
-        context_.executor, "cloud " + subject, 2 * cloud_call_limit,
+        context_.executor, "cloud " + cloud.name + " " + subject, 2 * cloud_call_limit,
         [found = value_or(host_.drivers.providers, cloud.provider), cloud, work] {
           if (found) return work(*found, cloud);
           return CloudReply{CloudError::refused, "the leader has no driver for " + cloud.provider};
@@ -218,12 +236,11 @@ class CloudController final : public Controller {
 
   void make_call(const CloudLaunch& launch) {
     const auto cloud = stored_.clouds.find(launch.cloud);
-    LaunchProgress& progress = progress_[launch.request.token];
-    if (progress.calling || changes_.contains(launch.instance) || cloud == stored_.clouds.end())
-      return;
+    if (changes_.contains(launch.instance) || cloud == stored_.clouds.end()) return;
+    LaunchProgress& progress = progress_of(launch, cloud->second);
+    if (progress.calling) return;
     const LaunchCall needed = needed_call(launch, progress);
-    if (needed == LaunchCall::none && launch.phase == LaunchPhase::terminating &&
-        launch.id.empty()) {
+    if (!progress.may_exist && launch.phase == LaunchPhase::terminating) {
       LaunchUpdate never_launched{launch};
       never_launched.launch.phase = LaunchPhase::terminated;
       return take(launch, never_launched);
@@ -248,6 +265,7 @@ class CloudController final : public Controller {
     const CloudLaunch& launch = found->second;
     LaunchProgress& progress = progress_[token];
     progress.calling = false;
+    progress.last_reply = context_.now();
     LaunchUpdate update{launch};
     if (made == LaunchCall::launch) {
       update = take_launch_reply(launch, reply, progress, host_.wall_seconds());
@@ -256,7 +274,9 @@ class CloudController final : public Controller {
       if (!reply.instances.empty())
         update = take_sighting(launch, reply.instances.front(), host_.wall_seconds());
     }
-    const bool is_retried = !reply.ok() && update.launch.phase != LaunchPhase::terminated;
+    const bool is_known = made == LaunchCall::launch && !launch.id.empty();  // From a listing.
+    const bool is_retried =
+        !reply.ok() && !is_known && update.launch.phase != LaunchPhase::terminated;
     progress.errors = is_retried ? progress.errors + 1 : 0;
     progress.next_call = is_retried ? context_.now() + pause_after(progress.errors) : Time{};
     const std::string error = is_retried ? reply.text : "";
@@ -272,7 +292,7 @@ class CloudController final : public Controller {
     const InstanceName& name = before.instance;
     if (after == before || changes_.contains(name)) return;
     std::string event;
-    if (update.cause != LaunchUpdate::Cause::none) {
+    if (after.is_ending() && !before.is_ending()) {
       (void)note_end(update);
       event = (after.id.empty() ? "failed to launch " + name.value + " in cloud " + after.cloud
                                 : name.value + " is lost in cloud " + after.cloud) +
@@ -291,10 +311,13 @@ class CloudController final : public Controller {
 
   // ---- Listings
 
-  [[nodiscard]] Duration listing_interval(const std::string& cloud) const {
-    Duration interval = list_while_idle;
+  [[nodiscard]] Duration listing_interval(const Cloud& cloud, const Poll& poll) const {
+    const bool may_have_leftovers =
+        mode_of(cloud) == LaunchMode::at_most_once &&
+        (!poll.swept.empty() || context_.now() < changed_at_ + quick_listing_time);
+    Duration interval = may_have_leftovers ? list_while_running : list_while_idle;
     for (const auto& [name, launch] : stored_.launches) {
-      if (launch.cloud != cloud) continue;
+      if (launch.cloud != cloud.name) continue;
       const bool is_changing = launch.phase != LaunchPhase::terminated &&
                                (launch.endpoint.empty() || launch.is_ending()) &&
                                context_.now() < changed_at_ + quick_listing_time;
@@ -307,18 +330,20 @@ class CloudController final : public Controller {
     Poll& poll = polls_[cloud.name];
     const bool is_new = poll.next == Time{};
     const Time due =
-        is_new ? Time{} : std::max(poll.next, poll.last + listing_interval(cloud.name));
+        is_new ? Time{} : std::max(poll.next, poll.last + listing_interval(cloud, poll));
     if (poll.listing || context_.now() < std::max(due, poll.pause_until)) return;
     poll.listing = true;
     call(
-        cloud, "list " + cloud.name,
+        cloud, "list",
         [owner = stored_.identity->owner](CloudDriver& driver, const Cloud& to) {
           return driver.list(to, owner);
         },
-        [this, name = cloud.name](const CloudReply& reply) { take_list(name, reply); });
+        [this, name = cloud.name, began = context_.now()](const CloudReply& reply) {
+          take_list(name, began, reply);
+        });
   }
 
-  void take_list(const std::string& name, const CloudReply& reply) {
+  void take_list(const std::string& name, Time began, const CloudReply& reply) {
     const auto cloud = stored_.clouds.find(name);
     if (cloud == stored_.clouds.end()) return;
     Poll& poll = polls_[name];
@@ -335,37 +360,48 @@ class CloudController final : public Controller {
     if (std::exchange(poll.error, reply.text) != reply.text) leader_.converge_soon();
     for (const auto& [instance, launch] : stored_.launches) {
       if (launch.cloud != name) continue;
-      LaunchProgress& progress = progress_[launch.request.token];
-      if (!reply.ok()) progress.unlisted_since.reset();
-      if (!reply.ok()) continue;
-      take(launch,
-           take_listing(launch, reply.instances, progress, context_.now(), host_.wall_seconds()));
+      LaunchProgress& progress = progress_of(launch, cloud->second);
+      if (reply.ok()) {
+        take(launch, take_listing(launch, reply, progress, began, host_.wall_seconds()));
+        take(launch, end_if_stuck(launch, cloud->second, host_.wall_seconds()));
+      } else {
+        progress.unlisted_since.reset();
+      }
     }
-    if (reply.ok() && complete_) sweep(cloud->second, reply.instances, poll);
+    if (reply.ok() && complete_) sweep(cloud->second, reply, poll);
   }
 
   // This leader held its lease after the listing arrived, so it knows the record of every instance
   // that an earlier call can have launched.
-  void sweep(const Cloud& cloud, const std::vector<CloudInstance>& listed, Poll& poll) {
+  void sweep(const Cloud& cloud, const CloudReply& listing, Poll& poll) {
+    const std::string& owner = stored_.identity->owner;
     const std::set<std::string> before = std::exchange(poll.swept, {});
-    for (const CloudInstance& orphan :
-         find_orphans(listed, stored_.identity->owner, stored_.launches)) {
-      poll.swept.insert(orphan.id);
-      const bool is_new = !before.contains(orphan.id);
-      if (is_new) {
+    // `action` is a verb with its object. An empty reason gives no event.
+    const auto remove = [&](const std::string& action, const std::string& reason, auto work) {
+      poll.swept.insert(action);
+      const bool is_new = !before.contains(action);
+      if (is_new && !reason.empty())
         context_.events.add("cloud", cloud.name,
-                            "terminate " + orphan.id + " in cloud " + cloud.name +
-                                ": it has this cluster's tag, but is not in the catalog");
-      }
-      call(
-          cloud, orphan.id,
-          [id = orphan.id](CloudDriver& driver, const Cloud& to) {
-            return driver.terminate(to, id);
-          },
-          [this, name = cloud.name, id = orphan.id, is_new](const CloudReply& reply) {
-            if (reply.ok() || !is_new) return;
-            context_.events.add("cloud", name, "failed to terminate " + id + ": " + reply.text);
-          });
+                            action + " in cloud " + cloud.name + ": " + reason);
+      call(cloud, action, work, [this, name = cloud.name, action, is_new](const CloudReply& reply) {
+        if (reply.ok() || !is_new) return;
+        context_.events.add("cloud", name, "failed to " + action + ": " + reply.text);
+      });
+    };
+    for (const CloudInstance& orphan : find_orphans(listing.instances, owner, stored_.launches)) {
+      // A duplicate stays until the end of its launch is stored, so that a new leader sees it too.
+      const CloudLaunch* launch = find_by_token(orphan.token);
+      if (launch && changes_.contains(launch->instance)) continue;
+      remove("terminate " + orphan.id, "it has this cluster's tag, but is not in the catalog",
+             [id = orphan.id](CloudDriver& driver, const Cloud& to) {
+               return driver.terminate(to, id);
+             });
+    }
+    for (const CloudAttachment& unused :
+         find_unused_attachments(listing, owner, stored_.launches)) {
+      remove("delete " + unused.kind + " " + unused.id,
+             find_by_token(unused.token) ? "" : "it has this cluster's tag, but is not in use",
+             [unused](CloudDriver& driver, const Cloud& to) { return driver.release(to, unused); });
     }
   }
 
