@@ -196,6 +196,7 @@ void describe(Table<Configure>& table) {
   table.add("digest", &Configure::digest);
   table.add("network", &Configure::network);
   table.add("interfaces", &Configure::interfaces);
+  table.add("roles_with_start", &Configure::roles_with_start);
 }
 
 void describe(Table<RunScript>& table) {

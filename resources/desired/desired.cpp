@@ -224,6 +224,11 @@ Configure make_configure(const DesiredResource& desired, const Instance& instanc
                          const Incarnation& incarnation) {
   const std::string hosts =
       instance.seat.empty() ? desired.hosts_file : scope_of(desired, instance).hosts();
+  std::set<RoleName> with_start;
+  for (const RoleName& name : instance.roles) {
+    if (const RoleType* role = desired.type->role(name); role && role->start)
+      with_start.insert(name);
+  }
   return {incarnation,
           instance.address,
           instance.mac,
@@ -231,7 +236,8 @@ Configure make_configure(const DesiredResource& desired, const Instance& instanc
           hosts,
           network_digest(instance, sha256(hosts)),
           instance.network,
-          instance.interfaces};
+          instance.interfaces,
+          std::move(with_start)};
 }
 
 SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size_t which,

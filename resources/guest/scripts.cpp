@@ -11,6 +11,7 @@
 #include "manifests/number.hpp"
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/guest/held_services.hpp"
 #include "resources/guest/network_script.hpp"
 
 namespace cierzo {
@@ -346,14 +347,14 @@ std::string configure_script(const Configure& configure,
     case NetworkBy::image:
       break;
   }
-  return text.append(done_part);
+  return text.append(await_roles_part(configure.roles_with_start)).append(done_part);
 }
 
 std::string standby_script(const GuestDisks& disks) {
   std::string text = first_line("standby", "", "");
   text.append(prelude).append("lock=/run/cierzo/standby.setup fact=\n").append(lock_part);
   text.append(takeover_part).append(standby_boot_part).append(expect_volumes_part(disks));
-  return text.append(standby_done_part);
+  return text.append(hold_services_part()).append(standby_done_part);
 }
 
 std::string role_script(const RunScript& run, const Volumes& volumes) {
@@ -377,10 +378,11 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
     text += "role=" + shell_quote(run.role.value) + " name=" + shell_quote(record) +
             " member=" + shell_quote(format_member(run.member)) + "\n";
   }
-  if (run.kind == ScriptKind::start) text += scope_part;
+  if (run.kind == ScriptKind::start) text.append(scope_part).append(offer_services_part());
   text += around(run.kind).before;
   text += run_text(run.text, shell_quote("/run/cierzo/" + run.role.value + "." + kind));
   text += "status=$?\n[ $status = 0 ] || exit $status\n";
+  if (run.kind == ScriptKind::start) text += release_services_part();
   text += around(run.kind).after;
   return text;
 }

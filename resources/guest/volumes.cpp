@@ -97,8 +97,16 @@ format() {
 
 // A service that the guest has started by itself would keep writing below the mount point. It is
 // stopped, and started again once all volumes are mounted. Later boots mount them from /etc/fstab
-// before any service starts.
+// before any service starts. A standby holds such a service instead (held_services.hpp).
 constexpr std::string_view mount_functions = R"sh(
+# systemd also stops the services that depend on the unit.
+note_unit() {
+  ! grep -qsxF "$1" /run/cierzo/stopped-units || return 0
+  printf '%s\n' "$1" >>/run/cierzo/stopped-units || return 1
+  for other in $(systemctl show --value -p RequiredBy -p BoundBy -p ConsistsOf "$1"); do
+    case $other in *.service) ! systemctl -q is-active "$other" || note_unit "$other" ;; esac
+  done
+}
 stop_users() {
   [ ! -d /run/systemd/system ] || timeout 60 systemctl is-system-running --wait >/dev/null 2>&1
   for process in /proc/[0-9]*; do
@@ -108,7 +116,7 @@ stop_users() {
     unit=$(sed -n 's|.*/system\.slice/\(.*/\)*\([^/]*\.service\).*|\2|p' "$process/cgroup" |
       head -n 1)
     [ -n "$unit" ] && ! grep -qs "/$unit" /proc/$$/cgroup &&
-      echo "$unit" >>/run/cierzo/stopped-units && systemctl stop "$unit" ||
+      note_unit "$unit" && systemctl stop "$unit" ||
       volume_fails "$(cat "$process/comm") already uses $directory; start it from the role instead"
   done
 }

@@ -1,0 +1,80 @@
+#include "resources/guest/held_services.hpp"
+
+#include <string_view>
+
+#include "resources/common/shell.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::string_view held_variables = R"sh(held_list=/var/lib/cierzo/held-units held_units=
+[ ! -s $held_list ] || read -r held_units <$held_list
+)sh";
+
+constexpr std::string_view hold_part = R"sh(if [ -s /run/cierzo/stopped-units ]; then
+  while read -r unit; do
+    mkdir -p /var/lib/cierzo "/etc/systemd/system/$unit.d" &&
+      printf '[Unit]\nConditionPathExists=/run/cierzo/units-may-start\n' \
+        >"/etc/systemd/system/$unit.d/cierzo-held.conf" || exit 1
+    held_units="$held_units $unit"
+  done </run/cierzo/stopped-units
+  printf '%s\n' "$held_units" >$held_list && systemctl daemon-reload || exit 1
+  : >/run/cierzo/stopped-units
+fi
+)sh";
+
+// A `start` that has failed may rely on a running service, which it finds after any other boot. The
+// next attempt gets that service, but only the guest itself can connect to it.
+constexpr std::string_view offer_part = R"sh(if [ -n "$held_units" ]; then
+  : >/run/cierzo/units-may-start
+  [ ! -e "/run/cierzo/${fact##*/}.tried" ] || [ -s "$fact" ] || for unit in $held_units; do
+    [ "$(systemctl is-active "$unit")" = inactive ] || continue
+    mkdir -p "/run/systemd/system/$unit.d" &&
+      printf '[Service]\nIPAddressDeny=any\nIPAddressAllow=\nIPAddressAllow=localhost %s\n' \
+        "$(hostname -I)" >"/run/systemd/system/$unit.d/cierzo-local.conf" &&
+      systemctl daemon-reload && systemctl start "$unit"
+  done
+  : >"/run/cierzo/${fact##*/}.tried"
+fi
+)sh";
+
+// The settings reach the disk before a boot can start the services. A `start` may have disabled a
+// unit, in order to run the daemon in its own way.
+constexpr std::string_view release_part = R"sh(have_all_started() {
+  read -r awaited </run/cierzo/awaited-roles || return 1
+  for one in $awaited; do
+    [ "$one" = "$started_role" ] || grep -qs '^start ' "/run/cierzo/roles/$one" || return 1
+  done
+}
+if [ -n "$held_units" ] && have_all_started; then
+  sync -f /etc || exit 1
+  set --
+  for unit in $held_units; do
+    rm -f "/etc/systemd/system/$unit.d/cierzo-held.conf" \
+      "/run/systemd/system/$unit.d/cierzo-local.conf" || exit 1
+    case $(systemctl is-enabled "$unit") in disabled | masked*) ;; *) set -- "$@" "$unit" ;; esac
+  done
+  systemctl daemon-reload || exit 1
+  [ $# = 0 ] || systemctl start --no-block "$@"
+  rm -f $held_list
+fi
+)sh";
+
+}  // namespace
+
+std::string hold_services_part() { return std::string(held_variables).append(hold_part); }
+
+std::string await_roles_part(const std::set<RoleName>& roles) {
+  std::string text(held_variables);
+  text += "[ -z \"$held_units\" ] || echo";
+  for (const RoleName& role : roles) text += " " + shell_quote(role.value);
+  return text.append(" >/run/cierzo/awaited-roles || exit 1\nstarted_role=\n").append(release_part);
+}
+
+std::string offer_services_part() { return std::string(held_variables).append(offer_part); }
+
+std::string release_services_part() {
+  return std::string("started_role=${fact##*/}\n").append(release_part);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,26 @@
+// The shell code that keeps the services of a standby's image away from clients until each role's
+// `start` has succeeded on that root disk. With the image's settings, they could acknowledge writes
+// that the configured service will not find. It is part of the scripts in scripts.hpp. Pure.
+// (docs/design/STANDBY.md, "Held services")
+#pragma once
+#include <set>
+#include <string>
+
+#include "resources/common/ids.hpp"
+
+namespace cierzo {
+
+// Holds the systemd units that expect_volumes_part() has stopped. The hold outlasts a reboot.
+[[nodiscard]] std::string hold_services_part();
+
+// Records the roles whose `start` the held services wait for. Without any, it starts the services.
+// The volumes must be mounted.
+[[nodiscard]] std::string await_roles_part(const std::set<RoleName>& roles);
+
+// Precedes the `start` of the role with the file $fact, and lets it start the held services.
+[[nodiscard]] std::string offer_services_part();
+
+// Follows a successful `start`. After that of the last role, it ends the hold.
+[[nodiscard]] std::string release_services_part();
+
+}  // namespace cierzo
