@@ -112,7 +112,28 @@ END
 }
 )sh";
 
+// The dhclient of ifupdown ignores the link. In a standby it has given up, and would try again only
+// after five minutes. The argument is a pattern for the MAC address.
+constexpr std::string_view wake_dhcp_function = R"sh(wake_dhcp() {
+  [ -z "$taking_over" ] || for dir in /sys/class/net/*; do
+    [ -e "/run/dhclient.${dir##*/}.pid" ] && read -r found <"$dir/address" || continue
+    case $found in $1) ;; *) continue ;; esac
+    (setsid sh -c 'ifdown --force "$0"; ifup "$0"' "${dir##*/}" </dev/null >/dev/null 2>&1 3>&- &)
+  done
+}
+)sh";
+
 }  // namespace
+
+std::string wake_dhcp_part(const std::vector<GuestInterface>& interfaces, NetworkBy network) {
+  std::string calls;
+  for (const GuestInterface& one : interfaces) {
+    if (one.addressing != Addressing::fixed)
+      calls += "wake_dhcp " + shell_quote(manifests::to_lowercase(one.mac)) + "\n";
+  }
+  if (network == NetworkBy::image) calls = "wake_dhcp '*'\n";
+  return calls.empty() ? calls : std::string(wake_dhcp_function) + calls;
+}
 
 std::string set_addresses_part(const std::vector<GuestInterface>& interfaces) {
   std::string calls = fmt::format("interfaces={}\n", interfaces.size());

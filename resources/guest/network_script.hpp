@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "resources/model/network/network.hpp"
+#include "resources/model/resource.hpp"
 
 namespace cierzo {
 
@@ -16,5 +17,9 @@ namespace cierzo {
 
 // Fails unless the guest has all static addresses, which cloud-init should have set.
 [[nodiscard]] std::string check_addresses_part(const std::vector<GuestInterface>& interfaces);
+
+// Makes the guest's own DHCP clients ask for a lease at once if $taking_over is not empty.
+[[nodiscard]] std::string wake_dhcp_part(const std::vector<GuestInterface>& interfaces,
+                                         NetworkBy network);
 
 }  // namespace cierzo

@@ -336,6 +336,7 @@ std::string configure_script(const Configure& configure,
   }
   text += hotplug_part(disks.hotplug);
   text += mount_volumes_part(disks);
+  text += wake_dhcp_part(interfaces, configure.network);
   switch (configure.network) {
     case NetworkBy::agent:
       text += set_addresses_part(interfaces);
