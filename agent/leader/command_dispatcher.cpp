@@ -57,8 +57,7 @@ void CommandDispatcher::issue(const Action& action) {
   } else if (auto* boot = std::get_if<StartStandby>(&command.action.work)) {
     boot->incarnation = ledger_.next_incarnation();
   } else if (const auto* stop = std::get_if<StopStandby>(&action.work); stop && stop->failed) {
-    Failure& failure = failures_[failed_standby_key(action.instance, action.on)];
-    failure = {failure.count + 1, deps_.executor.now(), action.reason};
+    note_failed_standby(failures_, action, deps_.executor.now());
   } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
     restore->incarnation = ledger_.next_incarnation();
   } else if (auto* rollback = std::get_if<RollBackDisk>(&command.action.work)) {
@@ -183,7 +182,7 @@ void CommandDispatcher::acknowledge(const Report& report) {
   awaiting_report_.erase(report.host);
   for (const Standby& standby : report.standbys) {
     if (standby.state == Standby::State::ready)
-      failures_.erase(failed_standby_key(standby.instance, report.host));
+      note_ready_standby(failures_, standby.instance, report.host, deps_.executor.now());
   }
   ledger_.inventory(report.host, report.executed.term, report.executed.sequence);
   const auto& open = ledger_.outstanding(report.host);

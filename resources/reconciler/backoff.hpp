@@ -22,6 +22,26 @@ inline constexpr Backoff action_backoff{std::chrono::milliseconds(500), std::chr
   return {instance, on, ActionSpec(StopStandby{}).index(), "failed"};
 }
 
+// The key of that count once a standby is ready. It delays nothing, but the next failure continues
+// it, so that a standby that keeps dying after its boot backs off too.
+[[nodiscard]] inline ActionKey recovered_standby_key(const InstanceName& instance, HostId on) {
+  return {instance, on, ActionSpec(StopStandby{}).index(), "recovered"};
+}
+
+inline void note_failed_standby(std::map<ActionKey, Failure>& failures, const Action& removal,
+                                Time now) {
+  Failure& failure = failures[failed_standby_key(removal.instance, removal.on)];
+  if (const auto earlier = failures.extract(recovered_standby_key(removal.instance, removal.on)))
+    failure = earlier.mapped();
+  failure = {failure.count + 1, now, removal.reason};
+}
+
+inline void note_ready_standby(std::map<ActionKey, Failure>& failures, const InstanceName& instance,
+                               HostId on, Time now) {
+  if (const auto failed = failures.extract(failed_standby_key(instance, on)))
+    failures[recovered_standby_key(instance, on)] = {failed.mapped().count, now, {}};
+}
+
 // Forgets the failures of actions that have not failed for twice the longest delay. That of a
 // resize lasts for two days, because a replicated disk waits for up to one before its next attempt.
 // That of a standby must outlast the boot of the next one.
@@ -30,7 +50,8 @@ inline void expire_failures(std::map<ActionKey, Failure>& failures, Time now) {
     static const std::size_t resize = ActionSpec(ResizeVm{}).index();
     Duration kept = 2 * action_backoff.longest;
     if (entry.first.kind == resize) kept = std::chrono::hours(48);
-    if (entry.first == failed_standby_key(entry.first.instance, entry.first.on))
+    if (entry.first == failed_standby_key(entry.first.instance, entry.first.on) ||
+        entry.first == recovered_standby_key(entry.first.instance, entry.first.on))
       kept = 2 * GuestTimeouts{}.boot;
     return entry.second.last + kept < now;
   });
