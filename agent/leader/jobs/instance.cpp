@@ -22,6 +22,12 @@ const DesiredResource* find_owner(const ClusterState& cluster, const InstanceNam
   return nullptr;
 }
 
+// Such a job goes on as a start. Without a request, the end of the VM would pass for a crash, and a
+// standby would replace the root disk.
+bool is_canceled_restart(const jobs::Job& job) {
+  return job.kind() == jobs::RESTART && !job.canceled().empty();
+}
+
 // One open job in one round.
 class RequestJob {
  public:
@@ -64,6 +70,10 @@ class RequestJob {
   // the VM. A drain keeps the migration going.
   void abandon(const StateIndex& index, const std::string& why) {
     const InstanceStatus* vm = round_.status_of(name_);
+    if (is_canceled_restart(job_) && vm != nullptr && vm->standby && awaits_next_vm(index)) {
+      round_.coordinator.live(job_).note = name_.value + ": it has to start again on its own disk";
+      return;
+    }
     if (job_.kind() != jobs::MIGRATE || job_.canceled().empty() || vm == nullptr) return fail(why);
     const Action* migration = index.in_flight<MigrateVm>(name_);
     const bool is_undecided = migration ? index.host(migration->on)->drain == HostDrain::no
@@ -74,6 +84,14 @@ class RequestJob {
     }
     fail(why + "; it is " + describe_state(index, *vm) +
          (migration ? ", and is still being migrated" : ""));
+  }
+
+  // True while the VM is shutting down, and then for a limited time while there is none.
+  bool awaits_next_vm(const StateIndex& index) {
+    const auto is_vm = [](const Observed* seen) { return seen->presence == Presence::present; };
+    const bool is_stopping = index.in_flight<StopVm>(name_) != nullptr;
+    return !has_lasted(!is_stopping) &&
+           (is_stopping || std::ranges::none_of(index.observed(name_), is_vm));
   }
 
   // Returns why the job has no purpose any more; empty while it has one.
@@ -188,8 +206,9 @@ std::map<InstanceName, InstanceRequest> open_requests(const JobRecords& records)
   std::map<InstanceName, InstanceRequest> requests;
   for (const auto& [id, job] : records) {
     const std::string& name = job.request().instance();
-    if (is_open_request(job) && job.canceled().empty() && find_open_request(records, name) == &job)
-      requests[{name}] = request_of(job);
+    if (!is_open_request(job) || find_open_request(records, name) != &job) continue;
+    if (job.canceled().empty()) requests[{name}] = request_of(job);
+    if (is_canceled_restart(job)) requests[{name}] = {.id = job.id(), .user = job.user()};
   }
   return requests;
 }
