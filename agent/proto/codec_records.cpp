@@ -176,6 +176,7 @@ void describe(Table<CloudLaunch>& table) {
   table.add("endpoint", &CloudLaunch::endpoint);
   table.add("launched_at", &CloudLaunch::launched_at, not_negative);
   table.add("terminated_at", &CloudLaunch::terminated_at, not_negative);
+  table.add("interrupted", &CloudLaunch::interrupted);
 }
 
 void describe(Table<election::Timing>& table) { table.delegate<wire::Timing>(put, get); }

@@ -151,6 +151,7 @@ void describe(Table<Overflow>& table) {
   table.add("types", &Overflow::types, required);
   table.add("spot", &Overflow::spot);
   table.add("only", &Overflow::only);
+  table.add("return_after", &Overflow::return_after, duration);
 }
 
 void describe(Table<VmOverrides>& table) {

@@ -149,7 +149,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     }
   }
   best.limit = std::move(limit);
-  if (desired->resource->role(role).overflow) {
+  if (desired->resource->role(role).overflows()) {
     grow_in_cloud(cluster, index, role, recommended, before, best);
   }
   return best;

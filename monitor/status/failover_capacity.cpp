@@ -56,7 +56,7 @@ class LossSimulation {
   [[nodiscard]] const Overflow* overflow_of(const Placed& placed) const {
     return find_overflow(*cluster_.desired[placed.resource].resource, *placed.instance);
   }
-  bool put_in_cloud(const Placed& placed);
+  const Overflow* put_in_cloud(const Placed& placed);
   void add_replicated(const Placed& placed, HostId primary, bool is_new);
   Reason promote(const Instance& instance, std::map<HostId, FreeCapacity>& capacities);
   Reason lose(const std::vector<HostView*>& hosts);
@@ -79,7 +79,7 @@ class LossSimulation {
   std::map<HostId, std::vector<Placed>> placed_;
   // The only host on which a replicated instance can restart; null if none has the capacity.
   std::map<const Instance*, const HostView*> replica_hosts_;
-  std::map<std::pair<std::size_t, RoleName>, int> in_cloud_;  // By resource and role.
+  std::map<const Overflow*, int> in_cloud_;
   std::size_t evaluations_ = 0;
   CapacityShortage shortage_;
 };
@@ -123,11 +123,21 @@ Placement LossSimulation::find(const Placed& placed, bool is_new) {
   return placement;
 }
 
-// Counts the instance against its role's `overflow.max`. Returns false if it cannot overflow.
-bool LossSimulation::put_in_cloud(const Placed& placed) {
-  const RoleName* role =
-      find_overflow_role(*cluster_.desired[placed.resource].resource, *placed.instance);
-  return role && ++in_cloud_[{placed.resource, *role}] <= overflow_of(placed)->max;
+// Counts the instance against the `max` of its cloud, or else of the first one that is not full.
+// Returns that cloud, or null if the instance cannot overflow.
+const Overflow* LossSimulation::put_in_cloud(const Placed& placed) {
+  const Resource& resource = *cluster_.desired[placed.resource].resource;
+  const RoleName* role = find_overflow_role(resource, *placed.instance);
+  if (!role) return nullptr;
+  const std::vector<Overflow>& clouds = resource.role(*role).overflow;
+  const auto take = [&](const Overflow& one) { return ++in_cloud_[&one] <= one.max; };
+  const CloudLaunch* launch = find_launch(cluster_, placed.instance->name);
+  const Overflow* own = launch ? overflow_to(clouds, launch->cloud) : nullptr;
+  if (own && take(*own)) return own;
+  for (const Overflow& one : clouds) {
+    if (take(one)) return &one;
+  }
+  return nullptr;
 }
 
 // A running instance without a replica does not count, because its own status reports that.
@@ -223,7 +233,10 @@ bool LossSimulation::settle() {
     Placement placement =
         skips_hosts ? Placement{} : find(placed, index_.observed(placed.instance->name).empty());
     const HostView* host = placement.host;
-    if (!host && put_in_cloud(placed)) continue;
+    if (!host && put_in_cloud(placed)) {
+      ++shortage_.overflowing;
+      continue;
+    }
     if (!host && overflow_of(placed)) {
       append(placement.reason,
              {ReasonCode::insufficient_capacity, "the role has reached overflow.max"});
@@ -335,8 +348,8 @@ void LossSimulation::fail_over(const Placed& placed, LossEffect& effect) {
     ledger_.take(placement.host->id, instance);
     put(placed, placement.host->id, 1);
     effect.to = placement.host->name;
-  } else if (put_in_cloud(placed)) {
-    effect.to = "cloud " + overflow_of(placed)->cloud;
+  } else if (const Overflow* overflow = put_in_cloud(placed)) {
+    effect.to = "cloud " + overflow->cloud;
   } else {
     const bool is_data = placement.reason.code == ReasonCode::storage_mismatch;
     effect.kind = is_data ? LossEffect::Kind::unavailable : LossEffect::Kind::no_host;

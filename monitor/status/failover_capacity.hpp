@@ -28,6 +28,7 @@ struct CapacityShortage {
   // The instances that would lack memory or vCPUs, summed over the simulated losses of hosts.
   int unprotected = 0;
   Reason why_unplaced{}, why_unprotected{};  // Each describes one such case.
+  int overflowing = 0;  // The instances without a VM that would be launched in a cloud.
 };
 [[nodiscard]] CapacityShortage capacity_shortage(ClusterState cluster);
 

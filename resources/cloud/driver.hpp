@@ -30,6 +30,7 @@ struct CloudInstance {
   std::string endpoint{};        // Its public IPv4 address, or else its private one.
   std::string reason{};          // Why it has halted, in the cloud's words.
   bool lacked_capacity = false;  // It was accepted, but then never started for lack of capacity.
+  bool interrupted = false;      // A spot instance whose interruption has been announced.
 };
 
 // Something that a launch creates before its instance and that outlives it, such as a network port.

@@ -162,6 +162,7 @@ LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
     next.request.user_data.clear();
     next.phase = std::max(next.phase, LaunchPhase::launched);
   }
+  if (seen.interrupted) next.interrupted = true;
   if (next.zone.empty()) next.zone = seen.zone;
   // A pending instance may not have its public address yet.
   if (seen.state == State::running && !seen.endpoint.empty()) next.endpoint = seen.endpoint;

@@ -37,6 +37,8 @@ struct CloudProvider {
   std::string_view example;  // A whole `agentctl cloud add`.
   // Sets Cloud::location and Cloud::placements from complete settings, and an empty endpoint.
   void (*complete)(Cloud& cloud);
+  bool has_spot = false;         // It accepts `overflow.spot`.
+  bool has_image_names = false;  // `overflow.image` may be a name instead of an ID.
 };
 
 }  // namespace cierzo

@@ -132,7 +132,7 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
     if (desired.resource->name != resource) continue;
     for (const RoleType& role : desired.type->roles) {
       const RoleSpec& spec = desired.resource->role(role.name);
-      if (!role.metrics && !spec.overflow && !spec.autoscale) continue;
+      if (!role.metrics && !spec.overflows() && !spec.autoscale) continue;
       auto& known = loads[role.name];
       for (std::size_t which = 0; which < desired.instances.size(); ++which) {
         const Instance& instance = desired.instances[which];
@@ -193,7 +193,7 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     const RoleSpec& old = before.role(role);
     // With other limits, the planner decides again what fits where.
     const bool stays_in_cloud =
-        spec.autoscale && spec.overflow && old.overflow && old.overflow->max <= spec.overflow->max;
+        spec.autoscale && old.overflows() && total_max(old.overflow) <= total_max(spec.overflow);
     spec.scaled.reset();
     spec.spared.clear();
     for (const Slot& slot : spec.slots) {

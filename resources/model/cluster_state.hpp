@@ -114,10 +114,13 @@ struct CloudState {
   std::map<InstanceName, CloudLaunch> launches;      // Including new ones that are being stored.
   std::map<std::string, std::int64_t> seconds_used;  // By cloud, for the former launches.
   // These are known only to this leader.
-  std::map<InstanceName, LaunchHistory> history;
+  std::map<std::pair<InstanceName, std::string>, LaunchHistory> history;  // By instance and cloud.
   std::map<InstanceName, std::string> launch_errors;  // Why the last call for a launch failed.
   std::map<std::string, std::string> cloud_errors;    // Why the last listing failed, by cloud.
   std::int64_t wall_seconds = 0;                      // Since 1970.
+  // The instances that are returning to the hosts. The value is true if the leader has just seen
+  // that the instance is drained and can still return, so that it may be stopped. (rule 26)
+  std::map<InstanceName, bool> returning;
   // derive_cloud_vms() computes the rest.
   HostId gateway;  // Zero if no host is known to be the gateway.
   // One entry for each launch that is wanted or not yet cut off. It is `present` while the gateway

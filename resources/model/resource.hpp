@@ -190,9 +190,10 @@ struct RoleSpec {
   std::optional<bool> stateful{};  // Overrides RoleType::stateful.
   VmOverrides overrides{};
   std::optional<AutoscalePolicy> autoscale{};
-  std::optional<Overflow> overflow{};  // Set if the role can use a cloud.
-  RoleName renamed_from{};             // Its previous name, or empty (renaming.hpp).
+  std::vector<Overflow> overflow{};  // The clouds that it can use, preferred first, each once.
+  RoleName renamed_from{};           // Its previous name, or empty (renaming.hpp).
 
+  [[nodiscard]] bool overflows() const { return !overflow.empty(); }
   [[nodiscard]] bool has_rules() const { return rules != RoleRules{}; }
   bool operator==(const RoleSpec&) const = default;
 };
@@ -245,7 +246,7 @@ struct Resource : VmSettings {
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;
-  // True if the member or predicate of RoleSpec holds for any role: any_role(&RoleSpec::overflow).
+  // True if the member or predicate of RoleSpec holds for any role: any_role(&RoleSpec::count).
   [[nodiscard]] bool any_role(const auto& test) const {
     return std::ranges::any_of(roles, [&](const auto& entry) {
       return static_cast<bool>(std::invoke(test, entry.second));

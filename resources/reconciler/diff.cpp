@@ -156,7 +156,7 @@ std::vector<std::string> details_of_new(const Resource& resource) {
                       (role.slots.size() > 1 ? " for its first VM" : ""));
     }
     if (role.autoscale) lines.push_back(name.value + ".autoscale: " + to_string(*role.autoscale));
-    if (role.overflow) lines.push_back(name.value + ".overflow: " + to_string(*role.overflow));
+    if (role.overflows()) lines.push_back(name.value + ".overflow: " + to_string(role.overflow));
   }
   const bool overridden = resource.any_role([](const RoleSpec& role) {
     return role.overrides.names.contains("vm_mem") || role.overrides.names.contains("vm_ncpu");
@@ -203,7 +203,7 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
       details.compare(role.value, count(before), count(after));
     details.compare(role.value + ".autoscale", text_or_off(old.autoscale),
                     text_or_off(now.autoscale));
-    details.compare(role.value + ".overflow", text_or_off(old.overflow), text_or_off(now.overflow));
+    details.compare(role.value + ".overflow", to_string(old.overflow), to_string(now.overflow));
   }
   // This list only sets the order. The other built-in attributes follow the placement rules.
   for (const char* name :
@@ -434,26 +434,28 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
 void add_cloud_effects(const Resource* before, const Resource& after, Difference& to) {
   if (after.ensure != Ensure::running) return;
   for (const auto& [role, old] : before ? before->roles : decltype(after.roles){}) {
-    const std::optional<Overflow>&was = old.overflow, &now = after.role(role).overflow;
-    if (!was) continue;
-    if (!now) {
-      to.effects.push_back("The cloud instances of " + role.value +
-                           " will be terminated, even if no host has the capacity to replace them");
-    } else if (now->image != was->image || now->spot != was->spot || now->cloud != was->cloud) {
-      to.effects.push_back("The cloud instances of " + role.value +
-                           " will be terminated and replaced, one at a time");
+    const std::vector<Overflow>& clouds = after.role(role).overflow;
+    for (const Overflow& was : old.overflow) {
+      const Overflow* now = overflow_to(clouds, was.cloud);
+      if (now && now->image == was.image && now->spot == was.spot) continue;
+      to.effects.push_back(
+          "The cloud instances of " + role.value +
+          (old.overflow.size() > 1 ? " in " + was.cloud : "") +
+          (clouds.empty() ? " will be terminated, even if no host has the capacity to replace them"
+                          : " will be terminated and replaced, one at a time"));
     }
   }
   for (const auto& [role, spec] : after.roles) {
-    if (!spec.overflow || (before && before->ensure == Ensure::running &&
-                           before->role(role).overflow == spec.overflow)) {
+    if (before && before->ensure == Ensure::running && before->role(role).overflow == spec.overflow)
       continue;
+    std::string when = " when the hosts are full";
+    if (spec.overflows() && spec.overflow.front().only) when.clear();
+    for (const Overflow& overflow : spec.overflow) {
+      const std::size_t most = std::min(static_cast<std::size_t>(overflow.max), spec.slots.size());
+      to.effects.push_back("Up to " + counted(most, "instance") + " of " + role.value +
+                           " will be launched and billed in cloud " + overflow.cloud + when);
+      when = " when cloud " + overflow.cloud + " is full or fails";
     }
-    const Overflow& overflow = *spec.overflow;
-    const std::size_t most = std::min(static_cast<std::size_t>(overflow.max), spec.slots.size());
-    to.effects.push_back("Up to " + counted(most, "instance") + " of " + role.value +
-                         " will be launched and billed in cloud " + overflow.cloud +
-                         (overflow.only ? "" : " when the hosts are full"));
   }
 }
 

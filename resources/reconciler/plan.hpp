@@ -65,7 +65,8 @@ struct DiskRedundancy {
 // The planner's decision to give a cloud instance back.
 struct Termination {
   // `unhealthy`: the next instance is its one replacement. `silent`: it never served, or no longer.
-  enum class Cause { unwanted, unhealthy, silent };
+  // `interrupted`: the cloud is about to take it back.
+  enum class Cause { unwanted, unhealthy, silent, interrupted };
   InstanceName instance;
   Cause cause = Cause::unwanted;
   std::string reason;

@@ -240,6 +240,10 @@ class ResourceReader {
   void locate(const std::string& prefix, const Entry& entry, int depth = 0) {
     const auto* fields = entry.value.get<manifests::Hash>();
     setting_at_[prefix + entry.key] = fields ? entry.at : entry.value.at;
+    if (entry.key == "overflow") {
+      for (const auto& [key, at] : locate_overflow(entry.value))
+        setting_at_[prefix + "overflow." + key] = at;
+    }
     if (!fields || depth == 0) return;
     for (const Entry& inner : *fields) locate(prefix + entry.key + ".", inner, depth - 1);
   }

@@ -126,7 +126,7 @@ class Reader : FieldReport {
         if (values.autoscale) error(entry.at, "autoscale", "is set twice");
         values.autoscale = entry;
       } else if (entry.key == "overflow" && !role_.attributes.contains(entry.key)) {
-        if (values.overflow) error(entry.at, "overflow", "is set twice");
+        if (overflow_given) error(entry.at, "overflow", "is set twice");
         values.overflow = read_overflow(entry.value, child("overflow"));
         overflow_given = true;
       } else if (is_vm_attribute(entry.key) && !role_.attributes.contains(entry.key)) {
@@ -137,8 +137,9 @@ class Reader : FieldReport {
     }
     if (!ips_given) error(at, "ips", "required");
     // A role that runs only in a cloud needs no image on the hosts.
-    if (!images_given && overflow_given && (!values.overflow || values.overflow->only)) {
-      images = {{values.overflow ? values.overflow->image : "none", at}};
+    if (!images_given && overflow_given &&
+        (values.overflow.empty() || values.overflow.front().only)) {
+      images = {{image_placeholder(values.overflow), at}};
       images_given = true;
     }
     if (!images_given) error(at, "image", "required");

@@ -20,7 +20,7 @@ struct RoleValues {
   std::optional<bool> stateful;
   std::vector<manifests::Entry> vm;           // Its overrides of VM attributes, not yet parsed.
   std::optional<manifests::Entry> autoscale;  // Not yet parsed (autoscale_settings.hpp).
-  std::optional<Overflow> overflow;
+  std::vector<Overflow> overflow;
   RoleName renamed_from;
 };
 

@@ -8,6 +8,7 @@
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/proto/json.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
@@ -17,6 +18,7 @@
 #include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/providers/clouds/providers.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
@@ -192,13 +194,33 @@ void check_clouds(const Resource& resource, const Places& places, bool is_restor
   std::vector<std::string> names;
   for (const auto& [name, cloud] : state.clouds) names.push_back(name);
   for (const auto& [role, spec] : resource.roles) {
-    if (!spec.overflow || state.clouds.contains(spec.overflow->cloud)) continue;
-    const std::string& cloud = spec.overflow->cloud;
-    (is_restored ? made.warnings : made.errors)
-        .push_back(
-            setting_place(places, role.value + ".overflow") + path_of(resource) + role.value +
-            ".overflow.cloud: there is no cloud '" + cloud + "'; " +
-            manifests::did_you_mean(cloud, names, "add it with: agentctl cloud add " + cloud));
+    for (const Overflow& overflow : spec.overflow) {
+      const std::string& name = overflow.cloud;
+      const auto report = [&](const std::string& key, const std::string& text) {
+        const std::string field = role.value + ".overflow.";
+        (is_restored ? made.warnings : made.errors)
+            .push_back(setting_place(places, field + name + "." + key) + path_of(resource) + field +
+                       key + ": " + text);
+      };
+      const auto cloud = state.clouds.find(name);
+      if (cloud == state.clouds.end()) {
+        report("cloud",
+               "there is no cloud '" + name + "'; " +
+                   manifests::did_you_mean(name, names, "add it with: agentctl cloud add " + name));
+        continue;
+      }
+      const CloudProvider* provider = find_cloud_provider(cloud->second.provider);
+      if (!provider) continue;
+      if (overflow.spot && !provider->has_spot) {
+        report("spot", "cloud " + name + " (" + cloud->second.provider +
+                           ") has no spot instances; remove `spot`");
+      }
+      if (!provider->has_image_names && !manifests::is_alnum_or(overflow.image, "-_")) {
+        report("image", "cloud " + name +
+                            " needs the ID of one of its images, not a name or a file, got '" +
+                            overflow.image + "'");
+      }
+    }
   }
 }
 

@@ -87,8 +87,7 @@ std::set<std::string> users_of(const ClusterState& cluster, const std::string& c
   std::set<std::string> names;
   for (const DesiredResource& desired : cluster.desired) {
     for (const auto& [name, role] : desired.resource->roles) {
-      if (role.overflow && role.overflow->cloud == cloud)
-        names.insert(desired.resource->name.value);
+      if (overflow_to(role.overflow, cloud)) names.insert(desired.resource->name.value);
     }
   }
   for (const auto& [name, launch] : cluster.cloud.launches) {

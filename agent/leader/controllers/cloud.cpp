@@ -79,7 +79,8 @@ class CloudController final : public Controller {
     for (const LaunchOrder& order : plan.cloud.launches) {
       if (plan.cloud.gateway_ready && complete_) request(order);
     }
-    std::erase_if(history_, [&](const auto& entry) { return !is_wanted(cluster, entry.first); });
+    std::erase_if(history_,
+                  [&](const auto& entry) { return !is_wanted(cluster, entry.first.first); });
     tick();
   }
 
@@ -117,7 +118,7 @@ class CloudController final : public Controller {
   static bool is_wanted(const ClusterState& cluster, const InstanceName& name) {
     return std::ranges::any_of(cluster.desired, [&](const DesiredResource& desired) {
       return desired.resource->ensure == Ensure::running &&
-             desired.resource->any_role(&RoleSpec::overflow) &&
+             desired.resource->any_role(&RoleSpec::overflows) &&
              std::ranges::count(desired.instances, name, &Instance::name) > 0;
     });
   }
@@ -148,7 +149,7 @@ class CloudController final : public Controller {
 
   // Returns the instance's history under the settings that its role has now.
   History& history_of(const InstanceName& name, const Overflow& overflow) {
-    History& history = history_[name];
+    History& history = history_[{name, overflow.cloud}];
     if (history.overflow != overflow) history = {{overflow}};
     return history;
   }
@@ -180,7 +181,9 @@ class CloudController final : public Controller {
     if (!stored || stored->is_ending()) return;
     LaunchUpdate update{*stored, LaunchUpdate::Cause::none, termination.reason};
     update.launch.phase = LaunchPhase::terminating;
-    if (termination.cause == Termination::Cause::silent) update.cause = LaunchUpdate::Cause::halted;
+    if (termination.cause == Termination::Cause::silent ||
+        termination.cause == Termination::Cause::interrupted)
+      update.cause = LaunchUpdate::Cause::halted;
     if (LaunchHistory* history = note_end(update)) {
       history->replaces = termination.cause == Termination::Cause::unhealthy;
     }
@@ -194,7 +197,8 @@ class CloudController final : public Controller {
     const CloudLaunch& launch = update.launch;
     const auto desired = leader_.desired().resources().find(launch.resource);
     if (desired == leader_.desired().resources().end()) return nullptr;
-    const auto& overflow = desired->second.resource->role(launch.role).overflow;
+    const Overflow* overflow =
+        overflow_to(desired->second.resource->role(launch.role).overflow, launch.cloud);
     const auto cloud = stored_.clouds.find(launch.cloud);
     if (!overflow || cloud == stored_.clouds.end()) return nullptr;
     History& history = history_of(launch.instance, *overflow);
@@ -461,8 +465,8 @@ class CloudController final : public Controller {
   Time changed_at_{};                               // The last change of a record.
   std::map<std::string, LaunchProgress> progress_;  // By token.
   std::set<std::string> answered_;                  // The tokens whose guest has answered.
-  std::map<InstanceName, History> history_;
-  std::map<std::string, Poll> polls_;  // By cloud.
+  std::map<std::pair<InstanceName, std::string>, History> history_;  // By instance and cloud.
+  std::map<std::string, Poll> polls_;                                // By cloud.
   Lifetime lifetime_;
 };
 

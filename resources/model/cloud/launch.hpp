@@ -88,6 +88,7 @@ struct CloudLaunch {
   // These come from the cloud, and are empty until it has reported them.
   std::string id, zone, endpoint;
   std::int64_t launched_at = 0, terminated_at = 0;  // Seconds since 1970; 0 before the event.
+  bool interrupted = false;  // The cloud has announced that it takes this spot instance back.
 
   [[nodiscard]] bool is_ending() const { return phase >= LaunchPhase::terminating; }
   bool operator==(const CloudLaunch&) const = default;
@@ -104,8 +105,8 @@ struct CloudLaunch {
   return launch.launched_at == 0 || end < launch.launched_at ? 0 : end - launch.launched_at;
 }
 
-// What a leader remembers of an instance's last launches. It applies only while the role has the
-// same `overflow`, so that a corrected manifest does not wait.
+// What a leader remembers of an instance's last launches in one cloud. It applies only while the
+// role has the same `overflow` for that cloud, so that a corrected manifest does not wait.
 struct LaunchHistory {
   Overflow overflow{};
   std::size_t choice = 0;  // The next pair of type and placement to try (cloud/lifecycle.hpp).

@@ -42,7 +42,8 @@ Observed observe_launch(const CloudLaunch& launch, const HostView* gateway) {
 int count_older_launches(const ClusterState& cluster, const CloudLaunch& launch) {
   return static_cast<int>(std::ranges::count_if(cluster.cloud.launches, [&](const auto& entry) {
     const CloudLaunch& other = entry.second;
-    return other.resource == launch.resource && other.role == launch.role && !other.is_ending() &&
+    return other.resource == launch.resource && other.role == launch.role &&
+           other.cloud == launch.cloud && !other.is_ending() &&
            other.incarnation < launch.incarnation;
   }));
 }
@@ -69,14 +70,20 @@ const CloudLaunch* find_launch(const ClusterState& cluster, const InstanceName& 
 
 const RoleName* find_overflow_role(const Resource& resource, const Instance& instance) {
   for (const auto& [name, role] : resource.roles) {
-    if (role.overflow && std::ranges::count(instance.roles, name) > 0) return &name;
+    if (role.overflows() && std::ranges::count(instance.roles, name) > 0) return &name;
   }
   return nullptr;
 }
 
 const Overflow* find_overflow(const Resource& resource, const Instance& instance) {
   const RoleName* role = find_overflow_role(resource, instance);
-  return role ? &*resource.role(*role).overflow : nullptr;
+  return role ? &resource.role(*role).overflow.front() : nullptr;
+}
+
+const Overflow* find_overflow(const Resource& resource, const Instance& instance,
+                              const std::string& cloud) {
+  const RoleName* role = find_overflow_role(resource, instance);
+  return role ? overflow_to(resource.role(*role).overflow, cloud) : nullptr;
 }
 
 bool needs_cloud(const Resource& resource, const Instance& instance) {
@@ -86,8 +93,8 @@ bool needs_cloud(const Resource& resource, const Instance& instance) {
 
 std::string launch_difference(const ClusterState& cluster, const Resource& resource,
                               const Instance& instance, const CloudLaunch& launch) {
-  const auto* entry = find_overflow(resource, instance);
-  if (!entry || entry->cloud != launch.cloud) {
+  const auto* entry = find_overflow(resource, instance, launch.cloud);
+  if (!entry) {
     return "its role no longer overflows to cloud " + launch.cloud;
   }
   const Overflow& overflow = *entry;

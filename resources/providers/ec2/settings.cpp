@@ -36,7 +36,8 @@ const CloudProvider& provider() {
       .placement_noun = "subnet",
       .example =
           "agentctl cloud add aws --region eu-west-1 --subnet subnet-0a1b --security-group sg-0c2d",
-      .complete = complete};
+      .complete = complete,
+      .has_spot = true};
   return described;
 }
 

@@ -23,8 +23,9 @@ class GatewayPlanner {
       const Resource& resource = *desired.resource;
       if (resource.ensure != Ensure::running) continue;
       for (const auto& [name, role] : resource.roles) {
-        if (!role.overflow) continue;
-        for (const Slot& slot : role.slots) add_use(declared_, role.overflow->cloud, slot.address);
+        for (const Overflow& overflow : role.overflow) {
+          for (const Slot& slot : role.slots) add_use(declared_, overflow.cloud, slot.address);
+        }
       }
     }
   }

@@ -6,7 +6,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/network/network.hpp"
-#include "resources/reconciler/cloud/gateway.hpp"
+#include "resources/reconciler/cloud/choice.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/start.hpp"
@@ -68,72 +68,28 @@ std::vector<std::string> networks_of(const Context& ctx, const Resource& resourc
   return {used.begin(), used.end()};
 }
 
-// Instances that are being terminated count too, because they are still billed.
-Decision respect_max(Context& ctx, const Subject& s, const RoleName& role, const Overflow& overflow,
-                     const std::string& prefix) {
-  int kept = 0, leaving = 0;
-  for (const auto& [name, launch] : ctx.cluster.cloud.launches) {
-    if (launch.resource != s.instance.resource || launch.role != role) continue;
-    ++(launch.is_ending() || s.desired.surplus.contains(name) ? leaving : kept);
-  }
-  for (const LaunchOrder& order : ctx.plan.cloud.launches) {
-    if (order.instance.resource == s.instance.resource && order.role == role) ++kept;
-  }
-  if (kept + leaving < overflow.max) return Decision::pass();
-  const std::string full =
-      "the role has reached overflow.max (" + std::to_string(overflow.max) + ")";
-  if (kept >= overflow.max) {
-    return ctx.block(s.name, ReasonCode::insufficient_capacity,
-                     prefix + full + ", which you can raise");
-  }
-  return ctx.wait(s.name, ReasonCode::cloud_termination,
-                  full + "; waiting for another instance to be terminated");
-}
-
 // `shortage` is why no host can take the instance; it is empty if none was tried.
 Decision order_launch(Context& ctx, const Subject& s, const std::string& shortage) {
   const RoleName& role = *find_overflow_role(*s.desired.resource, s.instance);
-  const Overflow& overflow = *s.desired.resource->role(role).overflow;
-  const CloudState& cloud = ctx.cluster.cloud;
-  const std::string prefix = shortage.empty() ? "" : shortage + "; ";
-  const auto fail = [&](const std::string& why) {
-    return ctx.block(s.name, ReasonCode::cloud_error, why);
-  };
   if (const Decision decision = await_termination(ctx, s.name)) return decision;
-  if (!cloud.clouds.contains(overflow.cloud)) {
-    return fail(prefix + "there is no cloud " + overflow.cloud +
-                ". Add it with: agentctl cloud add " + overflow.cloud);
+  if (ctx.cluster.cloud.returning.contains(s.name)) {
+    return ctx.wait(s.name, ReasonCode::cloud_termination, "returning to the hosts");
   }
   if (ctx.cluster.maintenance) {
     return ctx.wait(s.name, ReasonCode::maintenance, cluster_maintenance_text);
   }
   if (const Decision decision = ctx.hold_failover(s)) return decision;
-  if (const Decision decision = respect_max(ctx, s, role, overflow, prefix)) return decision;
-  const LaunchHistory* history = find_value(cloud.history, s.name);
-  if (history && history->overflow == overflow && history->retry_at > ctx.cluster.now) {
-    ctx.requeue(history->retry_at);
-    return fail("launch in cloud " + overflow.cloud + " failed " +
-                counted(history->failures, "time") + ", retrying in " +
-                format_duration(history->retry_at - ctx.cluster.now) + ": " + history->error);
+  const CloudChoice choice = choose_cloud(ctx, s, role, shortage);
+  if (!choice.overflow) {
+    const Reason& why = choice.reason;
+    return why.code == ReasonCode::cloud_termination ? ctx.wait(s.name, why.code, why.text)
+                                                     : ctx.block(s.name, why.code, why.text);
   }
-  if (!ctx.plan.cloud.gateway_problem.empty()) {
-    return fail(ctx.plan.cloud.gateway_problem);
-  }
-  if (const HostView* gateway = ctx.index.host(cloud.gateway)) {
-    const std::string why =
-        why_cannot_connect(*gateway, cloud.clouds.at(overflow.cloud), s.instance.address);
-    if (!why.empty()) {
-      return fail(prefix + "the cloud gateway " + gateway->name + " " + why +
-                  ", and one host must connect all cloud instances");
-    }
-    const std::string& fault = state_of_network(gateway->network_states, s.instance.address).fault;
-    if (!fault.empty()) {
-      return fail(prefix + "the cloud gateway " + gateway->name + " has a network fault: " + fault);
-    }
-  }
-  const std::string reason = !shortage.empty() ? "no host has the capacity"
-                             : overflow.only   ? "its role runs only in the cloud"
-                                               : "the hosts' capacity is reserved for failover";
+  const Overflow& overflow = *choice.overflow;
+  std::string reason = !shortage.empty() ? "no host has the capacity"
+                       : overflow.only   ? "its role runs only in the cloud"
+                                         : "the hosts' capacity is reserved for failover";
+  if (!choice.reason.text.empty()) reason += "; " + choice.reason.text;
   ctx.plan.cloud.launches.push_back(
       {s.instance, role, overflow, networks_of(ctx, *s.desired.resource), reason});
   return ctx.wait(s.name, ReasonCode::cloud_launch, "launching in cloud " + overflow.cloud);
@@ -213,7 +169,7 @@ Decision collect_launch(Context& ctx, const CloudLaunch& launch) {
 void place_overflow_last(const Context& ctx, std::size_t resource,
                          std::vector<std::size_t>& order) {
   const DesiredResource& desired = ctx.cluster.desired[resource];
-  if (!desired.resource->any_role(&RoleSpec::overflow)) return;
+  if (!desired.resource->any_role(&RoleSpec::overflows)) return;
   std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     return !find_overflow(*desired.resource, desired.instances[which]) &&
            !ctx.index.copies(resource, which).right();

@@ -69,18 +69,21 @@ bool lacks_only_image(Context& ctx, const Subject& s) {
 // update, and leaves no trace. A launch that fails holds the update only while the role has other
 // cloud instances, which could not be replaced either.
 bool awaits_launch(const Context& ctx, const Subject& s) {
-  const auto* overflow = find_overflow(*s.desired.resource, s.instance);
-  if (!overflow) return false;
+  const RoleName* role = find_overflow_role(*s.desired.resource, s.instance);
+  if (!role) return false;
+  const std::vector<Overflow>& clouds = s.desired.resource->role(*role).overflow;
   const CloudState& cloud = ctx.cluster.cloud;
   const auto count = std::ranges::count_if(cloud.launches, [&](const auto& entry) {
-    return entry.second.resource == s.instance.resource &&
-           entry.second.role == *find_overflow_role(*s.desired.resource, s.instance) &&
+    return entry.second.resource == s.instance.resource && entry.second.role == *role &&
            !entry.second.id.empty();
   });
-  const auto history = cloud.history.find(s.name);
-  const bool fails = !ctx.plan.cloud.gateway_problem.empty() ||
-                     (history != cloud.history.end() && history->second.failures > 0);
-  return count < overflow->max && (count > 0 || !fails);
+  const auto has_failed = [&](const Overflow& overflow) {
+    const auto history = cloud.history.find({s.name, overflow.cloud});
+    return history != cloud.history.end() && history->second.failures > 0;
+  };
+  const bool fails =
+      !ctx.plan.cloud.gateway_problem.empty() || std::ranges::any_of(clouds, has_failed);
+  return count < total_max(clouds) && (count > 0 || !fails);
 }
 
 // Returns why the update waits for this instance; empty when it does not. It requeues for the time

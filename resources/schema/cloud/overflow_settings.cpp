@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "manifests/ascii.hpp"
 #include "resources/cloud/user_data.hpp"
 #include "resources/common/ip_address.hpp"
@@ -12,10 +14,16 @@
 namespace cierzo {
 namespace {
 
-constexpr std::size_t instance_types_max = 16;
+constexpr std::size_t instance_types_max = 16, role_clouds_max = 8, cloud_label_max = 255;
 
 bool is_cloud_word(const std::string& text) {
   return manifests::is_alnum_or(text, "-._") && text.size() <= 64;
+}
+
+// OpenStack allows any printable text as the name of an image or a flavor.
+bool is_cloud_label(const std::string& text) {
+  const auto is_control = [](unsigned char byte) { return byte < ' ' || byte == 127; };
+  return !text.empty() && text.size() <= cloud_label_max && std::ranges::none_of(text, is_control);
 }
 
 class OverflowReader : FieldReport {
@@ -27,22 +35,18 @@ class OverflowReader : FieldReport {
     check_keys(hash, overflow_fields);
     Overflow made;
     if (const auto* cloud = require(hash, "cloud", "the name from `agentctl cloud add`")) {
-      made.cloud = word(*cloud, "cloud", "the name of a cloud");
+      made.cloud = word(*cloud, "cloud", "the name of a cloud", is_cloud_word);
     }
     if (const auto* max = require(hash, "max", "the most instances to pay for at once")) {
       made.max = small_number(scalar_text(*max).value_or("")).value_or(0);
       if (made.max < 1) reject(*max, "max", "must be a number of instances from 1 to 9999");
     }
-    if (const auto* image = require(hash, "image", "the ID of an image of the cloud")) {
-      made.image = word(*image, "image", "the ID of an image of the cloud");
-      for (const char* extension : {".qcow2", ".img", ".raw"}) {
-        if (is_cloud_word(made.image) && made.image.ends_with(extension))
-          reject(*image, "image", "must be the ID of an image of the cloud, not a file");
-      }
+    if (const auto* image = require(hash, "image", "the ID or name of an image of the cloud")) {
+      made.image = word(*image, "image", "the ID or name of an image of the cloud", is_cloud_label);
     }
     if (const auto* types = require(hash, "types", "a list of the cloud's instance types")) {
       for (const manifests::Value& type : as_list(*types)) {
-        made.types.push_back(word(type, "types", "instance types of the cloud"));
+        made.types.push_back(word(type, "types", "instance types of the cloud", is_cloud_label));
       }
       if (made.types.empty() || made.types.size() > instance_types_max) {
         reject(*types, "types", fmt::format("must have 1 to {} types", instance_types_max));
@@ -50,6 +54,15 @@ class OverflowReader : FieldReport {
     }
     made.spot = flag(hash, "spot");
     made.only = flag(hash, "only");
+    if (const auto* after = manifests::find(hash, "return_after"); after && !after->is_null()) {
+      const std::string text = scalar_text(*after).value_or("");
+      made.return_after = parse_short_duration(text).value_or(Duration::zero());
+      if (text != "never" && made.return_after == Duration::zero()) {
+        reject(*after, "return_after", "must be a duration such as 90s or 30m, or `never`");
+      } else if (made.only) {
+        error(after->at, "return_after", "has no effect with `only: true`; remove one of them");
+      }
+    }
     return made;
   }
 
@@ -61,9 +74,10 @@ class OverflowReader : FieldReport {
     error(value_.at, key, "required (" + meaning + ")");
     return nullptr;
   }
-  std::string word(const manifests::Value& value, const std::string& key, const std::string& what) {
+  std::string word(const manifests::Value& value, const std::string& key, const std::string& what,
+                   bool (*is_valid)(const std::string&)) {
     std::string text = scalar_text(value).value_or("");
-    if (!is_cloud_word(text)) reject(value, key, "must be " + what);
+    if (!is_valid(text)) reject(value, key, "must be " + what);
     return text;
   }
   bool flag(const manifests::Hash& hash, const std::string& key) {
@@ -107,23 +121,57 @@ std::string overflow_obstacle(const Resource& resource, const RoleName& role, co
 
 }  // namespace
 
-std::optional<Overflow> read_overflow(const manifests::Value& value, const FieldReport& report) {
-  const auto* hash = value.get<manifests::Hash>();
-  if (!hash) {
-    report.reject(value,
-                  "must be a mapping such as {cloud: NAME, max: 8, image: ID, types: [TYPE]}");
-    return std::nullopt;
-  }
+std::vector<Overflow> read_overflow(const manifests::Value& value, const FieldReport& report) {
   const std::size_t before = report.reported();
-  Overflow made = OverflowReader(value, report).read(*hash);
-  return report.reported() == before ? std::optional(std::move(made)) : std::nullopt;
+  const auto* list = value.get<manifests::Array>();
+  if (list && (list->empty() || list->size() > role_clouds_max)) {
+    report.error(value.at, fmt::format("must have 1 to {} clouds", role_clouds_max));
+  }
+  std::vector<Overflow> clouds;
+  for (const manifests::Value& entry : list ? *list : manifests::Array(1, value)) {
+    const auto* hash = entry.get<manifests::Hash>();
+    if (!hash) {
+      report.reject(entry,
+                    "must be a mapping such as {cloud: NAME, max: 8, image: ID, types: [TYPE]}, or "
+                    "a list of such mappings");
+      continue;
+    }
+    Overflow made = OverflowReader(entry, report).read(*hash);
+    if (!made.cloud.empty() && overflow_to(clouds, made.cloud)) {
+      report.error(entry.at, "cloud", made.cloud + " is listed twice; list its types in one entry");
+    }
+    if (!clouds.empty() && clouds.front().only != made.only) {
+      report.error(entry.at, "only", "must be the same for all clouds of the role");
+    }
+    clouds.push_back(std::move(made));
+  }
+  if (report.reported() != before) clouds.clear();
+  return clouds;
+}
+
+std::map<std::string, manifests::Position> locate_overflow(const manifests::Value& value) {
+  std::map<std::string, manifests::Position> places;
+  for (const manifests::Value& entry : as_list(value)) {
+    const auto* hash = entry.get<manifests::Hash>();
+    const manifests::Value* cloud = hash ? manifests::find(*hash, "cloud") : nullptr;
+    if (!cloud) continue;
+    for (const auto& field : *hash)
+      places[scalar_text(*cloud).value_or("") + "." + field.key] = field.value.at;
+  }
+  return places;
+}
+
+std::string image_placeholder(const std::vector<Overflow>& clouds) {
+  return !clouds.empty() && manifests::is_alnum_or(clouds.front().image, "-_")
+             ? clouds.front().image
+             : "none";
 }
 
 void check_overflow_vms(const ResourceContext& context) {
   for (const auto& [role, spec] : context.resource.roles) {
-    if (!spec.overflow) continue;
+    if (!spec.overflows()) continue;
     check_own_vms(context, role, ".overflow", overflow_obstacle);
-    if (spec.overflow->only && spec.autoscale && spec.autoscale->warm > 0) {
+    if (spec.overflow.front().only && spec.autoscale && spec.autoscale->warm > 0) {
       context.error(role, ".overflow", "a role that runs only in a cloud cannot have a warm pool");
     }
   }

@@ -240,6 +240,9 @@ Value overflow_value(const Overflow& overflow) {
   put(to, "types", strings(overflow.types));
   if (overflow.spot) put(to, "spot", {true});
   if (overflow.only) put(to, "only", {true});
+  if (const Duration after = overflow.return_after; after != return_after_default) {
+    put(to, "return_after", after == Duration::zero() ? plain("never") : delay_value(after));
+  }
   return {std::move(to)};
 }
 
@@ -285,7 +288,9 @@ Hash role_fields(const RoleType& role, const Resource& resource, const Type& typ
   put_attributes(to, role.attributes, name.value + ".", resource);
   put_rules(to, spec.rules, name);
   if (spec.autoscale) put(to, "autoscale", autoscale_value(*spec.autoscale, role));
-  if (spec.overflow) put(to, "overflow", overflow_value(*spec.overflow));
+  Array clouds;
+  for (const Overflow& overflow : spec.overflow) clouds.push_back(overflow_value(overflow));
+  if (!clouds.empty()) put(to, "overflow", clouds.size() == 1 ? clouds.front() : Value{clouds});
   return to;
 }
 

@@ -12,8 +12,8 @@ inline const std::vector<std::string> backup_fields = {"to",   "every",  "at",  
                                                        "keep", "verify", "roles"};
 inline const std::vector<std::string> interface_fields = {"ip",   "ips", "ipv6", "network",
                                                           "vlan", "mac", "macs"};
-inline const std::vector<std::string> overflow_fields = {"cloud", "max",  "image",
-                                                         "types", "spot", "only"};
+inline const std::vector<std::string> overflow_fields = {"cloud", "max",  "image",       "types",
+                                                         "spot",  "only", "return_after"};
 inline const std::vector<std::string> autoscale_fields = {
     "min",     "max",        "metric",    "queue",          "program",      "target", "headroom",
     "running", "high_water", "low_water", "scale_in_delay", "time_windows", "warm"};

@@ -150,7 +150,11 @@ Value common_definitions() {
   for (const BuiltInAttribute& attribute : built_in_attributes())
     set_member(all, "attribute." + std::string(attribute.name), built_in_schema(attribute));
   set_member(all, "role.autoscale", mapping(any_values(autoscale_fields)));
-  set_member(all, "role.overflow", mapping(any_values(overflow_fields)));
+  set_member(all, "role.overflow",
+             json_object({{"type", json_array({"object", "null", "array"})},
+                          {"properties", any_values(overflow_fields)},
+                          {"additionalProperties", false},
+                          {"items", mapping(any_values(overflow_fields))}}));
   set_member(all, "role.interfaces",
              json_object({{"items", mapping(any_values(interface_fields))}}));
   set_member(all, "role.inline",

@@ -20,7 +20,7 @@ class GatewayUplink : public testing::Test {
     Resource resource;
     resource.name = ResourceName{"farm"};
     resource.roles[RoleName{"vm"}].slots = {{"10.0.0.5", "vm.qcow2", 1}};
-    resource.roles[RoleName{"vm"}].overflow = Overflow{"aws", 1, "ami-1", {"large"}, false, true};
+    resource.roles[RoleName{"vm"}].overflow = {Overflow{"aws", 1, "ami-1", {"large"}, false, true}};
     fake.declare(std::make_shared<const Resource>(resource), plain_type());
     state_ = fake.cluster();
     state_.cloud.clouds["aws"].name = "aws";

@@ -36,7 +36,7 @@ void add_names(const Resource& resource, const Type& type, Applied& to) {
     if (has_local_data(instance)) to.stateful.insert(instance.name);
   }
   for (const auto& [role, spec] : resource.roles) {
-    if (!spec.autoscale && !spec.overflow) continue;
+    if (!spec.autoscale && !spec.overflows()) continue;
     for (const Slot& slot : spec.slots)
       to.autoscaled.insert(instance_name(resource.name, role, slot));
   }

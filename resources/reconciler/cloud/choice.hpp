@@ -1,0 +1,22 @@
+// Chooses the cloud for a launch among those that a role names. (rule 26)
+#pragma once
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+struct CloudChoice {
+  const Overflow* overflow = nullptr;  // Null if nothing can be launched now.
+  // Why nothing can be launched, or else why the preferred clouds were skipped. The code is
+  // cloud_termination if the obstacle ends by itself.
+  Reason reason{};
+};
+
+// Returns the first cloud that is below its `max`, can be connected and has not failed lately.
+// Without one, the failed clouds take turns as their backoffs end, for which it requeues.
+// `shortage` is why no host can take the instance, and may be empty.
+[[nodiscard]] CloudChoice choose_cloud(Context& ctx, const Subject& s, const RoleName& role,
+                                       const std::string& shortage);
+
+}  // namespace cierzo::reconciler
