@@ -3,6 +3,7 @@
 //   cloud/NAME             Cloud
 //   cloud-identity         CloudIdentity
 //   cloud-launch/INSTANCE  CloudLaunch
+//   cloud-return/INSTANCE  the token of its launch, while the instance returns to the hosts
 //   cloud-usage/NAME       the instance-seconds of the cloud's former launches, in decimal
 #pragma once
 #include <string>
@@ -16,6 +17,9 @@ inline constexpr const char* cloud_identity_key = "cloud-identity";
 [[nodiscard]] inline std::string cloud_key(const std::string& name) { return "cloud/" + name; }
 [[nodiscard]] inline std::string launch_key(const InstanceName& name) {
   return "cloud-launch/" + name.value;
+}
+[[nodiscard]] inline std::string cloud_return_key(const InstanceName& name) {
+  return "cloud-return/" + name.value;
 }
 [[nodiscard]] inline std::string cloud_usage_key(const std::string& name) {
   return "cloud-usage/" + name;

@@ -33,6 +33,7 @@ void Leadership::begin(Term term) {
   if (context_.notify.outlet != nullptr)
     leader_->add(make_notification_controller(context_, *leader_));
   leader_->add(make_cloud_controller(context_, *leader_));
+  leader_->add(make_cloud_return_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
   leader_->start(context_.node.committed());
 }

@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "resources/reconciler/cloud/gateway.hpp"
+#include "resources/reconciler/cloud/leaving.hpp"
 #include "resources/reconciler/cloud/overflow.hpp"
 #include "resources/reconciler/context.hpp"
 #include "resources/reconciler/instances/growth.hpp"
@@ -165,7 +166,9 @@ constexpr Step step_table[] = {
     {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
+    {When::running, stateless<leave_before_interruption>},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
+    {When::running, stateless<leave_for_hosts>},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     {When::running_on_host, stateless<grow_vm>},
     // A replica is made while the guest boots.

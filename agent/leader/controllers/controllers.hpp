@@ -81,6 +81,9 @@ struct ControllerContext {
 // Launches and terminates cloud instances, and fills in ClusterState::cloud. (rule 26)
 [[nodiscard]] std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
                                                                 Leader& leader);
+// Brings cloud instances back to the hosts. It must follow the cloud controller. (rule 26)
+[[nodiscard]] std::unique_ptr<Controller> make_cloud_return_controller(
+    const ControllerContext& context, Leader& leader);
 // Sends problems and failovers to the notification targets, and keeps Leader::deliveries() current.
 [[nodiscard]] std::unique_ptr<Controller> make_notification_controller(
     const ControllerContext& context, Leader& leader);

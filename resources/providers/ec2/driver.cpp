@@ -147,6 +147,24 @@ void read_instances(const pugi::xml_node& parent, std::vector<CloudInstance>& in
   }
 }
 
+// EC2 gives a spot request this status two minutes before it interrupts the instance.
+Answer ask_for_interruptions(const Driver::Send& send, const Cloud& cloud) {
+  return ask(send, cloud,
+             {{"Action", "DescribeSpotInstanceRequests"},
+              {"Filter.1.Name", "status-code"},
+              {"Filter.1.Value.1", "marked-for-termination"}});
+}
+
+// A failure does not spoil the listing, which will still show the interruption itself.
+void mark_interrupted(const Answer& answer, std::vector<CloudInstance>& instances) {
+  for (const pugi::xpath_node& item : answer.document.select_nodes(
+           "/*/spotInstanceRequestSet/item[status/code='marked-for-termination']")) {
+    for (CloudInstance& instance : instances) {
+      if (instance.id == item.node().child_value("instanceId")) instance.interrupted = true;
+    }
+  }
+}
+
 Parameters launch_parameters(const LaunchRequest& request) {
   Parameters parameters = {{"Action", "RunInstances"},
                            {"ClientToken", request.token},
@@ -210,6 +228,11 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
         "a dry run of TerminateInstances was denied. That is expected if the IAM "
         "policy limits it to tagged instances; otherwise allow it");
   }
+  if (ask_for_interruptions(send_, cloud).is_denied()) {
+    warn(
+        "DescribeSpotInstanceRequests was denied. Allow it in the IAM policy, or spot instances "
+        "will not be drained before an interruption");
+  }
   for (const pugi::xpath_node& item : described.document.select_nodes("/*/subnetSet/item")) {
     const pugi::xml_node subnet = item.node();
     if (subnet.child("mapPublicIpOnLaunch").text().as_bool()) continue;
@@ -230,6 +253,7 @@ CloudReply Driver::launch(const Cloud& cloud, const LaunchRequest& request) {
 CloudReply Driver::list(const Cloud& cloud, const std::string& owner) {
   CloudReply all;
   std::string next;
+  bool has_spot = false;
   for (int page = 0; page < pages_max; ++page) {
     Parameters parameters = {{"Action", "DescribeInstances"},
                              {"Filter.1.Name", std::string("tag:") + owner_tag},
@@ -243,7 +267,11 @@ CloudReply Driver::list(const Cloud& cloud, const std::string& owner) {
       read_instances(reservation, all.instances);
     }
     next = root.child_value("nextToken");
-    if (next.empty()) return all;
+    if (root.select_node("reservationSet/item/instancesSet/item[instanceLifecycle='spot']"))
+      has_spot = true;
+    if (!next.empty()) continue;
+    if (has_spot) mark_interrupted(ask_for_interruptions(send_, cloud), all.instances);
+    return all;
   }
   return {CloudError::unknown, "DescribeInstances: the listing does not end"};
 }

@@ -1,0 +1,244 @@
+#include "monitor/autoscale/cloud_return.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include "monitor/autoscale/reading.hpp"
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/common/lookup.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/cloud/leaving.hpp"
+#include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
+
+namespace cierzo {
+namespace {
+
+using reconciler::DrainProgress;
+
+// A load balancer needs some health checks until it uses an instance that has just returned.
+constexpr Duration healthy_before_return = std::chrono::seconds(10);
+
+// A declared instance that is to run, and is in a cloud.
+struct Borrowed {
+  std::size_t resource;  // The index into ClusterState::desired.
+  const DesiredResource* desired;
+  const Instance* instance;
+  const CloudLaunch* launch;
+  const Observed* vm;
+  Duration return_after;  // Zero if it must stay.
+
+  [[nodiscard]] CapacitySince::key_type role() const { return {launch->resource, launch->role}; }
+  [[nodiscard]] bool is_idle() const { return role_of(*vm, launch->role).load == 0; }
+  // Returns its cloud's position in the order of preference.
+  [[nodiscard]] std::ptrdiff_t rank() const {
+    const std::vector<Overflow>& clouds = desired->resource->role(launch->role).overflow;
+    return std::ranges::find(clouds, launch->cloud, &Overflow::cloud) - clouds.begin();
+  }
+  [[nodiscard]] DrainProgress drain(Time now) const {
+    if (vm->presence != Presence::present || !vm->takes_commands()) return DrainProgress::busy;
+    return reconciler::drain_progress(*desired, *instance, *vm, now);
+  }
+};
+
+std::optional<Borrowed> find_borrowed(const ClusterState& cluster, const InstanceName& name) {
+  const CloudLaunch* launch = find_launch(cluster, name);
+  if (!launch || launch->is_ending()) return std::nullopt;
+  const DesiredResource* desired = cluster.find_desired(launch->resource);
+  const Instance* instance = desired ? find_by(desired->instances, &Instance::name, name) : nullptr;
+  if (!instance || cluster.ensure_of(*desired, name) != Ensure::running) return std::nullopt;
+  const Overflow* overflow = find_overflow(*desired->resource, *instance, launch->cloud);
+  return Borrowed{static_cast<std::size_t>(desired - cluster.desired.data()),
+                  desired,
+                  instance,
+                  launch,
+                  &cluster.cloud.vms.at(name),
+                  overflow && !overflow->only ? overflow->return_after : Duration::zero()};
+}
+
+// Returns why the free capacity cannot be relied on now, or an empty string.
+std::string why_unsettled(const ClusterState& cluster) {
+  if (cluster.maintenance) return "the cluster is in maintenance";
+  if (cluster.shutting_down || cluster.losing_quorum) return "hosts are shutting down";
+  for (const HostView& host : cluster.hosts) {
+    if (may_be_gateway(host) && !host.maintenance && !StateIndex::answers(host))
+      return host.name + " is unreachable";
+  }
+  for (const Observed& vm : cluster.observed) {
+    const HostView* host = find_by(cluster.hosts, &HostView::id, vm.host);
+    if (host && host->drain != HostDrain::no && vm.presence == Presence::present)
+      return host->name + " is being drained";
+  }
+  return assess_mass_failure(cluster.hosts, cluster.mass_failure_share).reason;
+}
+
+// Changes the state as if the instance had been terminated in order to start on a host.
+void assume_returned(ClusterState& cluster, const InstanceName& name) {
+  cluster.cloud.launches.erase(name);
+  cluster.cloud.vms.erase(name);
+  for (DesiredResource& desired : cluster.desired) {
+    if (!desired.resource->in_cloud.contains(name)) continue;
+    const auto changed = std::make_shared<Resource>(*desired.resource);
+    changed->in_cloud.erase(name);
+    desired.resource = changed;
+  }
+}
+
+class ReturnReviewer {
+ public:
+  explicit ReturnReviewer(const ClusterState& cluster)
+      : cluster_(cluster), index_(cluster), unsettled_(why_unsettled(cluster)) {}
+
+  ReturnReview review(CapacitySince& since) {
+    ReturnReview made;
+    CapacitySince before = std::exchange(since, {});
+    for (const auto& [name, may_stop] : cluster_.cloud.returning) {
+      const auto one = find_borrowed(cluster_, name);
+      const std::string why = one ? why_canceled(*one) : "it is no longer to run";
+      if (!why.empty()) {
+        made.canceled[name] = why;
+        if (one) before.erase(one->role());
+        continue;
+      }
+      returning_.push_back(name);
+      if (one->drain(cluster_.now) == DrainProgress::done) made.may_stop.insert(name);
+    }
+    if (!unsettled_.empty()) return made;
+    for (const auto& [role, candidates] : candidates_by_role()) {
+      if (!capacity_obstacle(candidates.front()).empty()) continue;
+      const Time from = since[role] = value_or(before, role, cluster_.now);
+      if (made.begin) continue;
+      const auto next = std::ranges::find_if(candidates, [&](const Borrowed& one) {
+        const Duration age =
+            std::chrono::seconds(seconds_used(*one.launch, cluster_.cloud.wall_seconds));
+        return std::min(cluster_.now - from, age) >= one.return_after;
+      });
+      if (next == candidates.end() || !has_turn(*next)) continue;
+      if (next == candidates.begin() || capacity_obstacle(*next).empty())
+        made.begin = next->instance->name;
+    }
+    return made;
+  }
+
+ private:
+  // Idle instances come first, and then those in the least preferred cloud.
+  [[nodiscard]] std::map<CapacitySince::key_type, std::vector<Borrowed>> candidates_by_role()
+      const {
+    std::map<CapacitySince::key_type, std::vector<Borrowed>> by_role;
+    for (const auto& [name, launch] : cluster_.cloud.launches) {
+      const auto one = find_borrowed(cluster_, name);
+      if (one && one->return_after != Duration::zero() && !launch.interrupted &&
+          !cluster_.cloud.returning.contains(name) && is_healthy(*one, *one->instance, one->vm)) {
+        by_role[one->role()].push_back(*one);
+      }
+    }
+    for (auto& [role, candidates] : by_role) {
+      std::ranges::stable_sort(candidates, std::greater{}, [](const Borrowed& one) {
+        return std::pair(is_worker(one) && one.is_idle(), one.rank());
+      });
+    }
+    return by_role;
+  }
+
+  // True for the nodes of a batch system, whose work waits in a queue while they are away.
+  static bool is_worker(const Borrowed& one) {
+    const RoleType& role = *one.desired->type->role(one.launch->role);
+    return role.drain && !role.member_of.empty();
+  }
+
+  // `instance` has the role of `one`, and `vm` may be null.
+  [[nodiscard]] bool is_healthy(const Borrowed& one, const Instance& instance,
+                                const Observed* vm) const {
+    const InFlight* command = index_.in_flight(instance.name);
+    return vm && vm->presence == Presence::present && vm->is_up() && !is_taken_down(*vm) &&
+           !(command && ends_service(command->action.work)) &&
+           is_serving(*one.desired->type->role(one.launch->role), *vm) &&
+           reconciler::describe_network_fault(cluster_, index_, instance, *vm).empty();
+  }
+
+  [[nodiscard]] bool would_cause_outage(const Borrowed& one) const {
+    if (is_worker(one)) return false;
+    for (std::size_t which = 0; which < one.desired->instances.size(); ++which) {
+      const Instance& other = one.desired->instances[which];
+      if (&other == one.instance || position_in(other, one.launch->role) == 0) continue;
+      const Copies copies = index_.copies(one.resource, which);
+      if (is_healthy(one, other, copies.right()) && !(copies.launch && copies.launch->interrupted))
+        return false;
+    }
+    return true;
+  }
+
+  // Instances return one at a time, so that a role which cannot run on the hosts loses only one.
+  // An idle worker need not wait for the jobs of another, which can take a day.
+  [[nodiscard]] bool has_turn(const Borrowed& one) const {
+    const DesiredResource& desired = *one.desired;
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      const Instance& other = desired.instances[which];
+      if (cluster_.ensure_of(desired, other.name) != Ensure::running) continue;
+      const Copies copies = index_.copies(one.resource, which);
+      const Observed* vm = copies.right();
+      if (vm && !restart_reason(cluster_, desired, other, *vm).empty()) return false;
+      if (position_in(other, one.launch->role) == 0) continue;
+      if (!vm) return false;
+      const RoleObserved& seen = role_of(*vm, one.launch->role);
+      if (cluster_.cloud.returning.contains(other.name)) {
+        if (!is_worker(one) || !one.is_idle() || seen.draining != Draining::asked) return false;
+      } else if (!is_healthy(one, other, vm) ||
+                 cluster_.now < std::max(vm->since, seen.passing_since) + healthy_before_return ||
+                 reconciler::find_pending_joiner(index_, desired, one.resource, which, *vm)) {
+        return false;
+      }
+    }
+    return !would_cause_outage(one);
+  }
+
+  std::string why_canceled(const Borrowed& one) {
+    if (one.return_after == Duration::zero()) return "`overflow` has changed";
+    if (!unsettled_.empty()) return unsettled_;
+    if (one.drain(cluster_.now) == DrainProgress::overdue)
+      return "it still has work at its drain deadline";
+    if (would_cause_outage(one)) return "no other instance of its role is healthy";
+    return capacity_obstacle(one);
+  }
+
+  // Returns why the hosts cannot take the instance besides those that are on their way.
+  std::string capacity_obstacle(const Borrowed& one) {
+    ClusterState assumed = cluster_;
+    for (const auto& [name, launch] : cluster_.cloud.launches) {
+      if (launch.is_ending()) assume_returned(assumed, name);
+    }
+    if (!shortage_) shortage_ = capacity_shortage(assumed);
+    for (const InstanceName& name : returning_) assume_returned(assumed, name);
+    assume_returned(assumed, one.instance->name);
+    const CapacityShortage after = capacity_shortage(std::move(assumed));
+    if (after.unplaced > shortage_->unplaced || after.overflowing > shortage_->overflowing ||
+        after.why_unplaced.code == ReasonCode::concurrency_limit) {
+      return "no host has the capacity for it";
+    }
+    return after.unprotected > shortage_->unprotected
+               ? "the remaining capacity is reserved for failover"
+               : "";
+  }
+
+  const ClusterState& cluster_;
+  const StateIndex index_;
+  const std::string unsettled_;
+  std::vector<InstanceName> returning_;       // The returns that go on.
+  std::optional<CapacityShortage> shortage_;  // Without any of them.
+};
+
+}  // namespace
+
+ReturnReview review_returns(const ClusterState& cluster, CapacitySince& since) {
+  return ReturnReviewer(cluster).review(since);
+}
+
+bool awaits_return_review(const ClusterState& cluster) {
+  return std::ranges::any_of(cluster.cloud.returning, [&](const auto& entry) {
+    const auto one = find_borrowed(cluster, entry.first);
+    return one && one->drain(cluster.now) == DrainProgress::done;
+  });
+}
+
+}  // namespace cierzo
