@@ -9,6 +9,7 @@
 #include "agent/cluster/cloud_catalog.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
+#include "resources/cloud/failing_cloud.hpp"
 #include "resources/cloud/lifecycle.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
@@ -25,7 +26,10 @@ constexpr Duration list_while_changing = 1s, list_while_running = 10s, list_whil
 // A change that has taken this long is unlikely to end in the next second.
 constexpr Duration quick_listing_time = 2min;
 // A new record has up to 16 KB of user data, and the catalog's size is limited.
-constexpr std::ptrdiff_t requests_max = 16;
+constexpr std::ptrdiff_t requests_max = 16;  // For each cloud.
+// An instance moves on to its role's next cloud when the calls for its launch have failed for this
+// long.
+constexpr Duration failing_cloud_timeout = 30s;
 
 class CloudController final : public Controller {
  public:
@@ -79,6 +83,7 @@ class CloudController final : public Controller {
     for (const LaunchOrder& order : plan.cloud.launches) {
       if (plan.cloud.gateway_ready && complete_) request(order);
     }
+    leave_failing_clouds(cluster);
     std::erase_if(history_,
                   [&](const auto& entry) { return !is_wanted(cluster, entry.first.first); });
     tick();
@@ -159,8 +164,8 @@ class CloudController final : public Controller {
   void request(const LaunchOrder& order) {
     const InstanceName& name = order.instance.name;
     const auto cloud = stored_.clouds.find(order.overflow.cloud);
-    const auto requested = std::ranges::count_if(stored_.launches, [](const auto& entry) {
-      return entry.second.phase == LaunchPhase::requested;
+    const auto requested = std::ranges::count_if(stored_.launches, [&](const auto& entry) {
+      return entry.second.id.empty() && entry.second.cloud == order.overflow.cloud;
     });
     if (cloud == stored_.clouds.end() || !stored_.identity || stored_.launches.contains(name) ||
         changes_.contains(name) || requested + std::ssize(changes_) >= requests_max) {
@@ -190,6 +195,40 @@ class CloudController final : public Controller {
     changes_[termination.instance] = {
         update.launch, fmt::format("terminate {} ({}): {}", termination.instance.value,
                                    describe_launch(*stored), termination.reason)};
+  }
+
+  // Frees the instances that wait for a failing cloud although their role names another. (rule 26)
+  void leave_failing_clouds(const ClusterState& cluster) {
+    const CloudState& state = cluster.cloud;
+    const std::map<std::string, Time> before = std::exchange(failing_since_, {});
+    for (const auto& [name, launch] : state.launches) {
+      const std::string error =
+          value_or(state.launch_errors, name, value_or(state.cloud_errors, launch.cloud));
+      if (error.empty()) continue;
+      const std::string& token = launch.request.token;
+      const Time since = failing_since_[token] = value_or(before, token, cluster.now);
+      const CloudLaunch* stored = find_unchanged(name);
+      if (cluster.now < since + failing_cloud_timeout || !stored || stored->phase != launch.phase)
+        continue;
+      switch (next_escape_step(cluster, launch)) {
+        case EscapeStep::none:
+          break;
+        case EscapeStep::give_up: {
+          LaunchUpdate update{*stored, LaunchUpdate::Cause::refused, error};
+          update.launch.phase = LaunchPhase::terminating;
+          take(*stored, update);
+          break;
+        }
+        case EscapeStep::abandon: {
+          const CloudLaunch moved = as_abandoned(*stored, host_.wall_seconds());
+          changes_[name] = {std::nullopt,
+                            fmt::format("{} no longer waits for {}, which is disconnected. It is "
+                                        "terminated as {} when that cloud responds",
+                                        name.value, describe_launch(moved), moved.instance.value)};
+          changes_[moved.instance] = {moved};
+        }
+      }
+    }
   }
 
   // Updates the instance's history, and returns it. Returns null if its role no longer overflows.
@@ -258,15 +297,16 @@ class CloudController final : public Controller {
           return needed == LaunchCall::launch ? driver.launch(to, launch.request)
                                               : driver.terminate(to, launch.id);
         },
-        [this, name = launch.instance, token = launch.request.token,
-         needed](const CloudReply& reply) { take_reply(name, token, needed, reply); });
+        [this, token = launch.request.token, needed](const CloudReply& reply) {
+          take_reply(token, needed, reply);
+        });
   }
 
-  void take_reply(const InstanceName& name, const std::string& token, LaunchCall made,
-                  const CloudReply& reply) {
-    const auto found = stored_.launches.find(name);
-    if (found == stored_.launches.end() || found->second.request.token != token) return;
-    const CloudLaunch& launch = found->second;
+  void take_reply(const std::string& token, LaunchCall made, const CloudReply& reply) {
+    const CloudLaunch* found = find_by_token(token);
+    if (!found) return;
+    const CloudLaunch& launch = *found;
+    const InstanceName& name = launch.instance;
     LaunchProgress& progress = progress_[token];
     progress.calling = false;
     progress.last_reply = context_.now();
@@ -466,6 +506,7 @@ class CloudController final : public Controller {
   std::map<std::string, LaunchProgress> progress_;  // By token.
   std::set<std::string> answered_;                  // The tokens whose guest has answered.
   std::map<std::pair<InstanceName, std::string>, History> history_;  // By instance and cloud.
+  std::map<std::string, Time> failing_since_;                        // By token.
   std::map<std::string, Poll> polls_;                                // By cloud.
   Lifetime lifetime_;
 };

@@ -1,0 +1,21 @@
+// How an instance gets away from a cloud whose calls keep failing, so that it can use another. Its
+// launch is given up, disconnected, and then stored under another name until the cloud confirms the
+// termination. (rule 26) Pure.
+#pragma once
+#include <cstdint>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+enum class EscapeStep { none, give_up, abandon };
+
+// Returns the next step for a launch of `cluster` whose cloud has been failing for some time. An
+// instance that may be serving stays, because it does not need the cloud's API.
+[[nodiscard]] EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& launch);
+
+// Returns the record that replaces the launch. Its name is that of no instance, and its usage
+// counts from `wall_seconds` (since 1970), where that of the old record ends.
+[[nodiscard]] CloudLaunch as_abandoned(CloudLaunch launch, std::int64_t wall_seconds);
+
+}  // namespace cierzo
