@@ -7,13 +7,12 @@ harness.writers. The first client is timed, and the last one writes directly to 
 import contextlib
 import json
 import re
-import shutil
 import socket
 import threading
 import time
 
 from bench_harness import IMAGES, RESOURCE
-from harness import disks, enclosure, samples
+from harness import disks, samples
 from harness.writers import Writer
 
 CONNECT_SECONDS = 0.1  # TCP would repeat its attempt only after a second.
@@ -107,16 +106,6 @@ class RowWriter(Writer):
         return self._query("SELECT number FROM numbers")
 
 
-def directory_with(image):
-    """Returns an image directory without large other images, which every agent would hash."""
-    images = enclosure.scratch() / f"{image.stem}-images"
-    if not images.exists():
-        shutil.copytree(IMAGES / "boot", images / "boot")
-        for file in (*IMAGES.glob("mini.qcow2*"), *image.parent.glob(f"{image.name}*")):
-            shutil.copy(file, images)
-    return images
-
-
 class Web:
     """The web example. One of its servers is lost together with the database."""
 
@@ -124,7 +113,7 @@ class Web:
 
     @staticmethod
     def images():
-        return directory_with(IMAGES / "web.qcow2")
+        return disks.directory_with(IMAGES / "web.qcow2")
 
     @staticmethod
     def manifest(standby):
@@ -143,7 +132,7 @@ class Debian:
 
     @staticmethod
     def images():
-        return directory_with(disks.DIRECTORY / "postgres.qcow2")
+        return disks.directory_with(disks.DIRECTORY / "postgres.qcow2")
 
     @classmethod
     def manifest(cls, standby):

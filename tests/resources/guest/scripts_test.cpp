@@ -398,6 +398,47 @@ TEST_P(Sandbox, a_standby_covers_its_mount_points_once_in_a_boot) {
   EXPECT_EQ(run(script), 0) << printed_;
 }
 
+TEST_P(Sandbox, the_services_of_a_standby_wait_until_all_roles_have_started) {
+  const std::string fakes =
+      "sync() { :; }; systemctl() { [ $1 != start ] || echo $3 >>/run/started; }\n";
+  const std::string hold = "etc/systemd/system/db.service.d/cierzo-held.conf";
+  Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1", NetworkBy::image};
+  configure.roles_with_start = {{"server"}, {"cache"}};
+  RunScript cache = start("true", "d1");
+  cache.role = {"cache"};
+  fs::create_directories(directory_ / "run/cierzo");
+  write("run/cierzo/stopped-units", "db.service\n");
+  EXPECT_EQ(run(fakes + standby_script({})), 0) << printed_;
+  EXPECT_EQ(run(fakes + configure_script(configure, {})), 0) << printed_;
+  EXPECT_EQ(run(fakes + role_script(cache)), 0) << printed_;
+  EXPECT_EQ(run(fakes + role_script(start("false", "d1"))), 1) << printed_;
+  EXPECT_EQ(read("run/started"), "");
+  EXPECT_NE(read(hold), "");
+  EXPECT_EQ(run(fakes + role_script(start("true", "d1"))), 0) << printed_;
+  EXPECT_EQ(run(fakes + role_script(start("true", "d2"))), 0) << printed_;
+  EXPECT_EQ(read("run/started"), "db.service\n");
+  EXPECT_EQ(read(hold), "");
+
+  write("lib/cierzo/held-units", "other.service\n");
+  configure.roles_with_start.clear();
+  EXPECT_EQ(run(fakes + configure_script(configure, {})), 0) << printed_;
+  EXPECT_EQ(read("run/started"), "db.service\nother.service\n");
+}
+
+TEST_P(Sandbox, only_a_takeover_restarts_the_dhcp_client_of_the_guest) {
+  const Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1", NetworkBy::image};
+  // The pipe ends only with the background process.
+  const std::string script = "setsid() { echo \"restarted $4\" >&4; }\n{\n" +
+                             configure_script(configure, {}) + "} 4>&1 | cat";
+  fs::create_directories(directory_ / "run/cierzo");
+  write("run/cierzo/standby", "boot-1\n");
+  write("run/dhclient.eth7.pid", "1\n");
+  for (const char* expected : {"restarted eth7\n", ""}) {
+    run(script);
+    EXPECT_EQ(printed_, expected);
+  }
+}
+
 TEST_P(Sandbox, a_missing_interface_is_reported) {
   const Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1"};
   EXPECT_EQ(run(configure_script(configure, {GuestInterface{"52:54:00:00:00:99"}})), 1);

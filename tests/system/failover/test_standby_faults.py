@@ -78,6 +78,8 @@ def test_the_agent_dies_during_the_takeover(cluster, db, writer, moment):
         cluster.wait_until(has_come, 60, moment, poll=0.001)
         cluster.restart_agent(standby.host, signal.SIGKILL)
     cluster.boot(db.fail_over(writer, kill_agent))
+    db.wait_for_standby()
+    assert db.compare_copies() == 2 and writer.missing() == []
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["dead", "hung"])

@@ -53,3 +53,13 @@ def wait_until_up(cluster, address, seconds=samples.BOOT_SECONDS):
     """Waits until the guest's web server answers. The installer has none."""
     cluster.wait_until(lambda: _request(address, "health", seconds=1) == "", seconds,
                        f"the guest at {address} answers")
+
+
+def directory_with(image):
+    """Returns an image directory without large other images, which every agent would hash."""
+    images = enclosure.scratch() / f"{image.stem}-images"
+    if not images.exists():
+        shutil.copytree(IMAGES / "boot", images / "boot")
+        for file in (*IMAGES.glob("mini.qcow2*"), *image.parent.glob(f"{image.name}*")):
+            shutil.copy(file, images)
+    return images
