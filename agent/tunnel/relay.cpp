@@ -5,6 +5,7 @@
 #include <netinet/tcp.h>
 #include <sys/eventfd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <list>
@@ -92,6 +93,7 @@ class Relay {
     char endpoint = 0;
     UniqueFd local{};       // Only on the source.
     std::string address{};  // Only on the destination: that of the peer.
+    Instant since = Instant::clock::now();
   };
 
   bool is_source() const { return config_.destination.has_value(); }
@@ -125,10 +127,23 @@ class Relay {
     });
   }
 
+  // A firewall, a wrong MTU or one cable of a bond can swallow a stream and spare the heartbeats.
+  bool has_silent_connection() const {
+    const auto is_silent = [](const Stream& stream) { return stream.silence() >= silence_timeout; };
+    const auto is_overdue = [this](const auto& entry) {
+      return now_ - entry.second->since >= silence_timeout;
+    };
+    return std::ranges::any_of(streams_, is_silent) ||
+           (is_source() && std::ranges::any_of(openings_, is_overdue));
+  }
+
   void tick() {
     tick_at_ = now_ + heartbeat_interval;
     const auto limit = heartbeat_ || is_source() ? silence_timeout : admission_timeout;
     if (now_ - heartbeat_at_ >= limit) refuse("no response for " + format_duration(limit));
+    // Closing only that connection would not reach the other host.
+    if (has_silent_connection())
+      refuse("one of its connections had no response for " + format_duration(silence_timeout));
     if (heartbeat_ && heartbeat_->is_flushed()) heartbeat_->write(".");
     for (ConnectionLimiter* limiter : {&from_source_, &from_others_})
       for (const int socket : limiter->overdue(now_)) openings_.erase(socket);

@@ -17,8 +17,8 @@
 
 namespace cierzo::tunnel {
 
-// A tunnel ends after this long without a heartbeat. This limits how long a VM stays paused for a
-// switchover that cannot finish.
+// A tunnel ends after this long without a heartbeat, or without a response on any one connection.
+// This limits how long a VM stays paused for a switchover that cannot finish.
 inline constexpr std::chrono::seconds silence_timeout{5};
 // The destination waits this long for the source's first connection.
 inline constexpr std::chrono::seconds admission_timeout{60};

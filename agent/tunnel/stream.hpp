@@ -25,6 +25,8 @@ class Stream {
   void advance(Instant now);
   // Throws Refused after unread_timeout. Call it about once a second.
   void check_reader(Instant now);
+  // See TlsConnection.
+  [[nodiscard]] std::chrono::milliseconds silence() const { return remote_.silence(); }
   // True once both directions have ended, and all data is delivered.
   [[nodiscard]] bool is_done() const;
 

@@ -6,6 +6,7 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -67,6 +68,12 @@ TlsConnection::TlsConnection(UniqueFd socket, const TlsKey& key, Side side)
   const int on = 1, unsent_max = 2 * batch_bytes;
   ::setsockopt(socket_.get(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof unsent_max);
   ::setsockopt(socket_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  // The probes also keep a firewall from forgetting a connection that is idle until the switchover.
+  const int probe_seconds = 1, probes_max = 30;
+  for (const int option : {TCP_KEEPIDLE, TCP_KEEPINTVL})
+    ::setsockopt(socket_.get(), IPPROTO_TCP, option, &probe_seconds, sizeof probe_seconds);
+  ::setsockopt(socket_.get(), IPPROTO_TCP, TCP_KEEPCNT, &probes_max, sizeof probes_max);
+  ::setsockopt(socket_.get(), SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 }
 
 // Throws unless the call has succeeded, needs more input, or has met the end of the data.
@@ -133,6 +140,15 @@ void TlsConnection::flush() {
 }
 
 bool TlsConnection::is_flushed() const { return BIO_ctrl_pending(SSL_get_wbio(ssl_.get())) == 0; }
+
+// TCP_USER_TIMEOUT would also end a connection whose reader only waits for its disk. See tcp(7).
+std::chrono::milliseconds TlsConnection::silence() const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  ::getsockopt(socket_.get(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  if (info.tcpi_retransmits == 0 && info.tcpi_probes < 2) return {};
+  return std::chrono::milliseconds(std::min(info.tcpi_last_ack_recv, info.tcpi_last_data_recv));
+}
 
 pollfd TlsConnection::interest(bool wants_to_read) const {
   return poll_entry(socket_, wants_to_read && !has_peer_ended(), !is_flushed());

@@ -4,6 +4,7 @@
 #pragma once
 #include <poll.h>
 
+#include <chrono>
 #include <memory>
 #include <span>
 #include <string>
@@ -56,6 +57,10 @@ class TlsConnection {
   void end();
   void flush();
   [[nodiscard]] bool is_flushed() const;
+
+  // Returns how long the peer's kernel has been silent, or zero unless TCP has had to repeat a
+  // segment or a probe. An idle connection is probed every second. A slow reader is not silent.
+  [[nodiscard]] std::chrono::milliseconds silence() const;
 
   // Returns what poll(2) must wait for.
   [[nodiscard]] pollfd interest(bool wants_to_read = true) const;

@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <netinet/in.h>
 #include <openssl/ssl.h>
 
 #include <condition_variable>
@@ -10,6 +12,8 @@
 #include <deque>
 #include <filesystem>
 #include <future>
+#include <random>
+#include <set>
 
 #include "agent/net/connection_limiter.hpp"
 #include "agent/tunnel/relay.hpp"
@@ -67,6 +71,25 @@ std::string noise(std::size_t size) {
   std::uint32_t state = 1;
   for (char& byte : text) byte = static_cast<char>((state = state * 1664525 + 1013904223) >> 24);
   return text;
+}
+
+// Returns this process's TCP sockets that have the local port.
+std::set<int> sockets_at(std::uint16_t port) {
+  std::set<int> found;
+  for (const auto& entry : fs::directory_iterator("/proc/self/fd")) {
+    const int socket = std::stoi(entry.path().filename());
+    sockaddr_in6 own{};  // The port of an IPv4 address is in the same place.
+    socklen_t size = sizeof own;
+    ::getsockname(socket, reinterpret_cast<sockaddr*>(&own), &size);
+    if (own.sin6_family != AF_UNIX && ntohs(own.sin6_port) == port) found.insert(socket);
+  }
+  return found;
+}
+
+void drop_incoming_packets(int socket) {
+  sock_filter drop = BPF_STMT(BPF_RET, 0);
+  const sock_fprog program{1, &drop};
+  EXPECT_EQ(::setsockopt(socket, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program), 0);
 }
 
 // The two ends of one connection through the tunnel.
@@ -196,9 +219,11 @@ TEST_F(SocketTunnelTest, a_slow_reader_holds_back_its_writer_and_no_other) {
 TEST_F(SocketTunnelTest, a_frozen_process_loses_its_connection_and_an_idle_one_keeps_it) {
   static_assert(tunnel::unread_timeout > tunnel::silence_timeout);
   ASSERT_EQ(open(), "");
-  const Ends idle = connect(), frozen = connect();
-  send_all(frozen.source, "request");
-  EXPECT_TRUE(gets_closed(frozen.source));
+  const Ends idle = connect(), asked = connect(), frozen = connect();
+  send_all(asked.source, "request");
+  // A full receive window must not count as silence.
+  while (becomes(frozen.source, POLLOUT, 300ms)) send_all(frozen.source, noise(4096));
+  EXPECT_TRUE(gets_closed(asked.source) && gets_closed(frozen.source));
   EXPECT_TRUE(logs("the hypervisor on this host stopped reading"));
   EXPECT_TRUE(idle.works());
 }
@@ -216,6 +241,26 @@ TEST_F(SocketTunnelTest, a_host_that_falls_silent_loses_the_tunnel) {
   ASSERT_EQ(open(), "");
   EXPECT_TRUE(gets_closed(connect_unix(sockets_.memory)));
   EXPECT_TRUE(logs("no response for 5 s"));
+}
+
+TEST_F(SocketTunnelTest, one_blackholed_stream_ends_the_tunnel_at_both_ends_even_if_it_is_idle) {
+  ASSERT_EQ(open(), "");
+  const Ends healthy = connect();
+  const std::set<int> spared = sockets_at(ticket_.port);
+  const Ends swallowed = connect();
+  for (const int socket : sockets_at(ticket_.port))
+    if (!spared.contains(socket)) drop_incoming_packets(socket);
+  EXPECT_TRUE(healthy.works());
+  EXPECT_TRUE(gets_closed(swallowed.source) && gets_closed(swallowed.destination));
+  EXPECT_TRUE(logs("one of its connections had no response for 5 s"));
+}
+
+TEST_F(SocketTunnelTest, a_stream_that_cannot_connect_ends_the_tunnel) {
+  const std::set<int> listeners = sockets_at(ticket_.port);
+  ASSERT_EQ(open(), "");
+  for (const int socket : listeners) drop_incoming_packets(socket);
+  EXPECT_TRUE(gets_closed(connect_unix(sockets_.memory)));
+  EXPECT_TRUE(logs("one of its connections had no response for 5 s"));
 }
 
 TEST_F(SocketTunnelTest, the_key_of_an_earlier_migration_is_refused) {
