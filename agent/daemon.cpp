@@ -298,8 +298,9 @@ class Daemon final : private PeerNetwork, private AgentProcess {
             has_dns_name(address) ? "" : address,
             provider.replication.first_port,
             provider.replication.last_port,
-            [this](HostId host, const std::function<void(std::string)>& found) {
-              resolve(transport_->data_address(host), migration_lookup_timeout,
+            [this](HostId host) { return transport_->data_addresses(host); },
+            [this](const std::string& name, const std::function<void(std::string)>& found) {
+              resolve(name, migration_lookup_timeout,
                       [found](const std::string& resolved) { found(without_port(resolved)); });
             },
             std::bind_front(&Daemon::addresses_of, this),

@@ -502,10 +502,12 @@ Transport::Transport(boost::asio::io_context& io, TransportConfig config, Events
 Transport::~Transport() { impl_->stop(); }
 
 bool Transport::send(HostId to, const PeerMessage& message) { return impl_->send(to, message); }
-std::string Transport::data_address(HostId host) const {
+std::vector<std::string> Transport::data_addresses(HostId host) const {
   const auto found = impl_->peers().find(host);
   if (found == impl_->peers().end()) return {};
-  return found->second.peer().addresses.at(found->second.data_link());
+  std::vector<std::string> all = found->second.peer().addresses;
+  std::ranges::rotate(all, all.begin() + found->second.data_link());
+  return all;
 }
 void Transport::set_peers(std::vector<Peer> peers) { impl_->set_peers(std::move(peers)); }
 void Transport::set_invited(std::set<std::string> public_keys) {

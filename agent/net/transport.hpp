@@ -121,9 +121,9 @@ class Transport {
   // once per peer. A message to this host is delivered through the loop.
   bool send(HostId to, const PeerMessage& message);
 
-  // Returns the address of a peer on `data_link`, or on another link while that is down. It is
-  // empty for an unknown host.
-  [[nodiscard]] std::string data_address(HostId host) const;
+  // Returns the addresses of a peer, or none for an unknown host. The first is on `data_link`, or
+  // on another link while that is down.
+  [[nodiscard]] std::vector<std::string> data_addresses(HostId host) const;
 
   // Replaces the list of peers. Links that keep their address are not disturbed. If the list has
   // this host, no more links are used than it has addresses.

@@ -66,28 +66,49 @@ SocketTunnel::~SocketTunnel() {
 void SocketTunnel::open(HostId to, const InstanceName& instance, const TunnelTicket& ticket,
                         Opened opened) {
   close(instance);
-  const Tunnel& made = tunnels_[instance] = {to, std::move(opened)};
-  config_.find_address(to, made.lifetime.bind([this, instance, ticket](const std::string& address) {
+  tunnels_[instance] = {to, std::move(opened), config_.data_addresses(to)};
+  try_next_address(instance, ticket);
+}
+
+void SocketTunnel::try_next_address(const InstanceName& instance, const TunnelTicket& ticket) {
+  Tunnel& own = tunnels_.at(instance);
+  if (own.untried.empty()) {
+    return finish_opening(
+        instance,
+        {FailureKind::other,
+         own.errors + "check the addresses, and open replication.ports in the hosts' firewalls"});
+  }
+  const std::string next = own.untried.front();
+  own.untried.erase(own.untried.begin());
+  config_.resolve(next, own.lifetime.bind([=, this](const std::string& address) {
+    if (!socket_address(address, ticket.port))
+      return address_failed(instance, ticket, next + " cannot be resolved");
     const Outcome outcome = guarded([&] { start_source(instance, address, ticket); });
     if (!outcome.ok()) finish_opening(instance, outcome);
   }));
 }
 
+void SocketTunnel::address_failed(const InstanceName& instance, const TunnelTicket& ticket,
+                                  const std::string& error) {
+  Tunnel& own = tunnels_.at(instance);
+  own.errors += error + "; ";
+  if (!own.untried.empty())
+    log_.info("migration tunnel of " + instance.value + ": " + error + "; trying another link");
+  try_next_address(instance, ticket);
+}
+
 void SocketTunnel::start_source(const InstanceName& instance, const std::string& address,
                                 const TunnelTicket& ticket) {
   tunnel::RelayConfig relay{.key = ticket.key, .destination = socket_address(address, ticket.port)};
-  if (!relay.destination) refuse("the destination's DNS name cannot be resolved");
   // QEMU runs as another user and must traverse the directory.
   if (std::filesystem::create_directories(config_.directory))
     std::filesystem::permissions(config_.directory, std::filesystem::perms(0711));
   for (const std::string& path : paths_of(migration_sockets(config_.directory, instance)))
     relay.listeners.push_back(listen_locally(path));
-  relay.connected = on_main_loop(instance, [=, this, port = ticket.port](Outcome outcome) {
-    if (!outcome.ok()) {
-      outcome.text = fmt::format("{} port {}: {}; open replication.ports in the hosts' firewalls",
-                                 address, port, outcome.text);
-    }
-    finish_opening(instance, outcome);
+  relay.connected = on_main_loop(instance, [=, this](const Outcome& outcome) {
+    if (outcome.ok()) return finish_opening(instance, outcome);
+    address_failed(instance, ticket,
+                   fmt::format("{} port {}: {}", address, ticket.port, outcome.text));
   });
   relay.failed = error_logger(instance);
   tunnels_.at(instance).relay = tunnel::start_relay(std::move(relay));
@@ -129,6 +150,7 @@ void SocketTunnel::disconnect(HostId host) {
   for (auto& [instance, one] : tunnels_) {
     if (one.other != host) continue;
     one.relay = {};
+    one.untried.clear();
     config_.post(one.lifetime.bind([this, name = instance] {
       finish_opening(name, {FailureKind::other, "the destination was removed from the cluster"});
     }));

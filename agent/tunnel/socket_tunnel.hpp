@@ -27,8 +27,10 @@ struct SocketTunnelConfig {
   // The IP address on which a destination listens, or empty for all addresses.
   std::string address;
   std::uint16_t first_port = 0, last_port = 0;  // A destination takes the highest free one.
-  // Finds the IP address of a host on the link for migrations. It is empty if there is none.
-  std::function<void(HostId, std::function<void(std::string)>)> find_address;
+  // Returns the configured addresses at which a source tries to reach a host, in that order.
+  std::function<std::vector<std::string>(HostId)> data_addresses;
+  // Finds the IP address for one of those. It is empty if there is none.
+  std::function<void(const std::string&, std::function<void(std::string)>)> resolve;
   // Returns the configured addresses of a host, without their ports.
   std::function<std::vector<std::string>(HostId)> addresses_of;
   // Runs a function on the main loop. It is called on other threads.
@@ -50,12 +52,17 @@ class SocketTunnel : public MigrationTunnel {
  private:
   struct Tunnel {
     HostId other;
-    Opened opened{};  // Empty on the destination, and once it was called.
+    Opened opened{};                     // Empty on the destination, and once it was called.
+    std::vector<std::string> untried{};  // The addresses that the source has left to try.
+    std::string errors{};                // Why the other addresses have failed.
     Lifetime lifetime{};
     std::jthread relay{};
   };
   using Report = std::function<void(Outcome)>;
 
+  void try_next_address(const InstanceName& instance, const TunnelTicket& ticket);
+  void address_failed(const InstanceName& instance, const TunnelTicket& ticket,
+                      const std::string& error);
   void start_source(const InstanceName& instance, const std::string& address,
                     const TunnelTicket& ticket);
   void finish_opening(const InstanceName& instance, Outcome outcome);

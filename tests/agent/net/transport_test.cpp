@@ -433,11 +433,11 @@ TEST_F(TwoLinks, every_message_arrives_once_while_either_link_fails) {
 }
 
 TEST_F(TwoLinks, a_migration_takes_its_own_link_or_another_while_that_is_down) {
-  EXPECT_EQ(first_.transport->data_address(two), to_second_[1].endpoint());
+  EXPECT_EQ(first_.transport->data_addresses(two).at(0), to_second_[1].endpoint());
   to_first_[1].cut();
   to_second_[1].cut();
   ASSERT_TRUE(links_become({true, false}));
-  EXPECT_EQ(first_.transport->data_address(two), to_second_[0].endpoint());
+  EXPECT_EQ(first_.transport->data_addresses(two).at(0), to_second_[0].endpoint());
 }
 
 TEST_F(TwoLinks, a_change_of_one_address_does_not_disturb_the_other_link) {
@@ -488,7 +488,7 @@ TEST_F(OnDemandPeers, discover_which_links_work) {
   EXPECT_TRUE(second_.links_up().empty()) << "it only answers";
   EXPECT_TRUE(eventually(io_, [&] { return first_.transport->discover_links(two) == 0s; }));
   ASSERT_TRUE(eventually(io_, [&] { return are_closed(); }));
-  EXPECT_EQ(first_.transport->data_address(two), second_.transport->endpoint());
+  EXPECT_EQ(first_.transport->data_addresses(two).at(0), second_.transport->endpoint());
 }
 
 TEST_F(OnDemandPeers, answer_a_new_voter_that_they_take_for_a_non_voter) {

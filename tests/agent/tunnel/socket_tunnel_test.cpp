@@ -112,18 +112,20 @@ class SocketTunnelTest : public testing::Test, protected LogSink {
   ~SocketTunnelTest() override { fs::remove_all(directory_); }
 
   SocketTunnelConfig config(const std::string& directory) {
-    return {directory,
-            [this] { return directory_ + "/libvirt-sock"; },
-            "",
-            27700,
-            27899,
-            [](HostId, const std::function<void(std::string)>& found) { found(loopback); },
-            [](HostId) { return std::vector<std::string>{loopback}; },
-            [this](std::function<void()> call) {
-              const std::lock_guard lock(mutex_);
-              posted_.push_back(std::move(call));
-              has_posted_.notify_one();
-            }};
+    return {
+        directory,
+        [this] { return directory_ + "/libvirt-sock"; },
+        "",
+        27700,
+        27899,
+        [this](HostId) { return links_; },
+        [](const std::string& name, const std::function<void(std::string)>& found) { found(name); },
+        [](HostId) { return std::vector<std::string>{loopback}; },
+        [this](std::function<void()> call) {
+          const std::lock_guard lock(mutex_);
+          posted_.push_back(std::move(call));
+          has_posted_.notify_one();
+        }};
   }
   void info(const std::string& line) override { logged_ += line; }
 
@@ -132,8 +134,11 @@ class SocketTunnelTest : public testing::Test, protected LogSink {
     std::unique_lock lock(mutex_);
     while (!condition()) {
       if (!has_posted_.wait_for(lock, 30s, [&] { return !posted_.empty(); })) return false;
-      posted_.front()();
+      const std::function<void()> call = std::move(posted_.front());
       posted_.pop_front();
+      lock.unlock();
+      call();
+      lock.lock();
     }
     return true;
   }
@@ -167,6 +172,7 @@ class SocketTunnelTest : public testing::Test, protected LogSink {
   std::condition_variable has_posted_;
   std::deque<std::function<void()>> posted_;
   std::string logged_;
+  std::vector<std::string> links_{loopback};
   SocketTunnel source_{config(directory_ + "/source"), *this};
   SocketTunnel destination_{config(directory_), *this};
   TunnelTicket ticket_;
@@ -320,6 +326,19 @@ TEST_F(SocketTunnelTest, a_port_that_the_source_did_not_reach_is_passed_over) {
   const std::uint16_t unreached = ticket_.port;
   ASSERT_TRUE(destination_.admit(source_host, web, ticket_).ok());
   EXPECT_NE(ticket_.port, unreached);
+}
+
+TEST_F(SocketTunnelTest, each_link_is_tried_and_named_if_none_works) {
+  SocketTunnelConfig only_last = config(directory_);
+  only_last.address = "127.0.0.3";
+  SocketTunnel destination(only_last, *this);
+  ASSERT_TRUE(destination.admit(source_host, web, ticket_).ok());
+  links_ = {"nowhere.invalid", "127.0.0.2"};
+  const std::string error = open();
+  for (const std::string& link : links_) EXPECT_NE(error.find(link), std::string::npos) << error;
+  links_.push_back(only_last.address);
+  ASSERT_EQ(open(), "");
+  EXPECT_TRUE(connect().works());
 }
 
 TEST_F(SocketTunnelTest, close_ends_all_connections_and_removes_the_sockets_and_the_port) {

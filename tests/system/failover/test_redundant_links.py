@@ -11,6 +11,7 @@ import pytest
 
 from harness import samples
 from harness.cluster import Cluster
+from harness.network import run
 from harness.vms import qemu_pids, qemu_pids_on
 
 OUTAGE_SECONDS = 60
@@ -124,6 +125,18 @@ def test_the_leaders_cable_fails_and_an_agent_restarts_meanwhile(cluster):
     finally:
         cluster.switch.heal()
     wait_for_links(cluster, "up up", "up up", "up up")
+
+
+def test_a_migration_takes_another_link_if_a_firewall_blocks_its_port(cluster):
+    home = samples.instances(cluster, "idle")["idle-node-1"]["host"]
+    run("nft", "add rule bridge cuts pair ip daddr 192.168.78.0/24 tcp dport 7700-7899 drop")
+    try:
+        cluster.agentctl(cluster.leader(), "migrate", "idle-node-1", seconds=120)
+    finally:
+        cluster.switch.heal()
+    assert samples.instances(cluster, "idle")["idle-node-1"]["host"] != home
+    assert not [one for one in cluster.events(cluster.leader()) if "failed to" in one["message"]]
+    cluster.agentctl(cluster.leader(), "migrate", "idle-node-1", "--to", home, seconds=120)
 
 
 def test_migration_and_replication_use_their_link(cluster):
