@@ -195,6 +195,40 @@ TEST_F(SocketTunnelTest, data_arrives_complete_and_each_direction_ends_by_itself
   EXPECT_TRUE(transfer(ends.destination, ends.source));
 }
 
+// Uneven writes and small reads cause partial writes at every stage, also during key updates.
+TEST_F(SocketTunnelTest, concurrent_streams_in_both_directions_keep_every_byte) {
+  ASSERT_EQ(open(), "");
+  const Ends all[] = {connect(), connect(), connect()};
+  const std::string much = noise(35 * mib);
+  std::vector<std::jthread> threads;
+  const auto transfer = [&](const UniqueFd& from, const UniqueFd& to) {
+    const std::size_t first = threads.size() + 1;  // No two streams have the same content.
+    const auto in_pieces = [&much, first](unsigned bits_max, const auto& take) {
+      std::minstd_rand random(first);
+      for (std::size_t at = first, size = 0; at < much.size(); at += size) {
+        const std::size_t size_max = std::size_t{2} << random() % bits_max;
+        size = 1 + random() % size_max;
+        take(much.substr(at, size));
+      }
+    };
+    threads.emplace_back([&from, in_pieces] {
+      in_pieces(20, [&](const std::string& piece) { send_all(from, piece); });
+      ::shutdown(from.get(), SHUT_WR);
+    });
+    threads.emplace_back([&to, in_pieces] {
+      int damaged = 0;
+      in_pieces(16,
+                [&](const std::string& piece) { damaged += receive(to, piece.size()) != piece; });
+      EXPECT_EQ(damaged, 0);
+      EXPECT_EQ(receive(to, 1), "");
+    });
+  };
+  for (const Ends& ends : all) {
+    transfer(ends.source, ends.destination);
+    transfer(ends.destination, ends.source);
+  }
+}
+
 TEST_F(SocketTunnelTest, each_socket_leads_to_its_counterpart) {
   const MigrationSockets there = migration_sockets(directory_, web);
   const UniqueFd memory = listen_unix(there.memory), disks = listen_unix(there.disks);
