@@ -262,6 +262,7 @@ void Agent::take_shared_state(const std::string& text) {
 
 void Agent::use_shared_state() {
   deps_.drivers.compute.protect_hosts(protected_hosts(node_.members(), shared_));
+  worker_.set_host_count(node_.members().all().size());
   if (deps_.tokens != nullptr) deps_.tokens->replace(shared_.tokens);
   notifier_.set_targets(shared_.notify_targets);
 }

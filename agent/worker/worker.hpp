@@ -104,6 +104,8 @@ class Worker final : private MigratorOwner {
   void ask_originals(std::vector<std::string> uuids);
   // Sets Report::shared_digest.
   void set_shared_digest(std::string digest) { shared_digest_ = std::move(digest); }
+  // Sets the size of the cluster, whose hosts share a budget of ARP broadcasts.
+  void set_host_count(std::size_t count) { network_.set_host_count(count); }
   // These handle the messages of other hosts.
   [[nodiscard]] ImageCopier& copier() { return copier_; }
   [[nodiscard]] Migrator& migrator() { return migrator_; }

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 // The caller asks after each poll of the host, which comes every 2 s.
 constexpr Duration uplink_interval = 1500ms;
-// ARP probes are broadcasts, so they are frequent only for what fails. A silent switch port must
+// ARP probes wake the guests, so they are frequent only for what fails. A silent switch port must
 // still be suspect before the default health check of a role on another host is failing (10 s).
 constexpr Duration arp_interval = 5s;
 // How long a failure must last to be reported. That of the gateway exceeds arp_interval, so that
@@ -58,16 +58,30 @@ bool NetworkHealth::awaits_probe() const {
       vms_, [&](const auto& vm) { return vm.second.check_fails_since > last_arp_taken_; });
 }
 
+void NetworkHealth::take_turns_at_broadcasts(Time now) {
+  broadcast_credit_ += broadcasts_per_round;
+  const auto last_turn = [](const auto& vm) { return vm.second.broadcast_at; };
+  for (auto left = std::min(broadcast_credit_ / host_count_, vms_.size()); left > 0; --left)
+    std::ranges::min_element(vms_, {}, last_turn)->second.broadcast_at = now;
+  broadcast_credit_ %= host_count_;
+}
+
 std::optional<NetworkQuery> NetworkHealth::begin_probe(Time now) {
   if (!awaits_probe() && last_probe_ && now - *last_probe_ < uplink_interval) return std::nullopt;
   last_probe_ = now;
   const bool probes_all = !last_full_probe_ || now - *last_full_probe_ >= arp_interval;
-  if (probes_all) last_full_probe_ = now;
+  if (probes_all) {
+    last_full_probe_ = now;
+    take_turns_at_broadcasts(now);
+  }
   NetworkQuery query{probes_all};
   for (auto& [name, vm] : vms_) {
     vm.is_awaited = probes_all || vm.check_fails_since > last_arp_taken_ ||
                     (!vm.history.fault.empty() && !vm.booting);
-    if (vm.is_awaited) query.targets.push_back(vm.target);
+    if (!vm.is_awaited) continue;
+    if (!vm.broadcast_at || vm.check_fails_since || vm.history.is_suspect(now))
+      vm.broadcast_at = now;
+    query.targets.emplace_back(vm.target).seeks_conflicts = vm.broadcast_at == now;
   }
   const auto misses_gateway = [](const auto& entry) {
     // A gateway that has never answered may not exist.

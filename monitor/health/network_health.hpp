@@ -26,6 +26,12 @@ class NetworkHealth {
     Time at{};             // When the probe began.
   };
 
+  // The most healthy VMs of a whole cluster that get a broadcast in one round of probes, on
+  // average. Every host and guest of a network receives those, so the VMs take turns.
+  static constexpr std::size_t broadcasts_per_round = 64;
+
+  // Sets the number of hosts that share broadcasts_per_round.
+  void set_host_count(std::size_t count) { host_count_ = count > 0 ? count : 1; }
   // Replaces the VMs to probe, and forgets the others.
   void set_vms(const std::vector<Vm>& vms, Time now);
   // Returns the probe that is due, if any. Pass its result to take() before asking again.
@@ -64,8 +70,13 @@ class NetworkHealth {
     bool booting = false;
     bool is_awaited = false;  // The probe in progress has it as a target, with its current state.
     std::optional<Answer> answer{};
+    std::optional<Time> broadcast_at{};  // When it was last checked for an address conflict.
   };
 
+  void take_turns_at_broadcasts(Time now);
+
+  std::size_t host_count_ = 1;
+  std::size_t broadcast_credit_ = 0;         // A broadcast costs host_count_.
   std::map<std::string, Network> networks_;  // By NetworkConfig::key().
   std::map<InstanceName, Probed> vms_;
   std::optional<Time> last_probe_, last_full_probe_;  // When they began.

@@ -21,7 +21,8 @@ class NetworkHealthTest : public testing::Test {
       if (!request) continue;
       NetworkFindings result{{{cidr_, {uplink_}}}};
       if (request->sends_arp) result = {{{cidr_, {uplink_, gateway_}}}, {{vm_, address_}}};
-      broadcasts_ += request->sends_arp;
+      rounds_ += request->sends_arp;
+      for (const ProbeTarget& target : request->targets) broadcasts_ += target.seeks_conflicts;
       health_.take(result, now_);
     }
   }
@@ -35,14 +36,42 @@ class NetworkHealthTest : public testing::Test {
   std::string uplink_, address_;
   std::optional<bool> gateway_ = true;
   bool check_fails_ = false;
-  int broadcasts_ = 0;
+  int rounds_ = 0, broadcasts_ = 0;
 };
 
 TEST_F(NetworkHealthTest, AWorkingNetworkReportsNothingAndIsProbedRarely) {
   run(60s);
   EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false}));
   EXPECT_EQ(vm(), Reachability{});
+  EXPECT_EQ(rounds_, 10);
   EXPECT_EQ(broadcasts_, 10);
+}
+
+TEST_F(NetworkHealthTest, TheVmsOfALargeClusterTakeTurnsAtBroadcasts) {
+  health_.set_host_count(100);
+  std::vector<NetworkHealth::Vm> vms;
+  for (int i = 0; i < 8; ++i) vms.push_back({{InstanceName{std::to_string(i)}, "10.0.0.5"}});
+  health_.set_vms(vms, now_);
+  std::map<InstanceName, std::size_t> turns;
+  for (int round = 0; round < 100; ++round) {
+    const NetworkQuery query = health_.begin_probe(now_ += 6s).value();
+    EXPECT_EQ(query.targets.size(), vms.size());
+    for (const ProbeTarget& vm : query.targets) turns[vm.instance] += vm.seeks_conflicts;
+  }
+  for (const auto& [name, count] : turns)
+    EXPECT_EQ(count, 1 + NetworkHealth::broadcasts_per_round / vms.size());
+}
+
+TEST_F(NetworkHealthTest, ANewOrFailingVmDoesNotWaitForItsTurnAtABroadcast) {
+  health_.set_host_count(1000);
+  run(30s);
+  EXPECT_EQ(broadcasts_, 1);
+  check_fails_ = true;
+  address_ = "conflict";
+  run(2s);
+  check_fails_ = false;
+  run(4s);
+  EXPECT_EQ(broadcasts_, 4);
 }
 
 // A default health check is failing 10 s after its first failure, and the probe takes up to 1 s.

@@ -164,11 +164,15 @@ void NeighborProbe::receive(NeighborReplies& replies) const {
   }
 }
 
-NeighborReplies NeighborProbe::ask(const NeighborRequests& requests, int attempts) {
+NeighborReplies NeighborProbe::ask(const NeighborRequests& requests, int attempts,
+                                   const NeighborReplies& expected) {
   NeighborReplies replies;
   if (requests.empty()) return replies;
   open_wires(requests);
-  const auto send = [&](const Neighbor& target, const Wire& wire, const std::string& frame) {
+  const auto send = [&](const Neighbor& target, const Wire& wire, int attempt, std::string frame) {
+    const auto holders = expected.find(target);
+    if (attempt == 0 && holders != expected.end() && holders->second.size() == 1)
+      frame.replace(0, ETH_ALEN, bytes_of(*holders->second.begin(), ETH_ALEN));
     if (::write(wire.fd.get(), frame.data(), frame.size()) < 0) return;
     replies[target];
     receive(replies);  // Many would overflow the buffer.
@@ -185,11 +189,11 @@ NeighborReplies NeighborProbe::ask(const NeighborRequests& requests, int attempt
         continue;
       }
       if (target.address.is_v6) {
-        send(target, wire, neighbor_solicitation(wire.mac, target.address));
+        send(target, wire, attempt, neighbor_solicitation(wire.mac, target.address));
         continue;
       }
       for (const std::uint32_t sender : senders)
-        send(target, wire, arp_request(wire.mac, sender, target.address));
+        send(target, wire, attempt, arp_request(wire.mac, sender, target.address));
     }
     const auto until = steady_clock::now() + attempt_time;
     for (auto left = attempt_time; left > 0ms;

@@ -31,10 +31,15 @@ using NeighborReplies = std::map<Neighbor, std::set<std::uint64_t>>;  // The MAC
 
 class NeighborProbe {
  public:
+  static constexpr int default_attempts = 5;
+
   // Repeats the requests without a reply. It waits 0.2 s if all targets reply, and otherwise 0.2 s
   // for each attempt. A target has no entry if its request could not be sent, for example without
-  // CAP_NET_RAW.
-  [[nodiscard]] NeighborReplies ask(const NeighborRequests& requests, int attempts = 5);
+  // CAP_NET_RAW. If exactly one MAC address is `expected` of a target, the first request goes only
+  // there (RFC 1122, section 2.3.2.1; RFC 6085). All other requests are broadcast.
+  [[nodiscard]] NeighborReplies ask(const NeighborRequests& requests,
+                                    int attempts = default_attempts,
+                                    const NeighborReplies& expected = {});
 
  private:
   // A descriptor that carries Ethernet frames: a packet socket on the bridge, or a tap device in a

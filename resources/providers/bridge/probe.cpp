@@ -14,6 +14,9 @@
 namespace cierzo::bridge {
 namespace {
 
+// Former VMs add up. Forgetting all neighbors costs one broadcast for each present one.
+constexpr std::size_t remembered_neighbors_max = 4096;
+
 // True for a network card, and for an interface on top of others, such as a bond or a VLAN.
 bool is_physical(const std::string& interface) {
   const std::string kind = interface_kind(interface);
@@ -144,7 +147,12 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
                                     vm.ports.front().bridge + ". Stop and start its resource";
     }
   }
-  const NeighborReplies replies = neighbors_.ask(all);
+  for (const auto& [vm, target] : vms)
+    if (vm->seeks_conflicts) last_replies_.erase(target);
+  const NeighborReplies replies =
+      neighbors_.ask(all, NeighborProbe::default_attempts, last_replies_);
+  if (last_replies_.size() > remembered_neighbors_max) last_replies_.clear();
+  for (const auto& [target, macs] : replies) last_replies_[target] = macs;
   for (const auto& [cidr, target] : gateways) {
     if (!replies.contains(target)) continue;
     NetworkFindings::Network& found = result.networks[cidr];

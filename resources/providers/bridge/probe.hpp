@@ -24,6 +24,7 @@ class BridgeProbe final : public NetworkProbe {
   // The physical uplinks that each bridge last had. A bridge that has never had one is routed.
   std::map<std::string, std::set<std::string>> last_uplinks_;
   NeighborProbe neighbors_;
+  NeighborReplies last_replies_;
 };
 
 }  // namespace cierzo::bridge

@@ -7,6 +7,7 @@
 
 #include "resources/os/subprocess.hpp"
 #include "resources/os/vlans.hpp"
+#include "resources/providers/bridge/packet_socket.hpp"
 #include "resources/providers/bridge/probe.hpp"
 
 namespace cierzo::test {
@@ -31,12 +32,13 @@ class BridgeProbeTest : public testing::Test {
     if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
   }
 
+  static void run(const std::string& script) {
+    const ProgramResult ended = run_program({"sh", "-ec", script}, std::chrono::seconds(20));
+    EXPECT_TRUE(ended.ok) << ended.output;
+  }
+
   // Probes the bridge with an uplink of that type, and again after the command `fault`.
   static NetworkFindings::Network probe_after(const std::string& type, const std::string& fault) {
-    const auto run = [](const std::string& script) {
-      const ProgramResult ended = run_program({"sh", "-ec", script}, std::chrono::seconds(20));
-      EXPECT_TRUE(ended.ok) << ended.output;
-    };
     const std::string cidr = "10.0.0.0/24";
     NetworkFindings::Network found;
     std::thread([&] {  // Only this thread enters the namespaces.
@@ -64,6 +66,38 @@ TEST_F(BridgeProbeTest, AGatewayThatAnswersWithoutAnUplinkIsNoEvidenceAgainstOth
   const auto found = probe_after("veth peer name container", "ip link set up0 down");
   EXPECT_EQ(found.uplink_fault, "") << "the gateway's port may be the real uplink";
   EXPECT_FALSE(found.gateway_answers.has_value());
+}
+
+TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddress) {
+  std::thread([] {
+    ASSERT_EQ(unshare(CLONE_NEWNET | CLONE_NEWNS), 0);
+    run(bridge_with_router + R"(
+      ip route add local 10.0.0.5 dev router
+      ip link add up0 type veth peer name other
+      ip link set other arp off up
+      ip link set up0 master br0 up)");
+    const UniqueFd other =
+        bridge::open_packet_socket("other", {BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 12),
+                                             BPF_JUMP(BPF_JMP | BPF_JEQ, ETH_P_ARP, 0, 1),
+                                             BPF_STMT(BPF_RET, 128), BPF_STMT(BPF_RET, 0)});
+    bridge::BridgeProbe probe({{"front", "10.0.0.0/24", "br0", "10.0.0.1", {}}});
+    ProbeTarget vm{InstanceName{"a"}, "10.0.0.5", {{"cz1-1", "br0", {}}}};
+    const auto count_broadcasts = [&](bool seeks_conflicts) {
+      vm.seeks_conflicts = seeks_conflicts;
+      const NetworkFindings found = probe.probe({true, {vm}});
+      EXPECT_EQ(found.targets.at(vm.instance), "");
+      int count = 0;
+      while (bridge::receive_frame(other)) ++count;
+      return count;
+    };
+    run("while [ $(bridge link | grep -c forwarding) != 2 ]; do sleep 0.05; done");
+    EXPECT_EQ(count_broadcasts(false), 2) << "the VM and the gateway are new";
+    EXPECT_EQ(count_broadcasts(false), 0);
+    EXPECT_EQ(count_broadcasts(true), 1);
+    run("ip link set router address 02:00:00:00:00:01");
+    EXPECT_EQ(count_broadcasts(false), 2);
+    EXPECT_EQ(count_broadcasts(false), 0);
+  }).join();
 }
 
 TEST(VlanTable, IsReadFromTheListingOfIproute2) {
