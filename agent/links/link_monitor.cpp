@@ -17,6 +17,16 @@ constexpr Duration link_event_delay = std::chrono::seconds(3);
 // A report may be lost or overtaken, so it is repeated, and expires unless it is.
 constexpr Duration link_report_every = std::chrono::seconds(3);
 constexpr Duration link_report_lasts = std::chrono::seconds(10);
+// These two keep the connections of a non-voter from growing with the cluster, even if a whole
+// switch fails.
+constexpr Duration peer_check_every = std::chrono::seconds(10);
+constexpr std::size_t watched_peers_max = 8;
+
+// If all links have failed, the peer itself is down.
+bool has_failed_link(const PeerLinks& peer) {
+  const auto working = std::count(peer.up.begin(), peer.up.end(), true);
+  return working > 0 && working < std::ssize(peer.up);
+}
 
 }  // namespace
 
@@ -25,18 +35,51 @@ void LinkMonitor::tick() {
   const auto leader = node_.leader();
   const bool leads = leader && leader->owner == self_;
   const Time now = executor_.now();
-  if (leader && own != nullptr && !own->more_addresses.empty()) report_failures(leader->owner, now);
+  if (leader && own != nullptr && !own->more_addresses.empty()) {
+    check_next_peer(now);
+    watch_faulty_peers();
+    report_failures(leader->owner, now);
+  }
   std::erase_if(reports_,
                 [&](const auto& entry) { return now - entry.second.second > link_report_lasts; });
   if (leads) return announce_changes(now);
   announcements_.clear();
 }
 
-// The failure of an on-demand link would seem to end whenever its connection is closed.
-std::vector<PeerLinks> LinkMonitor::lasting_links() const {
+// Each host begins after its own ID, so that the hosts do not all check the same peer.
+void LinkMonitor::check_next_peer(Time now) {
+  if (now < next_check_) return;
+  next_check_ = now + peer_check_every;
+  std::set<HostId> peers;
+  for (const election::Member& member : node_.members().all()) {
+    if (member.id != self_ && !member.more_addresses.empty() &&
+        !stay_connected(node_.members(), self_, member.id)) {
+      peers.insert(member.id);
+    }
+  }
+  if (peers.empty()) return;
+  const auto next = peers.upper_bound(checked_);
+  checked_ = next == peers.end() ? *peers.begin() : *next;
+  network_.discover_links(checked_);
+}
+
+void LinkMonitor::watch_faulty_peers() {
+  std::set<HostId> faulty;
+  for (const PeerLinks& peer : network_.peer_links()) {
+    if (has_failed_link(peer) && !stay_connected(node_.members(), self_, peer.host))
+      faulty.insert(peer.host);
+  }
+  std::erase_if(watched_, [&](HostId host) { return !faulty.contains(host); });
+  for (const HostId host : faulty)
+    if (watched_.size() < watched_peers_max) watched_.insert(host);
+  for (const HostId host : watched_) network_.discover_links(host);
+}
+
+// The failure of any other link would seem to end whenever its connection is closed.
+std::vector<PeerLinks> LinkMonitor::monitored_links() const {
   std::vector<PeerLinks> all = network_.peer_links();
   std::erase_if(all, [this](const PeerLinks& peer) {
-    return !stay_connected(node_.members(), self_, peer.host);
+    return !watched_.contains(peer.host) && !stay_connected(node_.members(), self_, peer.host);
   });
   return all;
 }
@@ -44,8 +87,8 @@ std::vector<PeerLinks> LinkMonitor::lasting_links() const {
 void LinkMonitor::report_failures(HostId leader, Time now) {
   const std::map<LinkOfHost, Time> before = std::exchange(failed_since_, {});
   LinkReport report;
-  for (const PeerLinks& peer : lasting_links()) {
-    if (std::count(peer.up.begin(), peer.up.end(), true) == 0) continue;  // The peer is down.
+  for (const PeerLinks& peer : monitored_links()) {
+    if (!has_failed_link(peer)) continue;
     for (std::uint32_t link = 0; link < peer.up.size(); ++link) {
       if (peer.up[link]) continue;
       const Time since = value_or(before, {peer.host, link}, now);
@@ -104,7 +147,7 @@ void LinkMonitor::announce_changes(Time now) {
 std::string LinkMonitor::metrics() const {
   Exposition out;
   out.family("link_up", "gauge", "1 if a redundant link to another host works, otherwise 0.");
-  for (const PeerLinks& peer : lasting_links()) {
+  for (const PeerLinks& peer : monitored_links()) {
     if (peer.up.size() < 2) continue;
     for (std::size_t link = 0; link < peer.up.size(); ++link) {
       out.sample(peer.up[link] ? 1 : 0,

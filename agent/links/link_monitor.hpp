@@ -1,5 +1,8 @@
 // Reports this host's failed links to the leader. On the leader it collects those reports, and
 // emits an event when a link fails or returns. No lease or plan depends on it. Main loop only.
+//
+// A non-voter with several links connects to the other non-voters in turn. It keeps such a
+// connection open while a link of it has failed.
 #pragma once
 #include <map>
 #include <optional>
@@ -22,7 +25,7 @@ class LinkMonitor {
               EventSink& events, HostId self)
       : executor_(executor), node_(node), network_(network), events_(events), self_(self) {}
 
-  // Call it about twice a second. It sends nothing while all links work.
+  // Call it about twice a second. It sends no report while all links work.
   void tick();
   void received(HostId from, const LinkReport& report);
 
@@ -43,7 +46,9 @@ class LinkMonitor {
     Time since{};                                      // When `current` began.
   };
 
-  [[nodiscard]] std::vector<PeerLinks> lasting_links() const;
+  [[nodiscard]] std::vector<PeerLinks> monitored_links() const;
+  void check_next_peer(Time now);
+  void watch_faulty_peers();
   [[nodiscard]] std::optional<std::uint32_t> find_link(HostId host, std::uint32_t preferred);
   void report_failures(HostId leader, Time now);
   void announce_changes(Time now);
@@ -54,6 +59,9 @@ class LinkMonitor {
   EventSink& events_;
   const HostId self_;
   std::map<LinkOfHost, Time> failed_since_;
+  HostId checked_ = self_;  // The on-demand peer that had the last turn.
+  Time next_check_{};
+  std::set<HostId> watched_;  // The on-demand peers whose connections are kept open.
   LinkReport sent_;
   HostId sent_to_;
   Time sent_at_{};

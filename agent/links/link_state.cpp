@@ -24,10 +24,14 @@ void set_link_states(const election::Members& members, std::uint32_t number,
       cut_from[failed.host].insert(host);
     }
   }
-  std::set<HostId> reached;  // Over a lasting connection on this link.
+  // Two non-voters may not have checked each other yet, so that counts only without a voter.
+  const bool has_voter =
+      std::ranges::any_of(cut_from, [&](const auto& host) { return members.is_voter(host.first); });
+  std::set<HostId> reached;
   for (const auto& host : cut_from) {
     const auto reaches = [&](const auto& other) {
-      return !host.second.contains(other.first) && stay_connected(members, host.first, other.first);
+      return !host.second.contains(other.first) && host.first != other.first &&
+             (!has_voter || stay_connected(members, host.first, other.first));
     };
     if (std::ranges::any_of(cut_from, reaches)) reached.insert(host.first);
   }
@@ -36,8 +40,7 @@ void set_link_states(const election::Members& members, std::uint32_t number,
     if (cut_from.size() == 1) {
       link.state = number == 0 ? LinkState::up : LinkState::unused;
     } else if (!reached.contains(host)) {
-      // A link that no voter has is not monitored.
-      link.state = others.empty() ? LinkState::unknown : LinkState::down;
+      link.state = LinkState::down;
     } else {
       for (const HostId other : others) {
         if (reached.contains(other)) link.unreachable.push_back(other);

@@ -87,7 +87,9 @@ void LinkConnection::set_up(bool up) {
   asked_.reset();
   ticks_unconnected_ = 0;
   if (up) refusal_logged_ = false;
-  if (peer_.addresses.size() < 2) return;
+  // Non-voters check each other all the time, which must not fill the log.
+  const bool is_routine = !std::exchange(was_up_, true) && peer_.on_demand;
+  if (peer_.addresses.size() < 2 || is_routine) return;
   shared_.log("link " + std::to_string(number_) + " to " + peer_.name + " at " + address_ +
               (up ? " is up" : " is down"));
 }

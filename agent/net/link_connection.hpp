@@ -79,7 +79,7 @@ class LinkConnection {
   const Peer& peer_;
   const std::uint32_t number_;
   const std::string address_;
-  bool up_ = false;
+  bool up_ = false, was_up_ = false;
   std::optional<zmq::socket_t> socket_;  // Empty if it could not be created.
   std::shared_ptr<Endpoint> monitor_;    // Receives libzmq's events for socket_.
   bool broken_ = false;                  // The connection broke since the last tick.

@@ -91,8 +91,10 @@ void PeerConnection::update_links(Instant now) {
 void PeerConnection::update_status() {
   const bool up = std::ranges::any_of(links_, [](const auto& link) { return link->is_up(); });
   if (std::exchange(status_.up, up) == up) return;
-  shared_.log(up ? "connected to " + peer_.name + " (version " + status_.software + ")"
-                 : "lost the connection to " + peer_.name);
+  if (!up || !peer_.on_demand) {
+    shared_.log(up ? "connected to " + peer_.name + " (version " + status_.software + ")"
+                   : "lost the connection to " + peer_.name);
+  }
   shared_.changed(peer_.id, up);
 }
 

@@ -94,6 +94,21 @@ TEST(LinkStates, a_link_of_a_non_voter_is_down_if_it_reaches_no_voter) {
   EXPECT_EQ(link_one({{3, 1}}, 5, 2), "does not reach node3. is up. does not reach node1. is up. ");
 }
 
+TEST(LinkStates, a_fault_between_two_non_voters_is_shown_on_both) {
+  EXPECT_EQ(link_one({{3, 4}}, 5, 2), "is up. is up. does not reach node4. does not reach node3. ");
+}
+
+TEST(LinkStates, a_link_that_no_voter_has_is_judged_by_the_non_voters) {
+  std::vector<election::Member> all = five_hosts(1).all();
+  all[0].more_addresses.clear();
+  LinkReport report;
+  report.failed = {{HostId{2}, 1}, {HostId{3}, 1}};
+  const HostLinks links =
+      find_link_states(election::Members(all), {{1}, {2}, {3}, {4}}, {{HostId{4}, report}});
+  EXPECT_EQ(links.at({3})[1].state, LinkState::up);
+  EXPECT_EQ(links.at({4})[1].state, LinkState::down);
+}
+
 TEST(Topology, non_voters_stay_connected_only_during_a_change_of_a_vote_or_a_key) {
   std::vector<election::Member> all = five_hosts(2).all();
   EXPECT_TRUE(stay_connected(election::Members(all), {4}, {2}));

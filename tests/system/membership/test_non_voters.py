@@ -7,6 +7,7 @@ import pytest
 from harness import samples
 from harness.cluster import Cluster
 from harness.crowd import Crowd
+from harness.network import run, second_port
 
 
 @pytest.fixture(name="crowd")
@@ -83,3 +84,19 @@ def test_non_voters_replicate_and_migrate_over_the_preferred_link_if_it_works(br
         assert not [event for event in cluster.events(source) if "failed to" in event["message"]]
         cluster.wait_until(lambda: [host["links"][1]["state"] for host in cluster.status()["hosts"]]
                            == ["up", "up", "down" if broken else "up"], 30, "the link is shown")
+
+
+def test_a_fault_between_two_idle_non_voters_is_shown_until_it_ends():
+    with Cluster(hosts=4, voters=1, links=2) as cluster:
+        cluster.start_agents()
+        cluster.wait_until_online()
+
+        def states():
+            return [host["links"][1]["state"] for host in cluster.status()["hosts"]]
+        run("nft", f"add rule bridge cuts pair iifname {second_port(2)} "
+                   f"oifname {second_port(4)} drop")
+        faulty = ["up", "partial", "up", "partial"]
+        cluster.wait_until(lambda: states() == faulty, 60, "the fault is shown")
+        assert "does not reach node4" in cluster.status()["hosts"][1]["reason"]
+        cluster.switch.heal()
+        cluster.wait_until(lambda: states() == ["up"] * 4, 30, "the repair is shown")

@@ -56,6 +56,27 @@ TEST(Links, the_loss_of_any_one_link_causes_no_election) {
   EXPECT_FALSE(is_undisturbed(with_links(1), 0)) << "the faults must matter without redundancy";
 }
 
+TEST(Links, a_non_voter_watches_a_limited_number_of_faulty_peers_until_their_repair) {
+  ClusterOptions options = with_links(2);
+  options.hosts = 12;
+  options.voters = 1;
+  Simulator cluster(options);
+  const auto count_monitored_peers = [&] {
+    const auto reply = cluster.request(n2, "GET", "/metrics");
+    EXPECT_TRUE(cluster.run_until([&] { return reply->has_value(); }, 20s));
+    const std::string& text = reply->value().body;
+    int count = 0;
+    for (std::size_t at = 0; (at = text.find("link=\"1\"}", at + 1)) != std::string::npos;) ++count;
+    return count;
+  };
+  cluster.inject(fault::FailLinkSwitch{1});
+  cluster.run_for(110s);
+  EXPECT_EQ(count_monitored_peers(), 1 + 8);
+  cluster.inject(fault::FailLinkSwitch{1, false});
+  cluster.run_for(5s);
+  EXPECT_EQ(count_monitored_peers(), 1);
+}
+
 class TwoLinks : public testing::Test {
  protected:
   void SetUp() override {
