@@ -368,8 +368,7 @@ std::string Agent::explain_loss(const election::HostStatus& host) const {
 }
 
 void Agent::handle(const election::InventoryDigest& fact) {
-  // Asking for a report that the acknowledgment has overtaken would add to a busy leader's work.
-  if (!deps_.network.has_waiting_report(fact.host)) check_report(node_.host(fact.host, now()));
+  check_report(node_.host(fact.host, now()));
 }
 
 void Agent::handle(const election::ClusterFounded&) {
@@ -421,7 +420,9 @@ void Agent::check_report(const election::HostStatus& host) {
   Leader* leader = leadership_.leader();
   if (leader == nullptr) return;
   leader->host_acknowledged(host.id, host.stamp.boot, host.state_id, host.run);
-  leader->want_report(host.id, host.inventory_digest);
+  // Asking for a report that the acknowledgment has overtaken would add to a busy leader's work.
+  if (!deps_.network.has_waiting_report(host.id))
+    leader->want_report(host.id, host.inventory_digest);
 }
 
 }  // namespace cierzo

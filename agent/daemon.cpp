@@ -261,7 +261,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     std::vector<Peer> peers;
     for (const election::Member& member : members.all()) {
       peers.push_back({member.id, member.name, member.addresses(), member.key, member.next_key,
-                       !stay_connected(members, transport_config_.self, member.id)});
+                       !stay_connected(members, transport_config_.self, member.id),
+                       members.is_voter(member.id)});
     }
     std::vector<Peer> with_removed = peers;
     for (const Peer& peer : peers_) {

@@ -25,7 +25,7 @@ class Endpoint : public std::enable_shared_from_this<Endpoint> {
 
   static constexpr std::size_t frames_max = 16;
   // Limits on one batch of reads, after which timers and other sockets get their turn (Z4).
-  static constexpr int batch_max = 64;
+  static constexpr int batch_max = 1024;  // Every host answers a heartbeat at the same time.
   static constexpr std::size_t batch_bytes_max = 1024 * 1024;
   // Some requests take long to answer, and peers decide how many of them arrive.
   static constexpr std::chrono::milliseconds batch_time_max{20};

@@ -111,8 +111,17 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
     Endpoint::Frames frames;
   };
 
-  void queue_report(Received report);
-  void deliver_report_soon();
+  struct Acknowledgment {
+    HostId from;
+    std::string key;
+    int connection = -1;
+    election::Message message;
+  };
+
+  template <class Waiting>
+  void defer(std::deque<Waiting>& queue, Waiting newest);
+  void deliver_deferred_soon();
+  void deliver_deferred();
   void deliver(const Received& received);
   void bind();
   void tick();
@@ -145,6 +154,9 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   std::map<std::string, HostId> by_key_;
   std::map<HostId, std::string> next_keys_;
   std::deque<Received> reports_;  // One per connection, since a slow link brings older ones.
+  std::deque<Acknowledgment> acknowledgments_;  // Of non-voters, and also one per connection.
+  std::set<HostId> non_voters_;
+  bool is_delivery_posted_ = false;
   std::set<std::string> invited_;
   JoinListener joiners_;
   AddressProbes probes_{shared_};
@@ -301,32 +313,43 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   }
   const bool is_report = is_encoded_report(frames.front().to_string_view());
   Received received{from, known->first, connection, std::move(frames)};
-  if (is_report) return queue_report(std::move(received));
+  if (is_report) return defer(reports_, std::move(received));
   deliver(received);
 }
 
-void Transport::Impl::queue_report(Received report) {
-  const auto older = std::ranges::find_if(reports_, [&](const Received& one) {
-    return one.from == report.from && one.connection == report.connection;
+template <class Waiting>
+void Transport::Impl::defer(std::deque<Waiting>& queue, Waiting newest) {
+  const auto older = std::ranges::find_if(queue, [&](const Waiting& one) {
+    return one.from == newest.from && one.connection == newest.connection;
   });
-  if (older != reports_.end()) {
-    *older = std::move(report);
-    return;
-  }
-  reports_.push_back(std::move(report));
-  if (reports_.size() == 1) deliver_report_soon();
+  (older != queue.end() ? *older : queue.emplace_back()) = std::move(newest);
+  deliver_deferred_soon();
 }
 
-// One in each turn of the loop, so that the socket is read in between.
-void Transport::Impl::deliver_report_soon() {
+void Transport::Impl::deliver_deferred_soon() {
+  if (std::exchange(is_delivery_posted_, true)) return;
   asio::post(io_, [self = shared_from_this()] {
-    if (self->stopped_) return;
-    const Received report = std::move(self->reports_.front());
-    self->reports_.pop_front();
-    if (!self->reports_.empty()) self->deliver_report_soon();
-    // The key may have been removed meanwhile.
-    if (value_or(self->by_key_, report.key) == report.from) self->deliver(report);
+    self->is_delivery_posted_ = false;
+    if (!self->stopped_) self->deliver_deferred();
   });
+}
+
+// Delivers only a part in each turn of the loop, so that the socket is read in between. A key may
+// have been removed while its message waited.
+void Transport::Impl::deliver_deferred() {
+  const Instant until = instant_now() + Endpoint::batch_time_max;
+  while (!acknowledgments_.empty() && instant_now() < until) {
+    Acknowledgment next = std::move(acknowledgments_.front());
+    acknowledgments_.pop_front();
+    if (value_or(by_key_, next.key) == next.from)
+      events_.message(next.from, std::move(next.message));
+  }
+  if (!reports_.empty()) {
+    const Received report = std::move(reports_.front());
+    reports_.pop_front();
+    if (value_or(by_key_, report.key) == report.from) deliver(report);
+  }
+  if (!acknowledgments_.empty() || !reports_.empty()) deliver_deferred_soon();
 }
 
 void Transport::Impl::deliver(const Received& received) {
@@ -344,6 +367,11 @@ void Transport::Impl::deliver(const Received& received) {
   if (!link.accept(*message, copy_id)) return;
   if (const auto* hello = std::get_if<Hello>(&*message)) return link.on_hello(*hello, now);
   link.note_use(now);
+  if (auto* inner = std::get_if<election::Message>(&*message);
+      inner != nullptr && std::holds_alternative<election::HeartbeatAck>(inner->body) &&
+      non_voters_.contains(from)) {
+    return defer(acknowledgments_, {from, key, connection, std::move(*inner)});
+  }
   events_.message(from, std::move(*message));
 }
 
@@ -447,9 +475,11 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
   });
   by_key_.clear();
   next_keys_.clear();
+  non_voters_.clear();
   unknown_key_logged_ = false;
   for (auto& [id, peer] : wanted) {
     by_key_.emplace(peer.public_key, id);
+    if (!peer.votes) non_voters_.insert(id);
     if (!peer.next_key.empty()) next_keys_[id] = by_key_.emplace(peer.next_key, id).first->first;
     peer.addresses.resize(std::min(peer.addresses.size(), links));
     links_used = std::max(links_used, peer.addresses.size());

@@ -16,7 +16,9 @@
 // for it to open.
 //
 // Reports are the bulk of a leader's work, so all other messages overtake them. A report that is
-// still waiting when its host sends the next one is never decoded.
+// still waiting when its host sends the next one is never decoded. The heartbeat acknowledgments
+// of non-voters wait and are replaced in the same way, ahead of the reports, because the leader
+// lease depends only on those of the voters.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -62,6 +64,7 @@ struct Peer {
   // During a rotation both keys are accepted. The peer listens with the one that it sends with.
   std::string next_key{};
   bool on_demand = false;  // See agent/links/topology.hpp. The two ends need not agree.
+  bool votes = true;
   bool operator==(const Peer&) const = default;
 };
 

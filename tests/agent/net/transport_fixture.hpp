@@ -60,6 +60,8 @@ struct Host {
         received.emplace_back(from, got->error);
       if (const auto* got = std::get_if<Report>(&message)) reports.emplace_back(from, got->host);
       if (const auto* got = std::get_if<ImageBytes>(&message)) part_offsets.push_back(got->offset);
+      if (const auto* got = std::get_if<election::Message>(&message))
+        clusters.push_back(got->cluster);
     };
     events.log = [this](const std::string& line) { logged.push_back(line); };
     events.refused = [this](HostId, const std::string& reason) { refusals.push_back(reason); };
@@ -82,6 +84,7 @@ struct Host {
   std::vector<std::pair<HostId, std::string>> received;
   std::vector<std::pair<HostId, HostId>> reports;
   std::vector<std::uint64_t> part_offsets;  // From ImageBytes.
+  std::vector<std::string> clusters;        // From election messages.
   std::vector<std::string> logged;
   std::vector<std::string> refusals;
   std::unique_ptr<Transport> transport;

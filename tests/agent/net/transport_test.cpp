@@ -90,6 +90,26 @@ TEST_F(TransportTest, a_busy_receiver_takes_other_messages_first_and_only_the_ne
   EXPECT_EQ(host.reports, (std::vector{std::pair{two, HostId{5}}}));
 }
 
+TEST_F(TransportTest, a_busy_leader_takes_all_votes_before_the_newest_other_acknowledgment) {
+  const KeyPair keys_three = generate_keys();
+  Peer without_vote = peer({3}, keys_three);
+  without_vote.votes = false;
+  Host host(io_, one, keys_one_, {peer(two, keys_two_), without_vote});
+  zmq::socket_t voter = stranger(host, &keys_two_), other = stranger(host, &keys_three);
+  for (zmq::socket_t* socket : {&voter, &other}) send_raw(*socket, encode(result("connected")));
+  ASSERT_TRUE(eventually(io_, [&] { return host.received.size() == 2; }));
+  election::HeartbeatAck answer;
+  answer.term = {1, one};
+  for (const std::string number : {"1", "2", "3"}) {
+    send_raw(other, encode(election::Message{"other" + number, answer}));
+    send_raw(voter, encode(election::Message{"vote" + number, answer}));
+  }
+  asio::steady_timer(io_, 1s).wait();  // The loop is busy while they arrive.
+
+  ASSERT_TRUE(eventually(io_, [&] { return host.clusters.size() >= 4; }));
+  EXPECT_EQ(host.clusters, (std::vector<std::string>{"vote1", "vote2", "vote3", "other3"}));
+}
+
 // Image chunks use their own queue and connection, so heartbeats do not wait behind them.
 TEST_F(TransportTest, image_chunks_use_a_separate_connection) {
   Host first(io_, one, keys_one_, {peer(two, keys_two_)});
