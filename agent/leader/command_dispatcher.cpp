@@ -12,19 +12,28 @@ namespace cierzo {
 namespace {
 
 constexpr std::size_t issued_per_host_max = 256;
+// A plan's actions beyond this many are sent only for this long. A leader that gets little CPU time
+// thus also causes fewer reports at once.
+constexpr std::size_t actions_per_plan_min = 16;
+constexpr Duration dispatch_time_max = std::chrono::milliseconds(10);
 
 }  // namespace
 
-void CommandDispatcher::dispatch(const Plan& plan) {
+bool CommandDispatcher::dispatch(const Plan& plan) {
   awaiting_lease_.clear();
   // The next leader must know where data may have been written, so the disk record comes first.
   std::set<InstanceName> unrecorded;
   for (const DiskRecord& record : plan.disk_records) unrecorded.insert(record.instance);
+  const Time until = deps_.executor.now() + dispatch_time_max;
+  std::size_t taken = 0;
   for (const Action& action : plan.actions) {
+    if (taken >= actions_per_plan_min && deps_.executor.now() >= until) break;
+    ++taken;
     if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue(action);
   }
   write_disk_records(plan);
   resend();
+  return taken == plan.actions.size();
 }
 
 void CommandDispatcher::issue(const Action& action) {

@@ -24,8 +24,9 @@ class CommandDispatcher {
       : term_(term), leader_(leader), deps_(dependencies), ledger_(term) {}
 
   // Sends the plan's actions, and resends lost commands. An action that needs a catalog write first
-  // is skipped; the commit leads to the plan that sends it.
-  void dispatch(const Plan& plan);
+  // is skipped; the commit leads to the plan that sends it. Returns false if actions were
+  // left to the next plan, so that the heartbeats need not wait.
+  [[nodiscard]] bool dispatch(const Plan& plan);
   // Fills in the commands in flight and the recent failures. `cluster.hosts` must be set.
   void observe(ClusterState& cluster) const;
   void expire_old_failures();

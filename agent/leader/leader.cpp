@@ -325,7 +325,7 @@ void Leader::converge() {
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   const Plan planned = plan(cluster_);
   for (const auto& controller : controllers_) controller->before_dispatch(cluster_, planned);
-  dispatcher_.dispatch(planned);
+  if (!dispatcher_.dispatch(planned)) converge_soon();
   for (const auto& controller : controllers_) controller->after_plan(cluster_, planned);
   auto status = cierzo::status(cluster_, planned);
   recorder_->record_transitions(status);

@@ -37,6 +37,28 @@ TEST_F(LeaderTest, WaitsBrieflyForAllHostsToReportAnImage) {
   EXPECT_NE(starts()[0].action.on, starts()[1].action.on);
 }
 
+TEST_F(LeaderTest, ASlowLeaderLeavesCommandsToItsNextPlan) {
+  struct SlowExecutor : VirtualExecutor {
+    Time now() const override { return VirtualExecutor::now() + 1ms * std::ssize(cluster->sent_); }
+    const test::FakeCluster* cluster = nullptr;
+  } slow;
+  slow.cluster = this;
+  std::string error;
+  auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
+  Resource resource = decode_record<Resource>(entry, error).value();
+  auto& slots = resource.roles[RoleName{"app"}].slots;
+  for (std::uint16_t number = 2; number <= 21; ++number)
+    slots.push_back({"10.0.1." + std::to_string(number), "app.qcow2", number});
+  entry = encode_record(resource);
+  Leader leader(term, LeaderConfig{30s}, dependencies(slow));
+  leader.start(catalog_);
+  for (std::uint32_t id : {1U, 2U, 3U}) leader.report(empty_report(id));
+  ASSERT_TRUE(slow.run_until([this] { return !sent_.empty(); }, 1s));
+  EXPECT_EQ(starts().size(), 16U);
+  slow.run_for(100ms);
+  EXPECT_EQ(starts().size(), 21U);
+}
+
 // A report may arrive before the acknowledgment that shows the host's lease. The withheld commands
 // must not wait for the next resync.
 TEST_F(LeaderTest, SendsWithheldCommandsOnceTheHostHasALease) {
