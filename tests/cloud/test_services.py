@@ -98,6 +98,13 @@ def seconds_between(cluster, instance, first, last):
     return (end - begin).total_seconds()
 
 
+def connect_to_echo(cluster, port, timeout):
+    """Starts an echo server in the cloud instance, and returns a connection to it."""
+    shell(cluster, "shop-server-2", f"setsid nc -ll -p {port} -e cat </dev/null >/dev/null 2>&1 &")
+    return cluster.wait_until(lambda: socket.create_connection((CLOUD_SERVER, port), timeout), 10,
+                              "the echo server listens")
+
+
 def test_the_balancer_serves_pages_from_a_cloud_server(cluster, ec2, measured):
     samples.apply(cluster, cluster.leader(), WEB)
     assert ec2.instances() == {}, "the first server fits on a host"
@@ -121,10 +128,8 @@ def test_a_sender_learns_the_mtu_of_the_tunnel(cluster, ec2):
 
 
 def test_large_transfers_pass_the_tunnel(cluster, ec2):
-    shell(cluster, "shop-server-2", "setsid nc -ll -p 7000 -e cat </dev/null >/dev/null 2>&1 &")
     data = bytes(range(256)) * 200
-    with cluster.wait_until(lambda: socket.create_connection((CLOUD_SERVER, 7000), 10), 10,
-                            "the echo server listens") as connection:
+    with connect_to_echo(cluster, 7000, 10) as connection:
         connection.sendall(data)
         assert connection.makefile("rb").read(len(data)) == data
 
@@ -138,7 +143,7 @@ def test_the_guest_restores_its_routing_rules(cluster, ec2):
 
 def test_the_gateway_returns_to_a_recreated_bridge(cluster, ec2):
     host, before = gateway(cluster), ec2.instances()
-    with socket.create_connection((CLOUD_SERVER, 7000), 30) as connection:
+    with connect_to_echo(cluster, 7001, 30) as connection:
         host.run("sh", "-ec", "cd /sys/class/net/br0/brif; for port in cz*; do ip link set $port nomaster; done")
         connection.sendall(b"1")
         assert connection.recv(1) == b"1"
@@ -149,7 +154,7 @@ def test_the_gateway_returns_to_a_recreated_bridge(cluster, ec2):
 def test_a_tcp_connection_survives_the_loss_of_the_gateway(cluster, ec2, measured):
     old, before = gateway(cluster), ec2.instances()
     assert old.name != "node3", "that host has the local VMs"
-    with socket.create_connection((CLOUD_SERVER, 7000), 60) as connection:
+    with connect_to_echo(cluster, 7002, 60) as connection:
         connection.sendall(b"1")
         assert connection.recv(1) == b"1"
         cut_at = old.power_cut()

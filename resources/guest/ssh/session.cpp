@@ -133,6 +133,7 @@ struct SshSession::State {
   void create_session();
   void verify_host_key();
   [[nodiscard]] Channel open(Until until);
+  [[nodiscard]] Channel execute(const std::string& command, Until until);
   void read(Command& command, bool errors) const;
   void gather(Command& command) const;
 
@@ -263,6 +264,23 @@ Channel SshSession::State::open(Until until) {
   }
 }
 
+// Starts a command in a new channel. When any command ends, Dropbear 2022.83 closes the
+// channels that have none yet, and never answers their requests (its issue 321). Another attempt is
+// safe, because the command is a shell that has had no input.
+Channel SshSession::State::execute(const std::string& command, Until until) {
+  for (Channel channel = open(until);;) {
+    const int answer = ssh_channel_request_exec(channel.get(), command.c_str());
+    if (answer == SSH_OK) return channel;
+    const bool is_closed = ssh_channel_is_closed(channel.get()) != 0;
+    if (ssh_is_connected(session.get()) == 0 || (answer != SSH_AGAIN && !is_closed))
+      refuse_unreachable();
+    if (!wait(until)) refuse(FailureKind::timeout, where() + ": no response");
+    if (!is_closed) continue;
+    channel.reset();
+    channel = open(until);
+  }
+}
+
 std::int64_t SshSession::start(const std::string& command, const std::string& input, Until until) {
   State& it = *state_;
   std::erase_if(it.commands, [](const auto& one) {
@@ -271,21 +289,15 @@ std::int64_t SshSession::start(const std::string& command, const std::string& in
   if (it.commands.size() >= commands_max) {
     refuse(FailureKind::no_capacity, it.where() + ": too many commands are running");
   }
-  Channel channel = it.open(until);
-  const auto await = [&] {
-    if (!it.wait(until)) refuse(FailureKind::timeout, it.where() + ": no response");
-  };
-  int answer = SSH_AGAIN;
-  while ((answer = ssh_channel_request_exec(channel.get(), command.c_str())) == SSH_AGAIN) await();
-  if (answer != SSH_OK) it.refuse_unreachable();
+  Channel channel = it.execute(command, until);
   for (std::size_t sent = 0; sent < input.size();) {
     const auto rest = static_cast<std::uint32_t>(input.size() - sent);
     const int taken = ssh_channel_write(channel.get(), input.data() + sent, rest);
     if (taken == SSH_ERROR) it.refuse_unreachable();
     if (taken > 0) {
       sent += static_cast<std::size_t>(taken);
-    } else {
-      await();
+    } else if (!it.wait(until)) {
+      refuse(FailureKind::timeout, it.where() + ": no response");
     }
   }
   if (ssh_channel_send_eof(channel.get()) != SSH_OK) it.refuse_unreachable();

@@ -89,6 +89,14 @@ def test_the_role_is_started_and_checked_over_ssh(cluster):
     assert inside(cluster, "hostname") != "", "`agentctl exec` must work over SSH too"
 
 
+def test_a_command_starts_while_others_end(cluster):
+    """Dropbear closes a channel that has no command yet when it gets SIGCHLD."""
+    storm = 'timeout 2 sh -c "while :; do kill -CHLD $(pidof dropbear); done"; touch /run/calm'
+    inside(cluster, "sh", "-c", f"setsid sh -c '{storm}' </dev/null >/dev/null 2>&1 &")
+    # wait_until() would hide a command that fails.
+    assert any("calm" in inside(cluster, "ls", "/run") for _ in range(1000))
+
+
 def test_a_killed_service_is_restarted(cluster):
     before = inside(cluster, "cat", "/run/till")
     inside(cluster, "sh", "-c", "kill -9 $(cat /run/till)")
