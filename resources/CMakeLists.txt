@@ -52,7 +52,8 @@ cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libv
   providers/libvirt/firmware providers/libvirt/resize providers/libvirt/standby providers/libvirt/templates providers/libvirt/usage
   DEPENDS backup bridge domain_xml rbd_storage snapshot_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
+cierzo_library(cloud_http providers/http DEPENDS common LINKS PkgConfig::CURL)
 # agentctl links only the settings, and so does not load libcurl.
-cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml
+cierzo_library(ec2 providers/ec2 DEPENDS cloud cloud_http LINKS pugixml::pugixml
   SEPARATE providers/ec2/settings.cpp)
 cierzo_library(wireguard providers/wireguard DEPENDS cloud ssh LINKS OpenSSL::Crypto)

@@ -60,6 +60,7 @@ const std::vector<Library>& libraries() {
        false,
        {"backup", "firmware", "guest", "import", "network", "replication", "resize", "snapshots",
         "standby", "templates", "usage"}},
+      {"resources/providers/http"},
       {"resources/providers/ec2"},
       {"resources/providers/clouds", true},
       {"resources/providers/wireguard"},
@@ -149,7 +150,7 @@ constexpr Gate gate_table[] = {
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet/.*"},
     {"pugixml\\.hpp", "resources/(domain_xml|providers/ec2)/.*\\.cpp"},
-    {"curl/.*", "agent/notify/curl_sender\\.cpp|resources/providers/ec2/.*\\.cpp"},
+    {"curl/.*", "agent/notify/curl_sender\\.cpp|resources/providers/http/client\\.cpp"},
     {"security/.*", "agent/login/pam\\.cpp"},
     {"openssl/.*",
      "agent/(login/certificate|tunnel/tls_connection)\\.cpp|tests/agent/tunnel/.*|"

@@ -5,18 +5,14 @@
 #include <vector>
 
 #include "resources/model/cloud/launch.hpp"
+#include "resources/providers/http/client.hpp"
 
 namespace cierzo::ec2 {
 
 // The first is always `Action`. send_query() adds `Version`.
 using Parameters = std::vector<std::pair<std::string, std::string>>;
 
-struct Response {
-  long status = 0;  // The HTTP status, or 0 without a complete response.
-  std::string body{};
-  std::string failure{};  // Why there is no response.
-  bool sent = true;       // False only if the request has certainly not left this host.
-};
+using cloud_http::Response;
 
 // Blocks for at most cloud_call_limit. It honors the https_proxy variable.
 [[nodiscard]] Response send_query(const Cloud& cloud, const Parameters& parameters);
