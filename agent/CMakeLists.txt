@@ -46,20 +46,20 @@ cierzo_library(worker worker worker/network worker/checks worker/jobs worker/sta
 cierzo_library(tunnel tunnel DEPENDS net os LINKS OpenSSL::SSL)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/snapshots leader/upgrade
-  DEPENDS autoscale cluster ec2 notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
+  DEPENDS autoscale clouds cluster notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 cierzo_library(problems problems DEPENDS proto)
 add_subdirectory(ui)
 cierzo_library(api api api/access api/console api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
   DEPENDS leader links login metrics problems status ui usage_service worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
-cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http images libvirt net store telemetry
+cierzo_library(agent . DEPENDS backup_tasks clouds guard_client http images libvirt net store telemetry
   tunnel wireguard EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
-cierzo_library(ctl_output ctl/output DEPENDS ec2 problems)
+cierzo_library(ctl_output ctl/output DEPENDS clouds problems)
 cierzo_library(images images DEPENDS ctl_output http image_import recipe)
 cierzo_library(ctl ctl ctl/backup ctl/guests ctl/images DEPENDS images LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
 # The subcommands register themselves, so the linker would drop them from a static library.

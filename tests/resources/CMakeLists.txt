@@ -4,6 +4,6 @@ cierzo_test(resources_test . backup domain_xml model reconciler schema storage
 if(NOT CIERZO_PURE_ONLY)
   cierzo_test(provider_test backup/extract backup/restic cloud providers storage/import storage/local storage/rbd storage/replica
     storage/snapshot
-    DEPENDS ec2 extract fake_ceph image_import libvirt restic schema)
+    DEPENDS clouds extract fake_ceph image_import libvirt restic schema)
   cierzo_test(guest_test guest DEPENDS libvirt)
 endif()

@@ -23,19 +23,13 @@ bool is_cloud_identifier(const std::string& text) {
   return text.size() <= 64 && manifests::consists_of(text, "abcdefghijklmnopqrstuvwxyz0123456789-");
 }
 
-// True for text that can be part of a URL or of an HTTP header.
-bool is_printable_word(const std::string& text) {
-  return text.size() <= 4096 &&
-         std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
-}
-
 Cloud cloud_of(const CloudRequest& request, const CloudProvider& provider) {
   const CloudRow& row = request.cloud();
   Cloud cloud{row.name(), std::string(provider.name), row.endpoint()};
   for (const auto& setting : provider.settings)
     cloud.settings[setting.key] = get_texts(row, setting.key);
-  for (const auto& one : provider.credentials)
-    cloud.credentials[one.key] = get_texts(request, one.key).front();
+  for (const std::string& key : provider.credentials)
+    cloud.credentials[key] = get_texts(request, key).front();
   provider.complete(cloud);
   cloud.gateways.assign(row.gateways().begin(), row.gateways().end());
   if (row.timeout_s() != 0) {
@@ -57,21 +51,24 @@ std::vector<std::string> find_setting_errors(const Call& call, const Cloud& clou
   };
   require_identifier("the name", cloud.name);
   for (const CloudProvider::Setting& setting : provider.settings) {
-    for (const std::string& value : cloud.settings.at(setting.key))
-      require_identifier(std::string(setting.subject), value);
+    const std::string subject(setting.subject);
+    for (const std::string& value : cloud.settings.at(setting.key)) {
+      if (value.empty() && !setting.is_required) continue;
+      if (provider.takes_names) {
+        require(!value.empty() && value.size() <= 255 &&
+                    std::ranges::none_of(value, manifests::is_control),
+                subject + " must be one line of 1 to 255 bytes");
+      } else {
+        require_identifier(subject, value);
+      }
+    }
   }
-  const std::string& url = cloud.endpoint;
-  require((url.starts_with("https://") || url.starts_with("http://")) && is_printable_word(url) &&
-              url.find_first_of("@?") == url.npos,
+  require(is_cloud_endpoint(cloud.endpoint),
           "the endpoint must be a URL such as " + std::string(provider.endpoint_example));
   require(!cloud.placements.empty(),
           "at least one " + std::string(provider.placement_noun) + " is required");
-  const auto is_valid = [&](const CloudProvider::Credential& one) {
-    const std::string& text = cloud.credentials.at(one.key);
-    return is_printable_word(text) && (!text.empty() || !one.is_required);
-  };
-  require(std::ranges::all_of(provider.credentials, is_valid),
-          "the credentials need " + std::string(provider.credentials_phrase) + ", without spaces");
+  const std::string credentials_error = provider.check_credentials(cloud);
+  require(credentials_error.empty(), credentials_error);
   require(cloud.timeout >= cloud_timeout_min,
           "the timeout must be at least " + format_duration(cloud_timeout_min));
   const std::vector<HostFacts> hosts = call.cluster.hosts();

@@ -1,5 +1,6 @@
 // agentctl cloud add, list and remove.
 #include <cstdlib>
+#include <filesystem>
 #include <map>
 #include <sstream>
 
@@ -13,75 +14,17 @@
 namespace cierzo::ctl {
 namespace {
 
-constexpr std::size_t credentials_bytes_max = 64 * 1024;
+constexpr std::size_t credentials_bytes_max = 1024 * 1024;
 
 struct CloudOptions {
-  std::string name, endpoint, credentials;
-  std::string profile = "default";
-  std::map<std::string, std::string> values;  // The settings of the provider, by key.
+  std::string name, endpoint, credentials, profile;
+  std::string provider{default_cloud_provider().name};
+  std::map<std::string, std::string> values;  // The settings of all providers, by key.
   CloudSettings lists;
   std::vector<std::string> gateways;
   std::chrono::seconds timeout =
       std::chrono::duration_cast<std::chrono::seconds>(cloud_timeout_default);
 };
-
-std::string without_blanks(const std::string& text) { return std::string(trimmed(text, " \t\r")); }
-
-// Returns the settings of a profile in an INI file. Settings before the first profile belong to
-// all.
-std::map<std::string, std::string> read_profile(const std::string& text,
-                                                const std::string& profile) {
-  std::map<std::string, std::string> settings;
-  std::istringstream lines(text);
-  bool applies = true;
-  for (std::string line; std::getline(lines, line);) {
-    line = without_blanks(line);
-    if (line.starts_with('[')) applies = line == "[" + profile + "]";
-    const std::size_t equals = line.find('=');
-    if (!applies || equals == line.npos) continue;
-    settings[without_blanks(line.substr(0, equals))] = without_blanks(line.substr(equals + 1));
-  }
-  return settings;
-}
-
-// Names the required credentials, such as "A and B".
-std::string list_credentials(auto member, std::string_view conjunction) {
-  std::vector<std::string> names;
-  for (const CloudProvider::Credential& one : default_cloud_provider().credentials) {
-    if (one.is_required) names.emplace_back(one.*member);
-  }
-  return manifests::join(names, conjunction);
-}
-
-// Credentials are never arguments, which every user of the host could read.
-void read_credentials(Context& context, const CloudOptions& options, api::CloudRequest& request) {
-  using Credential = CloudProvider::Credential;
-  const CloudProvider& provider = default_cloud_provider();
-  const bool has_file = !options.credentials.empty();
-  std::map<std::string, std::string> in_file;
-  if (has_file) {
-    in_file = read_profile(read_input(context, options.credentials, credentials_bytes_max),
-                           options.profile);
-  }
-  for (const Credential& one : provider.credentials) {
-    const char* variable = std::getenv(one.variable);
-    const std::string value = has_file   ? in_file[std::string(one.file_key)]
-                              : variable ? variable
-                                         : "";
-    api::set_texts(request, one.key, {value});
-    if (!value.empty() || !one.is_required) continue;
-    if (!has_file) {
-      throw Refusal{
-          exit_usage, "credentials are required",
-          "use --credentials FILE, or set " + list_credentials(&Credential::variable, " and ")};
-    }
-    throw Refusal{exit_failed,
-                  options.credentials + ": the profile '" + options.profile + "' lacks " +
-                      list_credentials(&Credential::file_key, " or "),
-                  "use the format of " + std::string(provider.credentials_file) +
-                      ", and select another profile with --profile"};
-  }
-}
 
 // Accepts both repeated options and lists with commas.
 std::vector<std::string> split_lists(const std::vector<std::string>& lists) {
@@ -93,6 +36,57 @@ std::vector<std::string> split_lists(const std::vector<std::string>& lists) {
   return all;
 }
 
+std::string option_of(const CloudProvider::Setting& setting) {
+  return Option(setting.option, {}, "").name;
+}
+
+bool has_setting(const CloudProvider& provider, const std::string& key) {
+  return find_by(provider.settings, &CloudProvider::Setting::key, key) != nullptr;
+}
+
+// Returns the settings that the options give. Those of another provider are refused.
+CloudSettings read_cloud_settings(const CloudOptions& options, const CloudProvider& provider) {
+  CloudSettings settings;
+  for (const auto& [key, value] : options.values) settings[key] = {value};
+  for (const auto& [key, list] : options.lists) settings[key] = split_lists(list);
+  for (const CloudProvider& other : cloud_providers()) {
+    for (const CloudProvider::Setting& setting : other.settings) {
+      if (has_setting(provider, setting.key) || cloud_setting(settings, setting.key).empty())
+        continue;
+      throw Refusal{exit_usage,
+                    option_of(setting) + " is not an option of the provider " + options.provider,
+                    "remove it, or use --provider " + std::string(other.name)};
+    }
+  }
+  for (const CloudProvider::Setting& setting : provider.settings) {
+    if (!setting.is_required || !cloud_setting(settings, setting.key).empty()) continue;
+    throw Refusal{exit_usage,
+                  option_of(setting) + " is required for the provider " + options.provider,
+                  "for example: " + std::string(provider.example)};
+  }
+  return settings;
+}
+
+Cloud read_cloud_account(const Context& context, const CloudOptions& options) {
+  const CloudProvider& provider = *find_cloud_provider(options.provider);
+  Cloud cloud{options.name, options.provider, options.endpoint,
+              read_cloud_settings(options, provider)};
+  const AccountSource source{
+      options.credentials, options.profile,
+      [](const std::string& name) {
+        const char* value = std::getenv(name.c_str());
+        return std::string(value ? value : "");
+      },
+      [](const std::string& path) {
+        std::error_code ignored;
+        return std::filesystem::exists(path, ignored);
+      },
+      [&](const std::string& path) { return read_input(context, path, credentials_bytes_max); }};
+  if (const auto error = provider.read_account(source, cloud))
+    throw Refusal{source.file.empty() ? exit_usage : exit_failed, error->text, error->advice};
+  return cloud;
+}
+
 // An omitted option returns to its default, which must not go unnoticed.
 std::string show_cloud_changes(const api::CloudsView& before, const api::CloudsView& after,
                                const std::string& name) {
@@ -100,11 +94,16 @@ std::string show_cloud_changes(const api::CloudsView& before, const api::CloudsV
     const api::CloudRow* row = find_named(view.clouds(), name);
     if (!row) return {};
     std::map<std::string, std::string> all = {
+        {"--provider", row->provider()},
         {"--endpoint", row->endpoint()},
         {"--gateway", row->gateways().empty() ? "any host" : join(row->gateways(), ",")},
         {"--instance-timeout", std::to_string(api::to_integer(row->timeout_s())) + "s"}};
-    for (const CloudProvider::Setting& setting : default_cloud_provider().settings)
-      all[Option(setting.option, {}, "").name] = join(api::get_texts(*row, setting.key), ",");
+    for (const CloudProvider& provider : cloud_providers()) {
+      for (const CloudProvider::Setting& setting : provider.settings) {
+        const std::string value = join(api::get_texts(*row, setting.key), ",");
+        all[option_of(setting)] = value.empty() ? "none" : value;
+      }
+    }
     return all;
   };
   std::map<std::string, std::string> now = settings(after);
@@ -120,15 +119,16 @@ int run_cloud_add(Context& context, const CloudOptions& options) {
     throw Refusal{exit_usage, "--instance-timeout must be at least 30s",
                   "it cannot be turned off, because a lost instance would be billed forever"};
   }
+  const Cloud account = read_cloud_account(context, options);
   api::CloudRequest request;
   api::CloudRow& cloud = *request.mutable_cloud();
   cloud.set_name(options.name);
-  cloud.set_endpoint(options.endpoint);
-  for (const auto& [key, value] : options.values) api::set_texts(cloud, key, {value});
-  for (const auto& [key, list] : options.lists) api::set_texts(cloud, key, split_lists(list));
+  cloud.set_provider(account.provider);
+  cloud.set_endpoint(account.endpoint);
+  for (const auto& [key, values] : account.settings) api::set_texts(cloud, key, values);
+  for (const auto& [key, value] : account.credentials) api::set_texts(request, key, {value});
   api::append(*cloud.mutable_gateways(), split_lists(options.gateways));
   cloud.set_timeout_s(static_cast<double>(options.timeout.count()));
-  read_credentials(context, options, request);
   context.messages() << "verifying cloud " << options.name << " with a dry run" << std::endl;
   const api::ApplyAnswer verified = api_post(context, "/v1/cloud-check", request);
   const auto before = api_get<api::CloudsView>(context, "/v1/clouds");
@@ -157,23 +157,47 @@ int run_cloud_remove(Context& context, const CloudOptions& options) {
 const Registration cloud_group({.name = "cloud",
                                 .summary = "Manage the clouds that roles can overflow to"});
 
-std::vector<Option> declare_cloud_add(CloudOptions& options) {
-  const CloudProvider& provider = default_cloud_provider();
-  std::vector<Option> all{
-      Option("NAME", &options.name, "Name for `overflow.cloud` in manifests").require()};
-  for (const CloudProvider::Setting& setting : provider.settings) {
-    const Option::Target target = setting.is_list ? Option::Target(&options.lists[setting.key])
-                                                  : &options.values[setting.key];
-    all.push_back(Option(setting.option, target, std::string(setting.help)).require());
+// Returns a setting's help with its providers, such as "Region (ec2: required; other: optional)".
+std::string cloud_setting_help(const CloudProvider::Setting& setting) {
+  std::vector<std::string> uses;
+  for (const CloudProvider& provider : cloud_providers()) {
+    if (const auto* own = find_by(provider.settings, &CloudProvider::Setting::key, setting.key))
+      uses.push_back(std::string(provider.name) + (own->is_required ? ": required" : ": optional"));
   }
+  return std::string(setting.help) + " (" + manifests::join(uses, "; ") + ")";
+}
+
+template <class Texts>
+Texts of_each_provider(std::string_view CloudProvider::*member) {
+  Texts texts;
+  for (const CloudProvider& provider : cloud_providers()) texts.emplace_back(provider.*member);
+  return texts;
+}
+
+std::vector<Option> declare_cloud_add(CloudOptions& options) {
+  std::vector<Option> all{
+      Option("NAME", &options.name, "Name for `overflow.cloud` in manifests").require(),
+      Option("--provider NAME", &options.provider, "Kind of cloud")
+          .accept(of_each_provider<std::vector<std::string>>(&CloudProvider::name))
+          .show_default(default_cloud_provider().name)};
+  for (const CloudProvider& provider : cloud_providers()) {
+    for (const CloudProvider::Setting& setting : provider.settings) {
+      if (find_by(all, &Option::name, option_of(setting))) continue;
+      const Option::Target target = setting.is_list ? Option::Target(&options.lists[setting.key])
+                                                    : &options.values[setting.key];
+      all.emplace_back(setting.option, target, cloud_setting_help(setting));
+    }
+  }
+  const std::string files =
+      manifests::join(cloud_providers(), " or ", &CloudProvider::credentials_file);
   all.insert(
       all.end(),
       {Option("--credentials FILE", &options.credentials,
-              "File like " + std::string(provider.credentials_file) + ", or - for standard input")
-           .show_default(list_credentials(&CloudProvider::Credential::variable, " and ")),
-       Option("--profile NAME", &options.profile, "Profile in that file").show_default("default"),
-       Option("--endpoint URL", &options.endpoint, std::string(provider.endpoint_help))
-           .show_default(provider.endpoint_default),
+              "File like " + files + ", or - for standard input")
+           .show_default("the provider's environment variables"),
+       Option("--profile NAME", &options.profile, "Profile or entry in that file"),
+       Option("--endpoint URL", &options.endpoint, "API endpoint")
+           .show_default("that of the region or the credentials"),
        Option("--gateway HOST", &options.gateways, "Host that may be the VPN gateway; repeatable")
            .show_default("any host"),
        Option("--instance-timeout TIME", &options.timeout,
@@ -183,18 +207,16 @@ std::vector<Option> declare_cloud_add(CloudOptions& options) {
   return all;
 }
 
-const std::string cloud_add_summary =
-    "Add " + std::string(default_cloud_provider().title) + ", or change its settings";
-
-const Registration cloud_add_subcommand({.name = "cloud add",
-                                         .summary = cloud_add_summary,
-                                         .description = R"(
+const Registration cloud_add_subcommand(
+    {.name = "cloud add",
+     .summary = "Add a cloud, or change its settings",
+     .description = R"(
 Verifies the settings with a dry run, and stores them with the credentials in
 the catalog. Nothing is launched until a role with `overflow` needs it. To
 rotate the credentials, run it again with all options.
 )",
-                                         .examples = {default_cloud_provider().example}},
-                                        declare_cloud_add, run_cloud_add);
+     .examples = of_each_provider<std::vector<std::string_view>>(&CloudProvider::example)},
+    declare_cloud_add, run_cloud_add);
 
 const Registration cloud_list_subcommand({.name = "cloud list",
                                           .summary = "List the clouds and the instance-hours used",

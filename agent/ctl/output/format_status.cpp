@@ -199,16 +199,23 @@ std::string leader_line(const api::StatusView& view) {
 
 std::string show_clouds(const api::CloudsView& view) {
   if (view.clouds().empty()) return "no clouds; add one with: agentctl cloud add NAME\n";
-  std::vector<CloudProvider::Setting> shown = default_cloud_provider().settings;
-  std::erase_if(shown, [](const auto& setting) { return setting.column.empty(); });
-  Row heading{{"CLOUD"}};
+  std::vector<CloudProvider::Setting> shown;
+  for (const CloudProvider& provider : cloud_providers()) {
+    const auto is_used = [&](const api::CloudRow& row) { return row.provider() == provider.name; };
+    if (std::none_of(view.clouds().begin(), view.clouds().end(), is_used)) continue;
+    for (const CloudProvider::Setting& setting : provider.settings) {
+      if (!setting.column.empty() && !find_by(shown, &CloudProvider::Setting::key, setting.key))
+        shown.push_back(setting);
+    }
+  }
+  Row heading{{"CLOUD"}, {"PROVIDER"}};
   for (const auto& setting : shown) heading.push_back({std::string(setting.column)});
   heading.insert(heading.end(), {{"GATEWAY"}, {"INSTANCES"}, {"HOURS"}});
   std::vector<Row> rows;
   for (const api::CloudRow& cloud : view.clouds()) {
-    Row& row = rows.emplace_back(Row{{cloud.name()}});
+    Row& row = rows.emplace_back(Row{{cloud.name()}, {cloud.provider()}});
     for (const auto& setting : shown)
-      row.push_back({join(api::get_texts(cloud, setting.key), ",")});
+      row.push_back({or_dash(join(api::get_texts(cloud, setting.key), ","))});
     row.insert(row.end(), {{or_dash(cloud.gateway())},
                            {std::to_string(cloud.instances())},
                            {fmt::format("{:.2f}", cloud.instance_hours())}});

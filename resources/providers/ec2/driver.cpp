@@ -173,7 +173,7 @@ Parameters launch_parameters(const LaunchRequest& request) {
                            {"MinCount", "1"},
                            {"MaxCount", "1"},
                            {"SubnetId", request.placement},
-                           {"SecurityGroupId.1", setting(request.settings, security_group)},
+                           {"SecurityGroupId.1", cloud_setting(request.settings, security_group)},
                            {"InstanceInitiatedShutdownBehavior", "terminate"},
                            {"MetadataOptions.HttpTokens", "required"},
                            {"TagSpecification.1.ResourceType", "instance"}};
@@ -200,7 +200,7 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
   if (!described.reply.ok()) return described.reply;
   const Answer group = ask(send_, cloud,
                            {{"Action", "DescribeSecurityGroups"},
-                            {"GroupId.1", setting(cloud.settings, security_group)}});
+                            {"GroupId.1", cloud_setting(cloud.settings, security_group)}});
   if (!group.reply.ok()) return group.reply;
 
   // No image is known yet, so every answer but a denial is good.

@@ -11,8 +11,4 @@ inline constexpr const char *key_id = "access_key_id", *secret_key = "secret_acc
 
 [[nodiscard]] const CloudProvider& provider();
 
-// These return an empty string for a missing entry.
-[[nodiscard]] std::string setting(const CloudSettings& settings, const char* key);
-[[nodiscard]] std::string credential(const Cloud& cloud, const char* key);
-
 }  // namespace cierzo::ec2
