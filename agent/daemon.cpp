@@ -40,6 +40,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/ec2/driver.hpp"
 #include "resources/providers/libvirt/factory.hpp"
+#include "resources/providers/openstack/driver.hpp"
 #include "resources/providers/wireguard/gateway.hpp"
 #include "resources/providers/wireguard/keys.hpp"
 
@@ -208,7 +209,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   AgentDependencies dependencies(const Config& config) {
     AgentDependencies made{executor_, store_,   *drivers_, *guard_, *this,
                            *this,     &tunnel_, &events_,  &hooks_, run_fence};
-    made.clouds = {{{"ec2", &ec2_}}, wireguard::make_key_pair, make_ssh_key_pair};
+    made.clouds = {
+        {{"ec2", &ec2_}, {"openstack", &openstack_}}, wireguard::make_key_pair, make_ssh_key_pair};
     made.drivers.checks = &check_probe_;
     made.gateway = gateway_.get();
     made.audit_archive = &audit_;
@@ -332,6 +334,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   api::Logins logins_;
   const std::shared_ptr<const HostDrivers> drivers_;
   ec2::Driver ec2_;
+  openstack::Driver openstack_;
   const std::unique_ptr<GatewayDriver> gateway_;
   const std::unique_ptr<Guard> guard_;
   SocketProbe check_probe_;

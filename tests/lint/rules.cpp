@@ -62,6 +62,7 @@ const std::vector<Library>& libraries() {
         "standby", "templates", "usage"}},
       {"resources/providers/http"},
       {"resources/providers/ec2"},
+      {"resources/providers/openstack"},
       {"resources/providers/clouds", true},
       {"resources/providers/wireguard"},
       {"election", true, {"bully", "catalog", "leases", "membership"}},
@@ -160,6 +161,7 @@ constexpr Gate gate_table[] = {
      "resources/(firmware/volume_writer|guest/qemu_agent_protocol|storage/local/qcow2_metadata)"
      "\\.cpp|"
      "resources/(storage/replica/nbd_server\\.cpp|providers/libvirt/replication/.*)|"
+     "resources/providers/openstack/session\\.hpp|"
      "resources/(backup/restic|storage/(import|rbd))/.*\\.cpp"},
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
     {"libnbd\\.h", "resources/storage/nbd/client\\.cpp"},

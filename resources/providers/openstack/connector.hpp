@@ -1,0 +1,30 @@
+// What outlives one call of the OpenStack driver: its transport, its clock and its tokens.
+#pragma once
+#include <chrono>
+#include <functional>
+#include <mutex>
+
+#include "resources/model/cloud/launch.hpp"
+#include "resources/providers/http/client.hpp"
+
+namespace cierzo::openstack {
+
+using Instant = std::chrono::steady_clock::time_point;
+
+// The result of an authentication.
+struct Login {
+  Cloud cloud;  // It is not used for other settings or credentials.
+  std::string token, project;
+  std::map<std::string, std::string> urls;  // By service type, with the version of the API.
+  Instant renew_at;
+};
+
+// Any thread. Tests replace the functions.
+struct Connector {
+  std::function<cloud_http::Response(const cloud_http::Request&)> send = cloud_http::exchange;
+  std::function<Instant()> now = [] { return std::chrono::steady_clock::now(); };
+  std::mutex mutex;                     // Guards `logins`. It is never held during a request.
+  std::map<std::string, Login> logins;  // By the name of the cloud.
+};
+
+}  // namespace cierzo::openstack
