@@ -80,7 +80,7 @@ class CloudDriver {
   // Constant. It does not block.
   [[nodiscard]] virtual LaunchMode launch_mode() const { return LaunchMode::idempotent; }
   // Checks the credentials, the permissions and the network settings, and changes nothing. The text
-  // of a success is a warning, if it is not empty.
+  // of a success is a warning, if it is not empty, and its instances are those of list().
   [[nodiscard]] virtual CloudReply verify(const Cloud& cloud, const std::string& owner) = 0;
   // Launches one instance and returns it. An idempotent driver returns the same one when the call
   // is repeated. Any other sends its request once, and is called again only after `throttled`.

@@ -128,6 +128,32 @@ std::optional<Cloud> admit_cloud(const Call& call, const ClusterState& cluster,
       refused("cloud " + request.cloud().name() + " was not stored", std::move(errors)));
 }
 
+// Returns the IDs of the instances that are known to run in the cloud.
+std::set<std::string> running_ids(const ClusterState& cluster, const std::string& cloud) {
+  std::set<std::string> ids;
+  for (const auto& [name, launch] : cluster.cloud.launches) {
+    if (launch.cloud == cloud && !launch.is_ending() && !launch.endpoint.empty())
+      ids.insert(launch.id);
+  }
+  return ids;
+}
+
+// With the credentials of another account, the running instances would be forgotten and still be
+// billed. While the stored settings fail, those instances may really be gone, so that only warns.
+CloudReply check_same_account(CloudReply verified, const std::set<std::string>& running,
+                              bool is_failing) {
+  const auto is_known = [&](const CloudInstance& one) { return running.contains(one.id); };
+  if (!verified.ok() || running.empty() || std::ranges::any_of(verified.instances, is_known))
+    return verified;
+  const std::string text =
+      "these settings do not find the cloud's instances, such as " + *running.begin();
+  if (!is_failing)
+    return {CloudError::refused, text + "; add another account or project under another name"};
+  verified.text += (verified.text.empty() ? "" : "\n") + text +
+                   "; if they are in another account or project, delete them there";
+  return verified;
+}
+
 }  // namespace
 
 void list_clouds(const Call& call, Leader& leader) {
@@ -145,8 +171,10 @@ void verify_cloud(const Call& call, Leader& leader, const CloudRequest& request)
   const std::string owner = cluster.cloud.identity ? cluster.cloud.identity->owner : "dry-run";
   offload<CloudReply>(
       call.executor, "cloud check " + cloud->name, cloud_check_limit,
-      [driver = call.host.cloud_drivers().providers.at(cloud->provider), cloud, owner] {
-        return driver->verify(*cloud, owner);
+      [driver = call.host.cloud_drivers().providers.at(cloud->provider), cloud, owner,
+       running = running_ids(cluster, cloud->name),
+       is_failing = cluster.cloud.cloud_errors.contains(cloud->name)] {
+        return check_same_account(driver->verify(*cloud, owner), running, is_failing);
       },
       [answer = call.answer, cloud](const std::optional<CloudReply>& reply) {
         if (!reply || !reply->ok()) {

@@ -191,7 +191,8 @@ Parameters launch_parameters(const LaunchRequest& request) {
 }  // namespace
 
 CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
-  if (CloudReply listed = list(cloud, owner); !listed.ok()) return listed;
+  CloudReply verified = list(cloud, owner);
+  if (!verified.ok()) return verified;
   Parameters query = {{"Action", "DescribeSubnets"}};
   for (const std::string& subnet : cloud.placements) {
     query.emplace_back("SubnetId." + std::to_string(query.size()), subnet);
@@ -212,7 +213,6 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
   if (launched.is_denied() || (launched.code.empty() && !launched.reply.ok()))
     return launched.reply;
 
-  CloudReply verified;
   const auto warn = [&](const std::string& text) {
     verified.text += (verified.text.empty() ? "" : "\n") + text;
   };
