@@ -93,7 +93,9 @@ std::set<HostId> hosts_of(const std::string& names) {
 std::string disturb_cloud(FakeCloud& cloud, const test::Command& command) {
   const std::string& what = command.words.at(0);
   const std::set<std::string> rest(command.words.begin() + 1, command.words.end());
-  CloudFaults& faults = cloud.faults;
+  const bool is_nova = command.option("in") == "uni";
+  CloudFaults& faults = is_nova ? cloud.nova.faults : cloud.faults;
+  const bool is_ours = command.option("ours") == "yes";
   const std::map<std::string, std::function<void()>> changes = {
       {"heals", [&] { faults = {}; }},
       {"unreachable", [&] { faults.unreachable = true; }},
@@ -105,7 +107,21 @@ std::string disturb_cloud(FakeCloud& cloud, const test::Command& command) {
       {"blocks-tunnel", [&] { faults.tunnel_blocked = true; }},
       {"interrupts", [&] { cloud.interrupt({command.words.at(1)}); }},
       {"readdresses", [&] { cloud.readdress({command.words.at(1)}); }},
-      {"has-stray", [&] { cloud.add_stray(command.option("ours") == "yes"); }},
+      {"has-stray",
+       [&] { is_nova ? cloud.nova.add_stray(is_ours) : (void)cloud.add_stray(is_ours); }},
+      {"delays",
+       [&] {
+         faults.late_calls = 1;
+         faults.lateness = parse_duration(command.option("for"));
+       }},
+      {"loses-requests", [&] { faults.lost_requests = 1; }},
+      {"loses-ports", [&] { faults.lost_ports = 1; }},
+      {"repeats-requests", [&] { faults.repeated_calls = 1; }},
+      {"fails-builds", [&] { faults.failed_builds = 1; }},
+      {"fails-deletions", [&] { faults.failed_deletions = 1; }},
+      {"stalls-builds", [&] { faults.stuck_builds = true; }},
+      {"announces-interruption", [&] { cloud.announce_interruption({command.words.at(1)}); }},
+      {"powers-off", [&] { cloud.power_off({command.words.at(1)}); }},
       {"lacks-wireguard", [&] { cloud.without_wireguard = hosts_of(command.option("on")); }},
   };
   changes.at(what)();
@@ -328,6 +344,9 @@ std::string Scenario::begin(const test::Command& command) {
   }
   if (const std::string timeout = command.option("cloud"); !timeout.empty()) {
     (void)await_response(cluster_->add_cloud(HostId{1}, parse_duration(timeout)), "cloud add");
+    if (command.option("openstack") == "yes")
+      (void)await_response(cluster_->add_cloud(HostId{1}, parse_duration(timeout), "uni"),
+                           "cloud add");
     has_cloud_ = true;
   }
   std::istringstream resources(command.option("resources"));

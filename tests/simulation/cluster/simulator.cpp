@@ -499,13 +499,21 @@ Simulator::Reply Simulator::add_cloud(HostId at, Duration timeout, const std::st
   api::CloudRow& row = *asked.mutable_cloud();
   row.set_name(name);
   if (!gateway.empty()) row.add_gateways(gateway);
-  row.set_region("eu-west-1");
-  row.add_subnets("subnet-a");
-  row.add_subnets("subnet-b");
-  row.set_security_group("sg-1");
   row.set_timeout_s(std::chrono::duration<double>(timeout).count());
-  asked.set_access_key_id("the-key-id");
-  asked.set_secret_access_key("the-secret-key");
+  if (name == "uni") {
+    row.set_provider("openstack");
+    row.set_endpoint("https://uni:5000/v3");
+    row.add_networks("net-a");
+    asked.set_application_credential_id("the-credential-id");
+    asked.set_application_credential_secret("the-credential-secret");
+  } else {
+    row.set_region("eu-west-1");
+    row.add_subnets("subnet-a");
+    row.add_subnets("subnet-b");
+    row.set_security_group("sg-1");
+    asked.set_access_key_id("the-key-id");
+    asked.set_secret_access_key("the-secret-key");
+  }
   return request(at, "POST", "/v1/clouds", api::to_json(asked));
 }
 

@@ -122,7 +122,8 @@ class Simulator {
   // Like agentctl scale. Surplus instances may lose their disks.
   Reply scale(HostId at, const std::string& resource, const api::ScaleRequest& wanted);
 
-  // Like `agentctl cloud add aws`, with the subnets subnet-a and subnet-b.
+  // Like `agentctl cloud add aws`, with the subnets subnet-a and subnet-b. The name `uni` gives
+  // an OpenStack with the network net-a.
   Reply add_cloud(HostId at, Duration timeout = cloud_timeout_default,
                   const std::string& name = "aws", const std::string& gateway = {});
 

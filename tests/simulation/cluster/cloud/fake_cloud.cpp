@@ -30,7 +30,7 @@ CloudDrivers FakeCloud::drivers() {
     const std::string number = std::to_string(++numbers_);
     return CloudKey{"private-key-" + number, "public-key-" + number};
   };
-  return {{{"ec2", this}}, make_key, make_key};
+  return {{{"ec2", this}, {"openstack", &nova}}, make_key, make_key};
 }
 
 FakeCloud::Gateway& FakeCloud::add_gateway(HostId host) {
@@ -42,6 +42,7 @@ FakeCloud::Gateway& FakeCloud::add_gateway(HostId host) {
 void FakeCloud::halt(Vm& vm, const std::string& reason) {
   if (vm.halted) return;
   vm.halted = now_();
+  if (!vm.is_server()) vm.deleted = vm.halted;
   vm.seen.state = VmState::halted;
   vm.seen.reason = reason;
   if (guest_tokens_[vm.name()] == vm.request.token) guests_.crash(vm.name());
@@ -49,9 +50,9 @@ void FakeCloud::halt(Vm& vm, const std::string& reason) {
 
 void FakeCloud::advance() {
   const Time now = now_();
-  for (auto& [due, request] : std::exchange(late_, {})) {
-    if (due <= now) (void)run_instance(request);
-    if (due > now) late_.emplace_back(due, std::move(request));
+  for (auto& [due, call] : std::exchange(late_, {})) {
+    if (due <= now) (void)call();
+    if (due > now) late_.emplace_back(due, std::move(call));
   }
   for (Vm& vm : vms_) {
     for (const auto& gateway : gateways_) {
@@ -60,28 +61,46 @@ void FakeCloud::advance() {
       if (std::ranges::count(peers, vm.request.token, &GatewayPeer::launch_id) > 0)
         vm.contact = now;
     }
-    if (vm.seen.state == VmState::pending && now >= vm.launched + pending_time) {
+    if (vm.seen.state == VmState::pending && now >= vm.launched + pending_time &&
+        (!vm.is_server() || nova.build(vm))) {
       vm.seen.state = VmState::running;
       vm.seen.endpoint = "203.0.113." + vm.seen.id.substr(2);
     }
-    if (faults.self_terminates && !vm.foreign && now >= vm.contact + timeout_) {
-      halt(vm, "Client.InstanceInitiatedShutdown");
+    if (faults.self_terminates && !vm.foreign && vm.seen.state == VmState::running &&
+        now >= vm.contact + timeout_) {
+      halt(vm, vm.is_server() ? "SHUTOFF" : "Client.InstanceInitiatedShutdown");
     }
-    if (vm.halted && now >= *vm.halted + shutdown_time) vm.seen.state = VmState::terminated;
+    if (vm.deleted && now >= *vm.deleted + shutdown_time && vm.seen.state != VmState::terminated) {
+      vm.seen.state = VmState::terminated;
+      if (vm.is_server()) nova.unbind(vm.port);
+    }
   }
 }
 
-std::optional<CloudReply> FakeCloud::refusal(const std::string& action) {
+std::optional<CloudReply> FakeCloud::refusal(const std::string& action, const CloudFaults& with) {
   advance();
-  if (faults.unreachable) return CloudReply{CloudError::refused, "the endpoint is unreachable"};
-  if (faults.denied.contains(action)) return CloudReply{CloudError::refused, action + " is denied"};
-  if (random_.chance(faults.throttling)) return CloudReply{CloudError::throttled, "too many calls"};
+  if (with.unreachable) return CloudReply{CloudError::refused, "the endpoint is unreachable"};
+  if (with.denied.contains(action)) return CloudReply{CloudError::refused, action + " is denied"};
+  if (random_.chance(with.throttling)) return CloudReply{CloudError::throttled, "too many calls"};
   return std::nullopt;
 }
 
-CloudReply FakeCloud::deliver(CloudReply reply) {
-  if (random_.chance(faults.lost_replies)) return {CloudError::unknown, "no reply"};
+CloudReply FakeCloud::deliver(CloudReply reply, const CloudFaults& with) {
+  if (random_.chance(with.lost_replies)) return {CloudError::unknown, "no reply"};
   return reply;
+}
+
+void FakeCloud::delay(std::function<CloudReply()> call, const CloudFaults& with) {
+  may_overlap = true;
+  late_.emplace_back(now_() + with.lateness.value_or(random_.between(1s, 60s)), std::move(call));
+}
+
+void FakeCloud::check_is_first(const LaunchRequest& request, bool is_server) {
+  for (const Vm& vm : vms_) {
+    if (may_overlap || vm.halted || vm.is_server() != is_server) continue;
+    if (vm.name().value != request.tags.at("Name")) continue;
+    fail_("rule 26: " + vm.name().value + " was launched while " + vm.seen.id + " exists");
+  }
 }
 
 FakeCloud::Vm& FakeCloud::add_vm(const LaunchRequest& request) {
@@ -106,53 +125,63 @@ CloudReply FakeCloud::run_instance(const LaunchRequest& request) {
     return {CloudError::no_capacity,
             "no capacity for " + request.type + " in " + request.placement};
   }
-  // Only a call that arrives after its launch was given up can make a second instance.
-  for (const Vm& vm : vms_) {
-    if (had_late_call_ || vm.halted || vm.name().value != request.tags.at("Name")) continue;
-    fail_("rule 26: " + vm.name().value + " was launched while " + vm.seen.id + " exists");
-  }
+  check_is_first(request, false);
   return {CloudError::none, {}, {add_vm(request).seen}};
 }
 
 CloudReply FakeCloud::verify(const Cloud& cloud, const std::string&) {
   if (cloud.credentials.at("secret_access_key") == "wrong")
     return {CloudError::refused, "the key is not valid"};
-  return refusal("list").value_or(CloudReply{});
+  return refusal("list", faults).value_or(CloudReply{});
 }
 
 CloudReply FakeCloud::launch(const Cloud& cloud, const LaunchRequest& request) {
   timeout_ = cloud.timeout;
-  if (auto refused = refusal("launch")) return *refused;
-  if (!random_.chance(faults.late_calls)) return deliver(run_instance(request));
-  had_late_call_ = true;
-  late_.emplace_back(now_() + random_.between(1s, 60s), request);
+  if (auto refused = refusal("launch", faults)) return *refused;
+  if (!random_.chance(faults.late_calls)) return deliver(run_instance(request), faults);
+  delay([this, request] { return run_instance(request); }, faults);
   return {CloudError::unknown, "no reply"};
 }
 
 // It ignores the filter, so that the sweep has to check the tag itself.
 CloudReply FakeCloud::list(const Cloud&, const std::string& owner) {
   owner_ = owner;
-  if (auto refused = refusal("list")) return *refused;
+  if (auto refused = refusal("list", faults)) return *refused;
   CloudReply reply;
   for (const Vm& vm : vms_) {
     const bool is_purged = vm.halted && now_() >= *vm.halted + listed_after_end;
-    if (now_() >= vm.listed_from && !is_purged) reply.instances.push_back(vm.seen);
+    if (now_() >= vm.listed_from && !is_purged && !vm.is_server())
+      reply.instances.push_back(vm.seen);
   }
-  return deliver(std::move(reply));
+  return deliver(std::move(reply), faults);
 }
 
 CloudReply FakeCloud::terminate(const Cloud&, const std::string& id) {
-  if (auto refused = refusal("terminate")) return *refused;
+  if (auto refused = refusal("terminate", faults)) return *refused;
   const auto vm = std::ranges::find(vms_, id, [](const Vm& one) { return one.seen.id; });
   if (vm == vms_.end() || now_() < vm->listed_from) return {CloudError::unknown, "not found"};
   if (vm->foreign) fail_("rule 26: the foreign instance " + id + " was terminated");
   halt(*vm, "Client.UserInitiatedShutdown");
-  return deliver({CloudError::none, {}, {vm->seen}});
+  return deliver({CloudError::none, {}, {vm->seen}}, faults);
 }
 
 void FakeCloud::interrupt(const InstanceName& name) {
   for (Vm& vm : vms_) {
-    if (vm.name() == name) halt(vm, "Server.SpotInstanceTermination");
+    if (vm.name() != name || vm.deleted) continue;
+    halt(vm, "Server.SpotInstanceTermination");
+    if (vm.is_server()) vm.deleted = now_() - shutdown_time;  // No listing sees it go.
+  }
+}
+
+void FakeCloud::announce_interruption(const InstanceName& name) {
+  for (Vm& vm : vms_) {
+    if (vm.name() == name && !vm.is_server()) vm.seen.interrupted = true;
+  }
+}
+
+void FakeCloud::power_off(const InstanceName& name) {
+  for (Vm& vm : vms_) {
+    if (vm.name() == name) halt(vm, "SHUTOFF");
   }
 }
 
@@ -162,13 +191,14 @@ void FakeCloud::readdress(const InstanceName& name) {
   }
 }
 
-void FakeCloud::add_stray(bool ours) {
+FakeCloud::Vm& FakeCloud::add_stray(bool ours) {
   LaunchRequest request;
   request.token = "stray-" + std::to_string(++numbers_);
   request.type = "small";
   request.tags = {
       {"Name", request.token}, {owner_tag, ours ? owner_ : "another"}, {launch_tag, request.token}};
   add_vm(request).foreign = !ours;
+  return vms_.back();
 }
 
 // ---- Inspection
@@ -181,6 +211,11 @@ void FakeCloud::check(const std::function<bool(HostId)>& counts,
     if (gateway->peers.empty() || !counts(gateway->host)) continue;
     if (++forwarding == 2) fail_("rule 27: two hosts are the gateway");
     for (const GatewayPeer& peer : gateway->peers) {
+      const auto has_its_keys = [&](const Vm& vm) {
+        return vm.request.token == peer.launch_id && !vm.halted;
+      };
+      if (std::ranges::count_if(vms_, has_its_keys) > 1)
+        fail_("rule 26.10: a duplicate of " + peer.instance.value + " can use its address");
       if (!runs_on_host(peer.instance)) continue;
       fail_("rule 27: " + peer.instance.value + " runs on a host and is connected in the cloud");
     }
@@ -202,9 +237,14 @@ std::string FakeCloud::describe() {
   for (const Vm& vm : vms_) {
     if (vm.seen.state == VmState::terminated) continue;
     text += " " + vm.name().value + " (" + vm.seen.id + ", " + vm.request.type +
-            (vm.halted ? ", shutting down)" : ")");
+            (vm.is_server() ? ", " + vm.port : "") +
+            (vm.deleted  ? ", shutting down)"
+             : vm.halted ? ", " + vm.seen.reason + ")"
+                         : ")");
   }
   text = "  cloud:" + (text.empty() ? " nothing" : text) + "\n";
+  if (const std::string ports = nova.unused_ports(false); !ports.empty())
+    text += "  unused:" + ports + "\n";
   for (const auto& gateway : gateways_) {
     if (gateway->pid == 0) continue;
     text += "  gateway on node" + std::to_string(gateway->host.value) + ":";

@@ -1,5 +1,5 @@
-// A cloud with the hard behavior of EC2, and the gateways that connect its instances. It also
-// checks rules 26 and 27 against what really exists.
+// Two clouds with the hard behavior of EC2 and of OpenStack, and the gateways that connect their
+// instances. It also checks rules 26 and 27 against what really exists.
 #pragma once
 #include <functional>
 #include <map>
@@ -23,22 +23,65 @@ struct CloudFaults {
   double no_capacity = 0;
   Duration invisible{};            // For how long a new instance is not listed or found.
   std::set<std::string> full{};    // These types and subnets have no capacity.
-  std::set<std::string> denied{};  // "launch", "list" or "terminate"
+  std::set<std::string> denied{};  // "launch", "list", "terminate" or "release"
   bool unreachable = false;
   bool tunnel_blocked = false;
-  bool self_terminates = true;  // False keeps the instances' timers from hiding a leak.
+  bool self_terminates = true;         // False keeps the instances' timers from hiding a leak.
+  std::optional<Duration> lateness{};  // Of every late call, instead of a random one.
+
+  // These apply only to OpenStack, where deletions can be late as well.
+  double lost_requests = 0;     // The caller times out, and the call has no effect.
+  double repeated_calls = 0;    // A proxy sends the request twice.
+  double lost_ports = 0;        // The port is created, and its reply is lost.
+  double failed_builds = 0;     // The server ends in the state ERROR.
+  double failed_deletions = 0;  // The deletion is accepted, but the server stays.
+  bool stuck_builds = false;
 };
 
+// It is itself the driver for EC2.
 class FakeCloud final : public CloudDriver {
  public:
   struct Vm {
     CloudInstance seen;
     LaunchRequest request;
     Time launched{}, listed_from{}, contact{};
-    std::optional<Time> halted{};
+    std::optional<Time> halted{}, deleted{};
     bool foreign = false;
+    std::string port{};  // Only in OpenStack.
 
+    [[nodiscard]] bool is_server() const { return !port.empty(); }
     [[nodiscard]] InstanceName name() const { return {request.tags.at("Name")}; }
+  };
+
+  // The driver for OpenStack. Every launch creates a port and a server. A server that has halted
+  // stays until it is deleted, and then vanishes and leaves its port behind.
+  class Nova final : public CloudDriver {
+   public:
+    explicit Nova(FakeCloud& cloud) : cloud_(cloud) {}
+
+    LaunchMode launch_mode() const override { return LaunchMode::at_most_once; }
+    CloudReply verify(const Cloud& cloud, const std::string& owner) override;
+    CloudReply launch(const Cloud& cloud, const LaunchRequest& request) override;
+    CloudReply list(const Cloud& cloud, const std::string& owner) override;
+    CloudReply terminate(const Cloud& cloud, const std::string& id) override;
+    CloudReply release(const Cloud& cloud, const CloudAttachment& port) override;
+
+    CloudFaults faults;
+    void add_stray(bool ours);  // A server with its port, and an unused port.
+    [[nodiscard]] std::string unused_ports(bool only_ours) const;  // Each follows a space.
+
+    [[nodiscard]] bool build(Vm& vm);  // Returns true if the server can run now.
+    void unbind(const std::string& port);
+
+   private:
+    [[nodiscard]] CloudReply send(const std::function<CloudReply()>& request);
+    [[nodiscard]] std::string add_port(const LaunchRequest& request);
+    [[nodiscard]] CloudReply create_server(const LaunchRequest& request, const std::string& port);
+
+    FakeCloud& cloud_;
+    std::map<std::string, CloudAttachment> ports_;
+    std::set<std::string> sent_;  // The tokens for which a server was requested.
+    int port_count_ = 0;
   };
 
   // One run of a host's gateway driver.
@@ -80,15 +123,21 @@ class FakeCloud final : public CloudDriver {
   CloudReply list(const Cloud& cloud, const std::string& owner) override;
   CloudReply terminate(const Cloud& cloud, const std::string& id) override;
 
+  Nova nova{*this};
+
   // ---- Faults
   CloudFaults faults;
   std::set<HostId> without_wireguard;
-  void interrupt(const InstanceName& name);  // As EC2 does with a spot instance.
+  void interrupt(const InstanceName& name);  // As EC2 does with a spot instance, or a user.
+  void announce_interruption(const InstanceName& name);
+  void power_off(const InstanceName& name);
   void readdress(const InstanceName& name);  // As an Elastic IP does.
   // Adds an instance that the catalog does not know, with this cluster's tag or with another's.
-  void add_stray(bool ours);
+  Vm& add_stray(bool ours);
 
   // ---- Inspection
+  // A late call or an abandoned launch allows a second instance of a name, which is not connected.
+  bool may_overlap = false;
   // Checks that one host forwards at most, and not for an instance that runs on a host. `counts`
   // is false for a frozen host.
   void check(const std::function<bool(HostId)>& counts,
@@ -99,8 +148,11 @@ class FakeCloud final : public CloudDriver {
   [[nodiscard]] std::size_t launches() const { return vms_.size(); }
 
  private:
-  [[nodiscard]] std::optional<CloudReply> refusal(const std::string& action);
-  [[nodiscard]] CloudReply deliver(CloudReply reply);
+  [[nodiscard]] std::optional<CloudReply> refusal(const std::string& action,
+                                                  const CloudFaults& with);
+  [[nodiscard]] CloudReply deliver(CloudReply reply, const CloudFaults& with);
+  void delay(std::function<CloudReply()> call, const CloudFaults& with);
+  void check_is_first(const LaunchRequest& request, bool is_server);
   [[nodiscard]] CloudReply run_instance(const LaunchRequest& request);
   Vm& add_vm(const LaunchRequest& request);
   void halt(Vm& vm, const std::string& reason);
@@ -112,11 +164,10 @@ class FakeCloud final : public CloudDriver {
   FakeProvider guests_;                               // Only those that were connected once.
   std::map<InstanceName, std::string> guest_tokens_;  // Whose guest has that name.
   std::vector<Vm> vms_;
-  std::vector<std::pair<Time, LaunchRequest>> late_;
+  std::vector<std::pair<Time, std::function<CloudReply()>>> late_;
   std::vector<std::unique_ptr<Gateway>> gateways_;
   std::string owner_;
   Duration timeout_ = cloud_timeout_default;
-  bool had_late_call_ = false;
   std::int64_t numbers_ = 0;
 };
 

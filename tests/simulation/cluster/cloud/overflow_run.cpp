@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
 #include "tests/simulation/cluster/operator.hpp"
 
 namespace cierzo::simulation {
@@ -18,6 +19,10 @@ constexpr Duration overflow_request_limit = 60s;
 // A launch is given up after 10 minutes without a listing, and the next may back off.
 constexpr Duration overflow_converge_limit = 30min;
 
+constexpr const char* overflow_filler =
+    "generic:\n  filler:\n    ensure: running\n"
+    "    node: {ips: 10.1.0.31-10.1.0.34, image: mini.qcow2, stateful: false}\n";
+
 class OverflowRunner {
  public:
   explicit OverflowRunner(const OverflowRun& run)
@@ -28,10 +33,18 @@ class OverflowRunner {
 
   RecoveryEnd execute() {
     cluster_.run_until([this] { return cluster_.leader().has_value(); }, lead_limit);
-    require([this](HostId at) { return cluster_.add_cloud(at); });
+    for (const char* name : {"aws", "uni"})
+      require(
+          [this, name](HostId at) { return cluster_.add_cloud(at, cloud_timeout_default, name); });
     cluster_.run_for(1s);
     cluster_.cloud().add_stray(false);
-    cluster_.cloud().faults = run_.faults;
+    cluster_.cloud().nova.add_stray(false);
+    set_faults(run_.faults);
+    cluster_.cloud().may_overlap = run_.clouds.size() > 1;
+    if (run_.returns) {
+      require([this](HostId at) { return cluster_.apply(at, overflow_filler); });
+      cluster_.run_for(5s);
+    }
     require([this](HostId at) { return cluster_.apply(at, manifest()); });
     for (int round = 0; round < 12 && is_good(); ++round) disturb();
     if (is_good()) heal();
@@ -47,6 +60,10 @@ class OverflowRunner {
     return end_.failures.empty() && cluster_.checker().failures().empty();
   }
 
+  void set_faults(const CloudFaults& faults) {
+    cluster_.cloud().faults = cluster_.cloud().nova.faults = faults;
+  }
+
   void require(const Operator::Ask& how) {
     const auto answer = operator_.ask(how, overflow_request_limit);
     if (!answer || answer->status != 200)
@@ -58,12 +75,19 @@ class OverflowRunner {
         run_.batch ? "    head: {ip: 10.1.0.10, image: mini.qcow2, stateful: false}\n"
                    : "    balancer: {ip: 10.1.0.10, image: mini.qcow2}\n"
                      "    database: {ip: 10.1.0.9, image: mini.qcow2, stateful: false}\n";
+    // The first of two clouds is too small for the role.
+    const std::string overflow = manifests::join(run_.clouds, ", ", [&](const std::string& name) {
+      return fmt::format("{{cloud: {}, max: {}, image: ami-1, types: [large, small]{}}}", name,
+                         name == run_.clouds.back() ? overflow_slots : 2,
+                         run_.only      ? ", only: true"
+                         : run_.returns ? ", return_after: 60s"
+                                        : "");
+    });
     return fmt::format(
         "{}:\n  r:\n    ensure: running\n{}    {}: {{ips: 10.1.0.11-10.1.0.18, image: mini.qcow2, "
         "count: 6,\n"
-        "      overflow: {{cloud: aws, max: {}, image: ami-1, types: [large, small], only: "
-        "{}}}}}\n",
-        run_.batch ? "torque" : "web", singles, role_, overflow_slots, run_.only);
+        "      overflow: [{}]}}\n",
+        run_.batch ? "torque" : "web", singles, role_, overflow);
   }
 
   [[nodiscard]] InstanceName instance(std::uint64_t position) const {
@@ -77,6 +101,13 @@ class OverflowRunner {
     return cluster_.request(at, "POST", "/v1/resources/r/scale", api::to_json(request));
   }
 
+  // Stops the resource that has crowded instances out, and waits until they are about to return.
+  void free_hosts(HostId at) {
+    if (!run_.returns) return;
+    (void)cluster_.request(at, "POST", "/v1/resources/filler/stop");
+    cluster_.run_for(cluster_.random.between(55s, 65s));
+  }
+
   // A change, and faults during the seconds in which the leader carries it out.
   void disturb() {
     Random& random = cluster_.random;
@@ -84,7 +115,7 @@ class OverflowRunner {
       return HostId{1 + static_cast<std::uint32_t>(random.below(cluster_.hosts()))};
     };
     const HostId at = cluster_.leader().value_or(any_host());
-    switch (random.below(8)) {
+    switch (random.below(12)) {
       case 0:
         (void)cluster_.request(at, "POST", "/v1/resources/r/stop");
         break;
@@ -97,6 +128,17 @@ class OverflowRunner {
         break;
       case 4:
         cluster_.cloud().add_stray(true);
+        cluster_.cloud().nova.add_stray(true);
+        break;
+      case 5:
+        cluster_.cloud().power_off(instance(1 + random.below(overflow_slots)));
+        break;
+      case 6:
+        cluster_.cloud().announce_interruption(instance(1 + random.below(overflow_slots)));
+        break;
+      case 7:
+      case 8:
+        free_hosts(at);
         break;
       default:
         (void)scale(at, 1 + static_cast<int>(random.below(overflow_slots)));
@@ -109,17 +151,23 @@ class OverflowRunner {
     if (random.chance(0.6)) add_passing_fault(random, any_host(), 8s, faults);
     for (const PlannedFault& fault : faults) cluster_.plan_fault(fault);
     cluster_.cloud().faults.unreachable = random.chance(0.15);
-    cluster_.run_for(random.between(2s, 25s));
+    cluster_.cloud().nova.faults.unreachable = random.chance(0.15);
+    cluster_.run_for(random.between(2s, random.chance(0.15) ? 70s : 25s));
   }
 
   // Describes how the hosts and the cloud differ from `count` instances of the role.
   [[nodiscard]] std::string difference(int count) {
     std::map<InstanceName, int> found;
-    for (const FakeCloud::Vm& vm : cluster_.cloud().billed()) ++found[vm.name()];
+    for (const FakeCloud::Vm& vm : cluster_.cloud().billed()) {
+      if (vm.halted) return vm.seen.id + " has halted, but still exists";
+      ++found[vm.name()];
+    }
     for (std::uint32_t id = 1; id <= cluster_.hosts(); ++id) {
       for (const auto& [name, vm] : cluster_.hypervisor(HostId{id}).vms()) ++found[name];
     }
     std::string text = cluster_.open_plan();
+    if (const std::string ports = cluster_.cloud().nova.unused_ports(true); !ports.empty())
+      text += "leaked:" + ports + "; ";
     int of_role = 0;
     for (const auto& [name, copies] : found) {
       if (copies > 1 || name.value.starts_with("stray")) text += name.value + " is leaked; ";
@@ -137,9 +185,11 @@ class OverflowRunner {
   void heal() {
     cluster_.run_for(13s);  // The planned faults end.
     cluster_.heal();
-    cluster_.cloud().faults = {.self_terminates = run_.faults.self_terminates};
+    set_faults({.self_terminates = run_.faults.self_terminates});
     cluster_.run_for(61s);  // The late calls arrive.
     const Time healed = cluster_.now();
+    if (run_.returns)
+      require([this](HostId at) { return cluster_.request(at, "DELETE", "/v1/resources/filler"); });
     require([this](HostId at) { return cluster_.request(at, "POST", "/v1/resources/r/start"); });
     require([this](HostId at) { return scale(at, 6); });
     if (is_good()) must_reach(6, "after healing");
@@ -147,7 +197,7 @@ class OverflowRunner {
   }
 
   void remove() {
-    cluster_.cloud().faults.lost_replies = run_.faults.lost_replies;
+    set_faults({.lost_replies = run_.faults.lost_replies, .self_terminates = false});
     require([this](HostId at) { return cluster_.request(at, "DELETE", "/v1/resources/r"); });
     const auto is_deleted = [this] {
       const auto leads = cluster_.leader();
@@ -156,7 +206,8 @@ class OverflowRunner {
     };
     if (!cluster_.run_until(is_deleted, overflow_converge_limit)) {
       end_.failures.push_back("not deleted: " + cluster_.open_plan());
-    } else if (!cluster_.cloud().billed().empty()) {
+    } else if (!cluster_.cloud().billed().empty() ||
+               !cluster_.cloud().nova.unused_ports(true).empty()) {
       end_.failures.push_back("rule 26: deleted, but" + cluster_.cloud().describe());
     }
   }
@@ -191,15 +242,26 @@ OverflowRun overflow_run_of(std::uint64_t seed) {
   faults.self_terminates = false;
   made.batch = random.chance(0.5);
   made.only = random.chance(0.2);
+  const std::vector<std::string> choices[] = {{"aws"}, {"uni"}, {"uni", "aws"}, {"aws", "uni"}};
+  made.clouds = choices[seed % std::size(choices)];
+  made.returns = !made.only && random.chance(0.5);
+  for (double* share : {&faults.lost_requests, &faults.repeated_calls, &faults.lost_ports,
+                        &faults.failed_builds, &faults.failed_deletions}) {
+    if (random.chance(0.4)) *share = 0.2;
+  }
   return made;
 }
 
 std::string to_string(const OverflowRun& run) {
   const CloudFaults& faults = run.faults;
   return fmt::format(
-      "seed {}: {}{}; lost replies {}, late calls {}, throttling {}, no capacity {}, invisible for "
+      "seed {}: {} in {}{}; lost replies {}, late calls {}, throttling {}, no capacity {}, "
+      "invisible for "
       "{} s",
-      run.seed, run.batch ? "torque" : "web", run.only ? ", only in the cloud" : "",
+      run.seed, run.batch ? "torque" : "web", manifests::join(run.clouds, " and "),
+      run.only      ? ", only in the cloud"
+      : run.returns ? ", returning"
+                    : "",
       faults.lost_replies, faults.late_calls, faults.throttling, faults.no_capacity,
       faults.invisible / 1s);
 }

@@ -1,9 +1,11 @@
 // A random run in which a role overflows to a cloud while hosts, leaders and the cloud fail, and
 // the administrator scales, stops and starts it. FakeCloud checks for duplicates throughout. After
-// healing, exactly the declared instances must exist, and none once the resource is deleted.
+// healing, exactly the declared instances and ports must exist, and none once the resource is
+// deleted.
 #pragma once
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "tests/simulation/cluster/recovery.hpp"
 
@@ -12,7 +14,9 @@ namespace cierzo::simulation {
 struct OverflowRun {
   std::uint64_t seed = 1;
   ClusterOptions cluster;
-  CloudFaults faults;
+  std::vector<std::string> clouds;  // "aws", "uni" or both, in order of preference.
+  CloudFaults faults;               // Of each cloud.
+  bool returns = false;             // Instances return to the hosts after a minute.
   bool batch = false;  // A TORQUE cluster, whose nodes join and drain, instead of a web site.
   bool only = false;   // The role runs only in the cloud.
 };
