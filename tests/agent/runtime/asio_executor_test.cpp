@@ -78,6 +78,20 @@ TEST_F(AsioExecutorTest, SevenGuestsThatHangHoldUpNoOther) {
   release.set_value();
 }
 
+TEST_F(AsioExecutorTest, ACloudThatHangsHoldsUpNoOther) {
+  std::promise<void> release;
+  const std::shared_future<void> released = release.get_future().share();
+  for (unsigned i = 0; i < 2 * cloud_threads; ++i) {
+    executor_.offload(
+        "cloud uni " + std::to_string(i), 1h, [released] { released.wait(); }, [](bool) {});
+  }
+  bool listed = false;
+  executor_.offload(
+      "cloud aws list", 1h, [] {}, [&](bool) { listed = true; });
+  EXPECT_TRUE(eventually([&] { return listed; }));
+  release.set_value();
+}
+
 // An overrunning call continues. Its timeout is reported once, before it ends.
 TEST_F(AsioExecutorTest, ReportsAnOverrunBeforeTheCallEnds) {
   std::promise<void> release;
