@@ -58,6 +58,9 @@ class Ec2:
 
     throttled     the number of further calls that are throttled
     full          the instance types without capacity
+    announced     the IDs of the spot instances whose interruption is announced
+    denied_keys   the key IDs whose requests are refused
+    silenced_keys the key IDs whose requests have their effect, but get no response
     invisible     for how many seconds a new instance is neither listed nor found
     before, after functions of an action's name, called around its effect. If one returns true, the
                   connection is closed without a response.
@@ -97,6 +100,7 @@ class Ec2:
     def heal(self):
         """Ends all faults."""
         self.throttled, self.full, self.invisible = 0, set(), 0
+        self.announced, self.denied_keys, self.silenced_keys = set(), set(), set()
         self.before = self.after = lambda action: False
 
     def add_route(self, host):
@@ -228,6 +232,9 @@ class Ec2:
         self.calls.append((time.monotonic(), parameters))
         if self.before(action):
             return None
+        key_id = re.search("Credential=([^/]*)", headers["Authorization"]).group(1)
+        if key_id in self.denied_keys:
+            return error(401, "AuthFailure", "The credentials could not be validated")
         with self._lock:
             hidden = [one["id"] for one in self._launches.values() if time.monotonic() < one["visible"]]
             if self.throttled > 0:
@@ -244,7 +251,21 @@ class Ec2:
             for instance in hidden if action == "DescribeInstances" else ():
                 # The driver skips an entry without an ID.
                 response = response[0], response[1].replace(instance.encode(), b"")
-        return None if self.after(action) else response
+            if response[0] == 200:
+                response = 200, self._add_spot_state(action, response[1].decode()).encode()
+        return None if self.after(action) or key_id in self.silenced_keys else response
+
+    def _add_spot_state(self, action, text):
+        """moto makes no spot request for RunInstances, and never announces an interruption."""
+        if action == "DescribeSpotInstanceRequests":
+            items = "".join("<item><status><code>marked-for-termination</code></status>"
+                            f"<instanceId>{one}</instanceId></item>" for one in self.announced)
+            return f"<{action}Response><spotInstanceRequestSet>{items}</spotInstanceRequestSet></{action}Response>"
+        for launch in self._launches.values():
+            if b"MarketType=spot" in launch["request"]:
+                element = f"<instanceId>{launch['id']}</instanceId>"
+                text = text.replace(element, element + "<instanceLifecycle>spot</instanceLifecycle>")
+        return text
 
     def _run_instances(self, parameters, headers, body):
         if earlier := self._launches.get(parameters["ClientToken"]):

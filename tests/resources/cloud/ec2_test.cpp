@@ -65,6 +65,24 @@ TEST_F(Ec2Driver, OnlyACertainRefusalSaysThatNothingWasLaunched) {
   EXPECT_EQ(launch({200, "<RunInstancesResponse/>"}).error, CloudError::unknown);
 }
 
+TEST_F(Ec2Driver, AListingMarksOnlyTheAnnouncedInterruptions) {
+  const std::string spot = "<instanceLifecycle>spot</instanceLifecycle>";
+  const Response listing = page(item("i-1", "running", spot) + item("i-2", "running", spot));
+  responses = {listing,
+               {200,
+                "<DescribeSpotInstanceRequestsResponse><spotInstanceRequestSet>"
+                "<item><status><code>fulfilled</code></status><instanceId>i-1</instanceId></item>"
+                "<item><status><code>marked-for-termination</code></status>"
+                "<instanceId>i-2</instanceId></item>"
+                "</spotInstanceRequestSet></DescribeSpotInstanceRequestsResponse>"}};
+  const CloudReply reply = driver.list(cloud, "owner");
+  EXPECT_FALSE(reply.instances.at(0).interrupted);
+  EXPECT_TRUE(reply.instances.at(1).interrupted);
+
+  responses = {listing, error(403, "UnauthorizedOperation")};
+  EXPECT_TRUE(driver.list(cloud, "owner").ok());
+}
+
 TEST_F(Ec2Driver, CapacityThrottlingAndATerminatedTokenAreRecognized) {
   EXPECT_EQ(launch(error(500, "InsufficientInstanceCapacity")).error, CloudError::no_capacity);
   EXPECT_EQ(launch(error(400, "Unsupported")).error, CloudError::no_capacity);

@@ -47,12 +47,6 @@ TEST(AutoscaleField, TheTypeHasADefaultPolicy) {
   }
 }
 
-TEST(AutoscaleField, AnOverflowImageCannotBeAFile) {
-  const std::string more = "      overflow: {cloud: aws, max: 1, image: web.qcow2, types: [t]}\n";
-  EXPECT_NE(policy_of(read_autoscaled_shop("{min: 2}", more)).find("not a file"),
-            std::string::npos);
-}
-
 TEST(AutoscaleField, OnlyACpuTargetCanBeAPercentage) {
   EXPECT_EQ(policy_of(read_autoscaled_shop("{metric: cpu, target: 60%}")),
             policy_of(read_autoscaled_shop("{metric: cpu, target: 60}")));

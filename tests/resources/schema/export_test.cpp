@@ -198,6 +198,15 @@ TEST(Export, CloudOverflowSurvivesARoundTrip) {
   }
 }
 
+TEST(Export, SeveralCloudsSurviveARoundTrip) {
+  for (const std::string more : {"return_after: never", "return_after: 90s", "only: true"}) {
+    expect_round_trip(
+        "generic: {farm: {ensure: running, node: {ips: 10.0.0.11-14, image: a, overflow: ["
+        "{cloud: uni, max: 2, image: 'Debian 12: [new] #1', types: [m1 small, '42'], " +
+        more + "}, {cloud: aws, max: 1, image: ami-01, types: a, " + more + "}]}}}");
+  }
+}
+
 TEST(Export, TheCommandsOfAGenericResourceSurviveARoundTrip) {
   expect_round_trip(R"(generic:
   mail:

@@ -7,7 +7,7 @@ generic:
     node:
       ip: 10.0.1.1
       image: a
-      overflow: {cloud: a b, max: 0, image: "ami 1", types: [], spot: maybe, typs: [a]}
+      overflow: {cloud: a b, max: 0, image: "", types: [], spot: maybe, typs: [a]}
   scalar:
     ensure: running
     node: {ip: 10.0.2.1, image: a, overflow: aws}
