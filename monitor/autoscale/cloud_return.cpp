@@ -7,6 +7,7 @@
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/scaling.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/cloud/leaving.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
@@ -31,11 +32,6 @@ struct Borrowed {
 
   [[nodiscard]] CapacitySince::key_type role() const { return {launch->resource, launch->role}; }
   [[nodiscard]] bool is_idle() const { return role_of(*vm, launch->role).load == 0; }
-  // Returns its cloud's position in the order of preference.
-  [[nodiscard]] std::ptrdiff_t rank() const {
-    const std::vector<Overflow>& clouds = desired->resource->role(launch->role).overflow;
-    return std::ranges::find(clouds, launch->cloud, &Overflow::cloud) - clouds.begin();
-  }
   [[nodiscard]] DrainProgress drain(Time now) const {
     if (vm->presence != Presence::present || !vm->takes_commands()) return DrainProgress::busy;
     return reconciler::drain_progress(*desired, *instance, *vm, now);
@@ -134,8 +130,9 @@ class ReturnReviewer {
       }
     }
     for (auto& [role, candidates] : by_role) {
-      std::ranges::stable_sort(candidates, std::greater{}, [](const Borrowed& one) {
-        return std::pair(is_worker(one) && one.is_idle(), one.rank());
+      const CloudRanks ranks = cloud_instances(cluster_, role.first);
+      std::ranges::stable_sort(candidates, std::greater{}, [&](const Borrowed& one) {
+        return std::pair(is_worker(one) && one.is_idle(), ranks.at(one.instance->name));
       });
     }
     return by_role;

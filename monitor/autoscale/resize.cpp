@@ -120,7 +120,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   }
   Loads loads = loads_of(cluster, resource);
   if (recommended < current) rank_unready_last(cluster, index, role, loads);
-  const std::set<InstanceName> borrowed = cloud_instances(cluster, resource);
+  const CloudRanks borrowed = cloud_instances(cluster, resource);
   const auto scaled_to = [&](int count) {
     Resized made{*desired->resource, count};
     const auto errors =
@@ -159,7 +159,7 @@ std::vector<InstanceName> find_unlaunched(const ClusterState& cluster, const Res
                                           const RoleName& role) {
   std::vector<InstanceName> names;
   if (resource.in_cloud.empty()) return names;
-  const std::set<InstanceName> launched = cloud_instances(cluster, resource.name);
+  const CloudRanks launched = cloud_instances(cluster, resource.name);
   for (const Slot& slot : resource.role(role).slots) {
     const InstanceName name = instance_name(resource.name, role, slot);
     if (resource.in_cloud.contains(name) && !launched.contains(name)) names.push_back(name);

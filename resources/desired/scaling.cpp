@@ -68,7 +68,7 @@ bool follows_queue(const Resource& resource, const RoleName& role) {
 // Chooses the `number` slots that stay in use. `before` has the positions that were in use. A
 // scale-in removes the least loaded ones.
 void choose_slots(Resource& resource, const RoleName& role, const std::set<int>& before, int number,
-                  const Loads& loads, const std::set<InstanceName>& borrowed) {
+                  const Loads& loads, const CloudRanks& borrowed) {
   const auto known = loads.find(role);
   const auto name_of = [&](const Slot& slot) { return instance_name(resource.name, role, slot); };
   const auto load = [&](const Slot& slot) {
@@ -88,19 +88,20 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
       return known->second.contains(name_of(slot)) ? Rank::busy : Rank::on_host;
     return borrowed.contains(name_of(slot)) ? Rank::in_cloud : Rank::on_host;
   };
-  // The slots to keep sort first: by rank, then by descending load, then by position.
+  // The slots to keep sort first: by rank, then by cloud, by descending load and by position.
   const std::vector<Slot>& slots = resource.role(role).slots;
-  std::vector<std::tuple<Rank, int, std::size_t>> order;
+  std::vector<std::tuple<Rank, std::ptrdiff_t, int, std::size_t>> order;
   for (std::size_t i = 0; i < slots.size(); ++i) {
     const bool used = before.contains(slots[i].position);
-    order.emplace_back(rank(slots[i]), used ? -load(slots[i]) : lacks_vm(slots[i]), i);
+    order.emplace_back(rank(slots[i]), used ? value_or(borrowed, name_of(slots[i])) : 0,
+                       used ? -load(slots[i]) : lacks_vm(slots[i]), i);
   }
   std::sort(order.begin(), order.end());
   const auto kept = static_cast<std::size_t>(number);
   std::set<int> spared;
   bool tail = true;  // The unused slots are the last ones, which is the default.
   for (std::size_t i = kept; i < order.size(); ++i) {
-    const std::size_t which = std::get<2>(order[i]);
+    const std::size_t which = std::get<3>(order[i]);
     spared.insert(slots[which].position);
     resource.in_cloud.erase(name_of(slots[which]));
     tail = tail && which >= kept;
@@ -155,17 +156,20 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
   return loads;
 }
 
-std::set<InstanceName> cloud_instances(const ClusterState& cluster, const ResourceName& resource) {
-  std::set<InstanceName> names;
+CloudRanks cloud_instances(const ClusterState& cluster, const ResourceName& resource) {
+  const DesiredResource* desired = cluster.find_desired(resource);
+  CloudRanks ranks;
   for (const auto& [name, launch] : cluster.cloud.launches) {
-    if (launch.resource == resource && !launch.is_ending()) names.insert(name);
+    if (!desired || launch.resource != resource || launch.is_ending()) continue;
+    const std::vector<Overflow>& clouds = desired->resource->role(launch.role).overflow;
+    ranks[name] = std::ranges::find(clouds, launch.cloud, &Overflow::cloud) - clouds.begin();
   }
-  return names;
+  return ranks;
 }
 
 std::vector<std::string> scale(Resource& resource, const Type& type,
                                const std::map<std::string, int>& wanted, const Loads& loads,
-                               const std::set<InstanceName>& borrowed) {
+                               const CloudRanks& borrowed) {
   std::vector<std::string> errors;
   Resource scaled = resource;
   for (const auto& [name, number] : wanted) {
@@ -240,7 +244,7 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
 
 void choose_remaining_slots(const Resource& before, Resource& declared,
                             const ClusterState& cluster) {
-  const std::set<InstanceName> borrowed = cloud_instances(cluster, before.name);
+  const CloudRanks borrowed = cloud_instances(cluster, before.name);
   if (borrowed.empty() && !declared.any_role(&RoleSpec::autoscale)) return;
   const Loads loads = loads_of(cluster, before.name);
   for (const auto& [role, spec] : declared.roles) {

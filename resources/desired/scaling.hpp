@@ -25,17 +25,19 @@ using Loads = std::map<RoleName, std::map<InstanceName, int>>;
 inline constexpr int load_of_absent = -1;
 [[nodiscard]] Loads loads_of(const ClusterState& cluster, const ResourceName& resource);
 
+// Maps each instance in a cloud to the position of that cloud in its role's order of preference.
+using CloudRanks = std::map<InstanceName, std::ptrdiff_t>;
+
 // Returns the resource's instances that are in a cloud.
-[[nodiscard]] std::set<InstanceName> cloud_instances(const ClusterState& cluster,
-                                                     const ResourceName& resource);
+[[nodiscard]] CloudRanks cloud_instances(const ClusterState& cluster, const ResourceName& resource);
 
 // Scales roles to the numbers in `wanted`. For unknown roles, too few addresses or numbers below
 // the type's minimum, it returns all errors and changes nothing. A scale-in removes the instances
-// of `borrowed` before any other that has a VM, unless they run the jobs of a queue.
+// of `borrowed` before any other that has a VM, unless they run the jobs of a queue. It begins
+// with the least preferred cloud.
 [[nodiscard]] std::vector<std::string> scale(Resource& resource, const Type& type,
                                              const std::map<std::string, int>& wanted,
-                                             const Loads& loads,
-                                             const std::set<InstanceName>& borrowed = {});
+                                             const Loads& loads, const CloudRanks& borrowed = {});
 
 // Copies the unused slots and the scaled numbers from `before` to its replacement `declared`, which
 // has its identities (identity.hpp). A number is kept only if the role's count is unchanged.
