@@ -140,6 +140,9 @@ class Reporter {
       status.state = InstanceState::stopping;
     } else if (launch.endpoint.empty() || code == ReasonCode::cloud_launch) {
       status.state = InstanceState::starting;
+    } else if (status.state != InstanceState::unknown &&
+               (launch.interrupted || cluster_.cloud.returning.contains(status.name))) {
+      status.state = InstanceState::draining;
     }
   }
 
