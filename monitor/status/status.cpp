@@ -473,8 +473,8 @@ class Reporter {
         ++wrong;
       } else if (instance.state == InstanceState::stopped) {
         ++stopped;
-      } else if (instance.serves) {
-        ++serving;
+      } else if (instance.serves || cluster_.cloud.returning.contains(instance.name)) {
+        ++serving;  // A return can drain for a day, and no command or alert should wait for it.
         unfinished +=
             outdated_.count(instance.name.value) + out_of_sync_.count(instance.name.value);
       }

@@ -107,8 +107,8 @@ Decision Dependencies::await_boot(const Subject& s) {
   return Decision::pass();
 }
 
-// A stopped instance, and a stalled one of an `allow_partial` role, are not awaited as long as
-// another one is ready.
+// A stopped instance, one that drains to return from a cloud, and a stalled one of an
+// `allow_partial` role, are not awaited as long as another one is ready.
 std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, const RoleName& role,
                                                          const std::string& seat, bool is_urgent) {
   const auto [found, added] = not_ready_.try_emplace({role, seat, is_urgent});
@@ -123,8 +123,9 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, c
     const Subject s = ctx_.subject(resource, which);
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;
-    } else if (s.ensure == Ensure::running && (!desired.type->role(role)->allow_partial ||
-                                               (!is_urgent && !is_stalled(ctx_, s, role)))) {
+    } else if (s.ensure == Ensure::running && !ctx_.cluster.cloud.returning.contains(s.name) &&
+               (!desired.type->role(role)->allow_partial ||
+                (!is_urgent && !is_stalled(ctx_, s, role)))) {
       return first = which;
     } else if (!first) {
       first = which;
