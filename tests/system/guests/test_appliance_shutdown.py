@@ -38,11 +38,14 @@ def test_a_guest_whose_disk_is_idle_during_its_own_shutdown_keeps_its_data(clust
 def test_a_guest_that_drops_the_checks_during_its_own_shutdown_keeps_its_data(cluster):
     boot = appliances.boot_id(ADDRESS)
     # Without a route for its replies, the guest answers only ARP, as one with a firewall does.
-    appliances.run(ADDRESS, """sync; (sleep 0.3; killall -STOP acpid
-        ip route flush dev eth0; sleep 15
+    # Any use of its disk delays the request by 30 s, so it waits for the button's interrupt.
+    appliances.run(ADDRESS, """presses() { grep acpi /proc/interrupts; }; before=$(presses)
+        killall -STOP acpid; ip route; sleep 0.1; sync
+        (sleep 0.3; ip route flush dev eth0
+        while [ "$(presses)" = "$before" ]; do sleep 1; done; sleep 15
         echo late >/data/rules; sync; reboot -f) </dev/null >/dev/null 2>&1 &""")
     cluster.wait_until(lambda: "was asked to reboot" in
-                       samples.instances(cluster, "fw")["fw-vm-1"]["reason"], 30, "it is asked")
+                       samples.instances(cluster, "fw")["fw-vm-1"]["reason"], 90, "it is asked")
     samples.wait_for_state(cluster, "fw", "running")
     assert appliances.boot_id(ADDRESS) != boot
     assert appliances.run(ADDRESS, "cat /data/rules") == "late"
