@@ -23,7 +23,8 @@ namespace {
 constexpr auto guest_command_poll = std::chrono::milliseconds(40);
 constexpr auto guest_command_grace = std::chrono::seconds(10);
 constexpr auto busy_guest_limit = std::chrono::seconds(10);  // A busy guest misses some pings.
-constexpr auto watchdog_start_limit = std::chrono::seconds(10);
+// The start waits for systemd, which is slow on a busy host. The guest is not frozen yet.
+constexpr auto watchdog_start_limit = std::chrono::seconds(90);
 // How long a `post_backup` that cannot be run holds up a migration.
 constexpr auto post_backup_wait_limit = std::chrono::minutes(2);
 
@@ -260,8 +261,12 @@ class Capturer::Capture final : public DiskCapture {
     std::array<char, 16> ready{};
     for (std::optional<std::size_t> count = 0; count.value_or(0) == 0;
          count = watchdog_->read(ready)) {
-      if (!count || std::chrono::steady_clock::now() > until)
-        refuse("the watchdog of the backup did not start: " + brief(watchdog_->errors()));
+      control_.check();
+      if (!count) refuse("the watchdog of the backup did not start: " + brief(watchdog_->errors()));
+      if (std::chrono::steady_clock::now() > until) {
+        refuse("the watchdog of the backup did not start within " +
+               format_duration(watchdog_start_limit) + ". Check the load of this host");
+      }
     }
   }
 
