@@ -87,7 +87,7 @@ std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& ty
   return digests;
 }
 
-// Digest of what the Configure action sets up in the guest.
+// Digest of the network settings of the guest.
 std::string network_digest(const Instance& instance, const std::string& hosts_digest) {
   switch (instance.network) {
     case NetworkBy::agent:
@@ -98,6 +98,30 @@ std::string network_digest(const Instance& instance, const std::string& hosts_di
       return sha256_of({"image"});
   }
   std::abort();
+}
+
+// Returns the roles whose `start` the held services of a standby wait for. A role that itself waits
+// for a health check of this VM is left out, because that check may need such a service.
+std::set<RoleName> roles_before_services(const Type& type, const Instance& instance) {
+  std::set<RoleName> roles;
+  std::vector<RoleName> checked;
+  for (const RoleName& name : instance.roles) {
+    const RoleType* role = type.role(name);
+    if (role && role->start) roles.insert(name);
+    if (role && role->check) checked.push_back(name);
+  }
+  std::erase_if(roles, [&](const RoleName& name) { return type.starts_after({name}, checked); });
+  return roles;
+}
+
+// Digest of what the Configure action sets up in the guest.
+std::string configure_digest(const Type& type, const Instance& instance,
+                             const std::string& hosts_digest) {
+  std::string digest = network_digest(instance, hosts_digest);
+  if (!instance.standby || instance.volumes.empty()) return digest;
+  for (const RoleName& role : roles_before_services(type, instance))
+    digest = sha256_of({digest, role.value});
+  return digest;
 }
 
 // Returns the instances that a scale-out would add next, as many as each warm pool has.
@@ -209,7 +233,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   for (const Instance& instance : desired.instances) {
     SharedDigests& shared = by_seat[instance.seat];
     DesiredDigests wanted;
-    wanted.network_digest = network_digest(instance, shared.hosts);
+    wanted.network_digest = configure_digest(*desired.type, instance, shared.hosts);
     for (const RoleName& role : instance.roles) {
       wanted.start_digests.push_back(input_digest(shared.roles[role], instance, role));
     }
@@ -224,20 +248,15 @@ Configure make_configure(const DesiredResource& desired, const Instance& instanc
                          const Incarnation& incarnation) {
   const std::string hosts =
       instance.seat.empty() ? desired.hosts_file : scope_of(desired, instance).hosts();
-  std::set<RoleName> with_start;
-  for (const RoleName& name : instance.roles) {
-    if (const RoleType* role = desired.type->role(name); role && role->start)
-      with_start.insert(name);
-  }
   return {incarnation,
           instance.address,
           instance.mac,
           instance.name.value,
           hosts,
-          network_digest(instance, sha256(hosts)),
+          configure_digest(*desired.type, instance, sha256(hosts)),
           instance.network,
           instance.interfaces,
-          std::move(with_start)};
+          roles_before_services(*desired.type, instance)};
 }
 
 SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size_t which,

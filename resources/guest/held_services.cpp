@@ -14,8 +14,8 @@ constexpr std::string_view held_variables = R"sh(held_list=/var/lib/cierzo/held-
 constexpr std::string_view hold_part = R"sh(if [ -s /run/cierzo/stopped-units ]; then
   while read -r unit; do
     mkdir -p /var/lib/cierzo "/etc/systemd/system/$unit.d" &&
-      printf '[Unit]\nConditionPathExists=/run/cierzo/units-may-start\n' \
-        >"/etc/systemd/system/$unit.d/cierzo-held.conf" || exit 1
+      printf '# %s\n[Unit]\nConditionPathExists=/run/cierzo/units-may-start\n' \
+        "$(systemctl is-enabled "$unit")" >"/etc/systemd/system/$unit.d/cierzo-held.conf" || exit 1
     held_units="$held_units $unit"
   done </run/cierzo/stopped-units
   printf '%s\n' "$held_units" >$held_list && systemctl daemon-reload || exit 1
@@ -28,18 +28,20 @@ fi
 constexpr std::string_view offer_part = R"sh(if [ -n "$held_units" ]; then
   : >/run/cierzo/units-may-start
   [ ! -e "/run/cierzo/${fact##*/}.tried" ] || [ -s "$fact" ] || for unit in $held_units; do
-    [ "$(systemctl is-active "$unit")" = inactive ] || continue
+    [ "${unit##*.} $(systemctl is-active "$unit")" = "service inactive" ] || continue
     mkdir -p "/run/systemd/system/$unit.d" &&
       printf '[Service]\nIPAddressDeny=any\nIPAddressAllow=\nIPAddressAllow=localhost %s\n' \
         "$(hostname -I)" >"/run/systemd/system/$unit.d/cierzo-local.conf" &&
-      systemctl daemon-reload && systemctl start "$unit"
+      systemctl daemon-reload && : >"/run/cierzo/$unit.offered" && systemctl start "$unit" &&
+      systemctl show -p InvocationID "$unit" >"/run/cierzo/$unit.offered"
   done
   : >"/run/cierzo/${fact##*/}.tried"
 fi
 )sh";
 
 // The settings reach the disk before a boot can start the services. A `start` may have disabled a
-// unit, in order to run the daemon in its own way.
+// unit, in order to run the daemon in its own way. A service that still runs from the offer has
+// not read the settings.
 constexpr std::string_view release_part = R"sh(have_all_started() {
   read -r awaited </run/cierzo/awaited-roles || return 1
   for one in $awaited; do
@@ -50,11 +52,18 @@ if [ -n "$held_units" ] && have_all_started; then
   sync -f /etc || exit 1
   set --
   for unit in $held_units; do
-    rm -f "/etc/systemd/system/$unit.d/cierzo-held.conf" \
-      "/run/systemd/system/$unit.d/cierzo-local.conf" || exit 1
-    case $(systemctl is-enabled "$unit") in disabled | masked*) ;; *) set -- "$@" "$unit" ;; esac
+    hold=/etc/systemd/system/$unit.d/cierzo-held.conf offered=/run/cierzo/$unit.offered
+    [ ! -e "$offered" ] || case $(systemctl show -p InvocationID "$unit") in
+      "$(cat "$offered")"*) systemctl try-restart "$unit" || exit 1 ;;
+    esac
+    case $(systemctl is-enabled "$unit") in
+      masked*) ;;
+      disabled) ! grep -qsx '# disabled' "$hold" || set -- "$@" "$unit" ;;
+      *) set -- "$@" "$unit" ;;
+    esac
+    rm -f "$hold" "/run/systemd/system/$unit.d/cierzo-local.conf" || exit 1
   done
-  systemctl daemon-reload || exit 1
+  systemctl daemon-reload && sync -f /etc || exit 1
   [ $# = 0 ] || systemctl start --no-block "$@"
   rm -f $held_list
 fi

@@ -99,12 +99,15 @@ format() {
 // stopped, and started again once all volumes are mounted. Later boots mount them from /etc/fstab
 // before any service starts. A standby holds such a service instead (held_services.hpp).
 constexpr std::string_view mount_functions = R"sh(
-# systemd also stops the services that depend on the unit.
+# systemd also stops the services that depend on the unit. A socket or a timer would start it.
 note_unit() {
   ! grep -qsxF "$1" /run/cierzo/stopped-units || return 0
   printf '%s\n' "$1" >>/run/cierzo/stopped-units || return 1
   for other in $(systemctl show --value -p RequiredBy -p BoundBy -p ConsistsOf "$1"); do
     case $other in *.service) ! systemctl -q is-active "$other" || note_unit "$other" ;; esac
+  done
+  for other in $(systemctl show --value -p TriggeredBy "$1"); do
+    ! systemctl -q is-active "$other" || note_unit "$other" || return 1
   done
 }
 stop_users() {
@@ -116,7 +119,7 @@ stop_users() {
     unit=$(sed -n 's|.*/system\.slice/\(.*/\)*\([^/]*\.service\).*|\2|p' "$process/cgroup" |
       head -n 1)
     [ -n "$unit" ] && ! grep -qs "/$unit" /proc/$$/cgroup &&
-      note_unit "$unit" && systemctl stop "$unit" ||
+      note_unit "$unit" && systemctl stop $(cat /run/cierzo/stopped-units) ||
       volume_fails "$(cat "$process/comm") already uses $directory; start it from the role instead"
   done
 }

@@ -119,7 +119,7 @@ struct Configure {
   std::string digest;  // Covers all settings. The guest keeps it until it reboots.
   NetworkBy network = NetworkBy::agent;
   std::vector<Interface> interfaces{};  // Instance::interfaces. They replace `address` and `mac`.
-  // The services of a former standby wait for these. They are not part of the digest.
+  // The services of a former standby wait for these.
   std::set<RoleName> roles_with_start{};
 };
 
