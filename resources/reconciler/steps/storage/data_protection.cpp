@@ -30,6 +30,22 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
          s.name.value + " --force";
 }
 
+// Describes the ways to go on without the disk on that host. The one that loses least is first.
+std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId host) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const std::string abandon = abandon_command(s.name), replica = replica_advice(ctx, s);
+  if (record.state == ReplicationState::in_sync)
+    return ", or give up the data: " + abandon + replica;
+  const Observed* older = s.copies.disks.empty() ? nullptr : s.copies.disks.front();
+  const FormerCopy* copy = older ? find_by(record.former, &FormerCopy::host, older->host) : nullptr;
+  if (copy && copy->is_disk && copy->host != host) {
+    return ", or continue on its former disk on " + ctx.index.host_name(copy->host) +
+           " and lose the writes since it left that host: " + abandon + replica;
+  }
+  return (replica.empty() ? ", or give up the data: " : replica + ". To give up the data: ") +
+         abandon;
+}
+
 // Ends the VM in whatever state it is, and keeps its disk.
 Decision end_vm(Context& ctx, const Subject& s, const std::string& why) {
   if (s.vm->run == RunState::running) return take_down(ctx, s, why);
@@ -73,11 +89,9 @@ Decision await_disk(Context& ctx, const Subject& s) {
     return ctx.emit(s.name, disk->host, RestoreDisk{disk->retained->id, {}},
                     "the instance is stateful, and that disk has its data");
   }
-  return ctx.block(
-      s.name, ReasonCode::disk_unavailable,
-      disk->where +
-          "; the instance is stateful and needs that disk. Bring it back, or give up the data: " +
-          abandon_command(s.name) + replica_advice(ctx, s));
+  return ctx.block(s.name, ReasonCode::disk_unavailable,
+                   disk->where + "; the instance is stateful and needs that disk. Bring it back" +
+                       alternatives_to_disk(ctx, s, disk->host));
 }
 
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk) {
