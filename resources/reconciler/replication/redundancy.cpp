@@ -509,7 +509,7 @@ Decision Redundancy::rebuild(const Subject& s) {
   const bool is_recorded = record.host == vm.host && record.next_host == HostId{};
   if (!vm.primary.is_settled() || find_unrecorded_link(record.replication, vm) || !is_recorded ||
       current_.has_dropped || !record.restore.empty() || record.abandoned ||
-      is_finishing_takeover(ctx_, s)) {
+      (s.copies.disks.empty() && is_finishing_takeover(ctx_, s))) {
     return pause(ReasonCode::replica_sync, "preparing a replica");
   }
   const ReplicaPlacement there = place(s, vm.host);
