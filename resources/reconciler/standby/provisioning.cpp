@@ -206,9 +206,9 @@ class StandbyProvisioning {
     if (ctx_.cluster.losing_quorum) return losing_quorum_text;
     // A rolling update waits for this standby.
     if (!restart_reason(ctx_.cluster, s.desired, s.instance, *s.vm).empty()) return {};
+    if (is_resource_starting(s.resource)) return "the resource is still starting";
     if (!is_any_taking_over_) is_any_taking_over_ = is_any_taking_over(ctx_);
-    if (*is_any_taking_over_) return "a takeover is in progress";
-    return is_resource_starting(s.resource) ? "the resource is still starting" : "";
+    return *is_any_taking_over_ ? "a takeover is in progress" : "";
   }
 
   StandbyStatus fetch_image(const Subject& s, const std::string& image, const HostView& host) {
