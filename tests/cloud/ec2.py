@@ -189,8 +189,7 @@ class Ec2:
 
     def consoles(self):
         """The ends of the guests' consoles."""
-        return "\n".join(f"--- {file.parent.name}\n{file.read_text(errors='replace')[-3000:]}"
-                         for file in self.directory.glob("*/console"))
+        return guests.consoles(self.directory)
 
     # The proxy
 

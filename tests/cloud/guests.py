@@ -1,4 +1,4 @@
-"""Boots the guest of an emulated EC2 instance with its user data.
+"""Boots the guest of an EC2 instance or an OpenStack server with its user data.
 
 Each guest is on a private network of its own, behind QEMU's NAT. Only UDP port 51820 of its public
 address is forwarded, as by a security group.
@@ -19,7 +19,7 @@ import yaml
 from harness.cluster import BUILD
 from harness.network import run
 
-IMAGES = {"ami-debian": "cloud", "ami-mini": "mini", "ami-web": "web", "ami-sge": "sge"}
+IMAGES = {"ami-debian": "cloud", "ami-mini": "mini", "ami-web": "web", "ami-sge": "sge", "ami-slurm": "slurm"}
 MODULES = BUILD / "cloud" / "modules"
 PROGRAMS = ("/usr/sbin/dropbear", "/usr/bin/wg")
 FAKE_CLOUD_INIT = """\
@@ -68,6 +68,12 @@ def seed_disk(directory, user_data):
     run("mformat", "-C", "-f", "1440", "-v", "CIDATA", "-i", str(seed), "::")
     run("mcopy", "-i", str(seed), str(directory / "user-data"), str(directory / "meta-data"), "::")
     return seed
+
+
+def consoles(directory):
+    """Returns the ends of the consoles of all guests below a directory."""
+    return "\n".join(f"--- {file.parent.name}\n{file.read_text(errors='replace')[-3000:]}"
+                     for file in directory.glob("*/console"))
 
 
 def boot(cluster, directory, image, address, user_data):
