@@ -60,6 +60,7 @@ class Listing {
       const bool is_unsupported = failure.status == 403 || failure.status == 404;
       if (needs_floating_ips || !is_unsupported) throw;
     }
+    fetch_missing_faults();
     return reply_;
   }
 
@@ -87,15 +88,33 @@ class Listing {
     if (made.state == CloudInstance::State::terminated) return;
     if (!existing_.insert(made.id).second || made.owner != owner_) return;
     made.zone = session_.quote(text_of(server, "OS-EXT-AZ:availability_zone"));
-    if (made.state == CloudInstance::State::halted) {
-      const std::string fault = session_.quote(text_of(member(server, "fault"), "message"));
-      made.reason = fault.empty() ? status : status + ": " + fault;
-      // A fault has no code but the HTTP status.
-      made.lacked_capacity = fault.starts_with("No valid host") ||
-                             fault.starts_with("Quota exceeded") ||
-                             fault.starts_with("Exceeded maximum number of retries");
-    }
+    if (made.state == CloudInstance::State::halted) made.reason = status;
+    if (status == "ERROR") read_fault(server, made);
     reply_.instances.push_back(std::move(made));
+  }
+
+  // A fault has no code but the HTTP status. Nova stores it a moment after the state, so a server
+  // without one that has never run is assumed to have found no hypervisor.
+  void read_fault(const Json& server, CloudInstance& instance) const {
+    const std::string fault = session_.quote(text_of(member(server, "fault"), "message"));
+    if (!fault.empty()) instance.reason = "ERROR: " + fault;
+    instance.lacked_capacity =
+        (fault.empty() && text_of(server, "OS-SRV-USG:launched_at").empty()) ||
+        fault.starts_with("No valid host") || fault.starts_with("Quota exceeded") ||
+        fault.starts_with("Exceeded maximum number of retries");
+  }
+
+  // A listing lacks the faults of servers that were never scheduled.
+  void fetch_missing_faults() {
+    for (CloudInstance& instance : reply_.instances) {
+      if (instance.reason != "ERROR") continue;
+      try {
+        read_fault(member(session_.request(nova, "GET", "/servers/" + instance.id), "server"),
+                   instance);
+      } catch (const Failure&) {
+        return;  // The listing is valid without them.
+      }
+    }
   }
 
   // A listing omits the servers of a cell that is down, so only a direct request proves that the
