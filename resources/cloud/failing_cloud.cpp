@@ -5,14 +5,31 @@
 #include "resources/common/lookup.hpp"
 
 namespace cierzo {
+namespace {
+
+// True when the launch's role could have another instance in that cloud now.
+bool can_move_to(const CloudState& state, const CloudLaunch& launch, const Overflow& overflow) {
+  const auto is_there = [&](const auto& entry) {
+    const CloudLaunch& other = entry.second;
+    return other.resource == launch.resource && other.role == launch.role &&
+           other.cloud == overflow.cloud;
+  };
+  return overflow.cloud != launch.cloud && state.clouds.contains(overflow.cloud) &&
+         !state.cloud_errors.contains(overflow.cloud) &&
+         std::ranges::count_if(state.launches, is_there) < overflow.max;
+}
+
+}  // namespace
 
 EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& launch) {
   const DesiredResource* desired = cluster.find_desired(launch.resource);
-  const auto is_other = [&](const Overflow& one) { return one.cloud != launch.cloud; };
+  const auto is_alternative = [&](const Overflow& one) {
+    return can_move_to(cluster.cloud, launch, one);
+  };
   if (cluster.maintenance || !desired ||
       !find_by(desired->instances, &Instance::name, launch.instance) ||
       cluster.ensure_of(*desired, launch.instance) != Ensure::running ||
-      std::ranges::none_of(desired->resource->role(launch.role).overflow, is_other)) {
+      std::ranges::none_of(desired->resource->role(launch.role).overflow, is_alternative)) {
     return EscapeStep::none;
   }
   if (!launch.is_ending()) return launch.endpoint.empty() ? EscapeStep::give_up : EscapeStep::none;
