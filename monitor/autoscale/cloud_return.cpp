@@ -30,7 +30,7 @@ struct Borrowed {
   const Observed* vm;
   Duration return_after;  // Zero if it must stay.
 
-  [[nodiscard]] CapacitySince::key_type role() const { return {launch->resource, launch->role}; }
+  [[nodiscard]] ReturnMemory::Role role() const { return {launch->resource, launch->role}; }
   [[nodiscard]] bool is_idle() const { return role_of(*vm, launch->role).load == 0; }
   [[nodiscard]] DrainProgress drain(Time now) const {
     if (vm->presence != Presence::present || !vm->takes_commands()) return DrainProgress::busy;
@@ -86,11 +86,17 @@ class ReturnReviewer {
   explicit ReturnReviewer(const ClusterState& cluster)
       : cluster_(cluster), index_(cluster), unsettled_(why_unsettled(cluster)) {}
 
-  ReturnReview review(CapacitySince& since) {
+  ReturnReview review(ReturnMemory& memory) {
     ReturnReview made;
-    CapacitySince before = std::exchange(since, {});
+    auto before = std::exchange(memory.capacity_since, {});
+    std::erase_if(memory.overdue, [&](const auto& name) { return !find_launch(cluster_, name); });
     for (const auto& [name, may_stop] : cluster_.cloud.returning) {
       const auto one = find_borrowed(cluster_, name);
+      if (one && one->drain(cluster_.now) == DrainProgress::overdue) {
+        memory.overdue.insert(name);
+      } else if (one && resumes_for_update(*one)) {
+        continue;
+      }
       const std::string why = one ? why_canceled(*one) : "it is no longer to run";
       if (!why.empty()) {
         made.canceled[name] = why;
@@ -103,25 +109,32 @@ class ReturnReviewer {
     if (!unsettled_.empty()) return made;
     for (const auto& [role, candidates] : candidates_by_role()) {
       if (!capacity_obstacle(candidates.front()).empty()) continue;
-      const Time from = since[role] = value_or(before, role, cluster_.now);
+      const Time from = memory.capacity_since[role] = value_or(before, role, cluster_.now);
       if (made.begin) continue;
       const auto next = std::ranges::find_if(candidates, [&](const Borrowed& one) {
         const Duration age =
             std::chrono::seconds(seconds_used(*one.launch, cluster_.cloud.wall_seconds));
+        if (memory.overdue.contains(one.instance->name) &&
+            role_of(*one.vm, one.launch->role).load > 0)
+          return false;
         return std::min(cluster_.now - from, age) >= one.return_after;
       });
-      if (next == candidates.end() || !has_turn(*next)) continue;
-      if (next == candidates.begin() || capacity_obstacle(*next).empty())
+      if (next == candidates.end()) continue;
+      std::string why = why_not_its_turn(*next);
+      if (why.empty() && next != candidates.begin()) why = capacity_obstacle(*next);
+      if (why.empty()) {
         made.begin = next->instance->name;
+      } else {
+        made.delayed[next->instance->name] = why;
+      }
     }
     return made;
   }
 
  private:
   // Idle instances come first, and then those in the least preferred cloud.
-  [[nodiscard]] std::map<CapacitySince::key_type, std::vector<Borrowed>> candidates_by_role()
-      const {
-    std::map<CapacitySince::key_type, std::vector<Borrowed>> by_role;
+  [[nodiscard]] std::map<ReturnMemory::Role, std::vector<Borrowed>> candidates_by_role() const {
+    std::map<ReturnMemory::Role, std::vector<Borrowed>> by_role;
     for (const auto& [name, launch] : cluster_.cloud.launches) {
       const auto one = find_borrowed(cluster_, name);
       if (one && one->return_after != Duration::zero() && !launch.interrupted &&
@@ -154,8 +167,7 @@ class ReturnReviewer {
            reconciler::describe_network_fault(cluster_, index_, instance, *vm).empty();
   }
 
-  [[nodiscard]] bool would_cause_outage(const Borrowed& one) const {
-    if (is_worker(one)) return false;
+  [[nodiscard]] bool is_last_healthy(const Borrowed& one) const {
     for (std::size_t which = 0; which < one.desired->instances.size(); ++which) {
       const Instance& other = one.desired->instances[which];
       if (&other == one.instance || position_in(other, one.launch->role) == 0) continue;
@@ -168,26 +180,61 @@ class ReturnReviewer {
 
   // Instances return one at a time, so that a role which cannot run on the hosts loses only one.
   // An idle worker need not wait for the jobs of another, which can take a day.
-  [[nodiscard]] bool has_turn(const Borrowed& one) const {
+  [[nodiscard]] std::string why_not_its_turn(const Borrowed& one) const {
+    if (is_being_updated(one)) return "its resource is being updated";
     const DesiredResource& desired = *one.desired;
+    const bool is_idle_worker = is_worker(one) && one.is_idle();
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& other = desired.instances[which];
-      if (cluster_.ensure_of(desired, other.name) != Ensure::running) continue;
+      if (position_in(other, one.launch->role) == 0 ||
+          cluster_.ensure_of(desired, other.name) != Ensure::running)
+        continue;
       const Copies copies = index_.copies(one.resource, which);
       const Observed* vm = copies.right();
-      if (vm && !restart_reason(cluster_, desired, other, *vm).empty()) return false;
-      if (position_in(other, one.launch->role) == 0) continue;
-      if (!vm) return false;
-      const RoleObserved& seen = role_of(*vm, one.launch->role);
       if (cluster_.cloud.returning.contains(other.name)) {
-        if (!is_worker(one) || !one.is_idle() || seen.draining != Draining::asked) return false;
-      } else if (!is_healthy(one, other, vm) ||
-                 cluster_.now < std::max(vm->since, seen.passing_since) + healthy_before_return ||
-                 reconciler::find_pending_joiner(index_, desired, one.resource, which, *vm)) {
-        return false;
+        if (is_idle_worker && vm && role_of(*vm, one.launch->role).draining == Draining::asked)
+          continue;
+        return other.name.value + " returns first";
+      }
+      if (is_idle_worker && copies.launch && !copies.launch->is_ending()) continue;
+      if (!is_healthy(one, other, vm) ||
+          cluster_.now < std::max(vm->since, role_of(*vm, one.launch->role).passing_since) +
+                             healthy_before_return ||
+          reconciler::find_pending_joiner(index_, desired, one.resource, which, *vm)) {
+        return other.name.value + " is not healthy";
       }
     }
-    return !would_cause_outage(one);
+    return !is_idle_worker && is_last_healthy(one) ? "no other instance of its role can do its work"
+                                                   : "";
+  }
+
+  // True when the predicate holds for an instance of the same resource and its VM.
+  [[nodiscard]] bool any_vm(const Borrowed& one, const auto& predicate) const {
+    for (std::size_t which = 0; which < one.desired->instances.size(); ++which) {
+      const Observed* vm = index_.copies(one.resource, which).right();
+      if (vm && predicate(one.desired->instances[which], *vm)) return true;
+    }
+    return false;
+  }
+
+  [[nodiscard]] bool is_being_updated(const Borrowed& one) const {
+    return any_vm(one, [&](const Instance& instance, const Observed& vm) {
+      return !restart_reason(cluster_, *one.desired, instance, vm).empty();
+    });
+  }
+
+  // True while the planner starts the roles of an outdated instance again. The rolling update would
+  // otherwise continue the return's drain, out of turn and with what is left of its deadline. A
+  // failing role may keep them from starting, and may need that update.
+  [[nodiscard]] bool resumes_for_update(const Borrowed& one) const {
+    const auto fails = [](const Instance&, const Observed& vm) {
+      return std::ranges::any_of(vm.roles, [](const auto& role) {
+        return role.second.health == Health::failing || role.second.start.count > 0;
+      });
+    };
+    return is_taken_down(*one.vm) && one.desired->type->role(one.launch->role)->start &&
+           !any_vm(one, fails) &&
+           !restart_reason(cluster_, *one.desired, *one.instance, *one.vm).empty();
   }
 
   std::string why_canceled(const Borrowed& one) {
@@ -195,7 +242,8 @@ class ReturnReviewer {
     if (!unsettled_.empty()) return unsettled_;
     if (one.drain(cluster_.now) == DrainProgress::overdue)
       return "it still has work at its drain deadline";
-    if (would_cause_outage(one)) return "no other instance of its role is healthy";
+    if (is_being_updated(one)) return "its resource is being updated";
+    if (!is_worker(one) && is_last_healthy(one)) return "no other instance of its role is healthy";
     return capacity_obstacle(one);
   }
 
@@ -227,8 +275,8 @@ class ReturnReviewer {
 
 }  // namespace
 
-ReturnReview review_returns(const ClusterState& cluster, CapacitySince& since) {
-  return ReturnReviewer(cluster).review(since);
+ReturnReview review_returns(const ClusterState& cluster, ReturnMemory& memory) {
+  return ReturnReviewer(cluster).review(memory);
 }
 
 bool awaits_return_review(const ClusterState& cluster) {

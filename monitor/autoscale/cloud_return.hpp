@@ -11,19 +11,26 @@
 
 namespace cierzo {
 
-// Since when the hosts have had the capacity for the next instance of each role, without a break.
-using CapacitySince = std::map<std::pair<ResourceName, RoleName>, Time>;
+// What one leader remembers from one review to the next.
+struct ReturnMemory {
+  using Role = std::pair<ResourceName, RoleName>;
+  // Since when the hosts have had the capacity for the next instance of a role, without a break.
+  std::map<Role, Time> capacity_since;
+  // These have missed a drain deadline, and are not drained again while they report a load.
+  std::set<InstanceName> overdue;
+};
 
 struct ReturnReview {
-  std::optional<InstanceName> begin;  // It is to be added to CloudState::returning.
+  std::optional<InstanceName> begin;            // It is to be added to CloudState::returning.
+  std::map<InstanceName, std::string> delayed;  // Why the next instance of a role cannot begin.
   // These are instances of CloudState::returning.
   std::map<InstanceName, std::string> canceled;  // With the reason.
   std::set<InstanceName> may_stop;               // They are drained, and can still return.
 };
 
-// Checks the returns in progress, looks for the next one, and updates `since`. It simulates host
+// Checks the returns in progress, looks for the next one, and updates `memory`. It simulates host
 // losses once for each return and for each role with a candidate, as resize_role() does.
-[[nodiscard]] ReturnReview review_returns(const ClusterState& cluster, CapacitySince& since);
+[[nodiscard]] ReturnReview review_returns(const ClusterState& cluster, ReturnMemory& memory);
 
 // True when a returning instance has finished its drain, and waits for a review. This is cheap.
 [[nodiscard]] bool awaits_return_review(const ClusterState& cluster);

@@ -7,7 +7,7 @@ import pytest
 from harness import samples
 from harness.cluster import Cluster
 
-NODE = "queue-compute-1"
+NODE = "queue-compute-2"
 FILLER = """\
 generic:
   filler:
@@ -23,7 +23,7 @@ sge:
     pool: [node3]
     head: {ip: 10.77.3.10, image: sge.qcow2, disk: local}
     compute:
-      ip: 10.77.3.11
+      ips: 10.77.3.11-10.77.3.12
       image: sge.qcow2
       overflow: {cloud: aws, max: 1, image: ami-sge, types: [t3.micro], spot: true, return_after: 5s}
 """
@@ -32,8 +32,8 @@ JOB = "echo $$ >/tmp/job.pid; until [ -e /tmp/finish ]; do sleep 1; done"
 
 @pytest.fixture(scope="module", name="cluster")
 def small_hosts():
-    """Three hosts with the memory for two VMs each."""
-    with Cluster(memory="512 MiB") as created:
+    """Three hosts with the memory for three VMs each."""
+    with Cluster(memory="640 MiB") as created:
         yield created
 
 
@@ -51,7 +51,7 @@ def start_job(cluster):
     """Submits a job that runs until /tmp/finish exists, and waits for its start."""
     client = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/lib/gridengine:$PATH"
     shell(cluster, "queue-head-1", f"printf '#!/bin/sh\\n{JOB}\\n' >/tmp/job; chmod 755 /tmp/job; "
-          f"su worker -c 'cd /tmp; {client}; qsub -o /dev/null -j y /tmp/job'")
+          f"su worker -c 'cd /tmp; {client}; qsub -q batch@{NODE} -o /dev/null -j y /tmp/job'")
     cluster.wait_until(lambda: job_runs(cluster), 120, "the job runs", poll=1)
 
 

@@ -17,6 +17,8 @@ constexpr Duration return_review_every = std::chrono::seconds(10);
 constexpr Duration return_confirmed_for = std::chrono::seconds(1);
 // A new leader cancels no return until the hosts and the gateway have had the time to report.
 constexpr Duration return_takeover_time = std::chrono::seconds(30);
+// A shorter delay is the usual wait for the previous instance.
+constexpr Duration return_delay_reported = std::chrono::minutes(5);
 
 class CloudReturnController final : public Controller {
  public:
@@ -38,7 +40,7 @@ class CloudReturnController final : public Controller {
 
   void after_plan(const ClusterState& cluster, const Plan& /*plan*/) override {
     has_launches_ = !cluster.cloud.launches.empty();
-    if (!has_launches_) since_.clear();
+    if (!has_launches_) memory_ = {};
     is_urgent_ = awaits_return_review(cluster) || find_ended(cluster) != nullptr;
   }
 
@@ -52,7 +54,8 @@ class CloudReturnController final : public Controller {
     reviewed_at_ = context_.now();
     const ClusterState cluster = leader_.cluster();
     if (const InstanceName* ended = find_ended(cluster)) return finish(cluster, *ended);
-    ReturnReview review = review_returns(cluster, since_);
+    ReturnReview review = review_returns(cluster, memory_);
+    report_delays(review.delayed);
     may_stop_ = std::move(review.may_stop);
     if (!may_stop_.empty()) leader_.converge_soon();
     if (!review.canceled.empty()) {
@@ -67,6 +70,18 @@ class CloudReturnController final : public Controller {
   }
 
  private:
+  void report_delays(const std::map<InstanceName, std::string>& delayed) {
+    std::erase_if(report_at_, [&](const auto& entry) { return !delayed.contains(entry.first); });
+    for (const auto& [name, why] : delayed) {
+      Time& at = report_at_.try_emplace(name, context_.now() + return_delay_reported).first->second;
+      if (context_.now() < at) continue;
+      at = Time::max();
+      context_.events.add(
+          "cloud", name.value,
+          name.value + " stays in its cloud although the hosts have free capacity: " + why);
+    }
+  }
+
   // Returns a returning instance that has left its cloud, or null.
   [[nodiscard]] const InstanceName* find_ended(const ClusterState& cluster) const {
     for (const auto& [name, token] : tokens_) {
@@ -99,7 +114,8 @@ class CloudReturnController final : public Controller {
   const Time began_;
   std::map<InstanceName, std::string> tokens_;  // The committed returns.
   std::set<InstanceName> may_stop_;
-  CapacitySince since_;
+  ReturnMemory memory_;
+  std::map<InstanceName, Time> report_at_;  // For the delayed returns; Time::max() once reported.
   Time reviewed_at_{};
   bool has_launches_ = false, is_urgent_ = false;
 };

@@ -28,6 +28,8 @@ Decision leave_before_interruption(Context& ctx, const Subject& s) {
 Decision leave_for_hosts(Context& ctx, const Subject& s) {
   const bool* may_stop = find_value(ctx.cluster.cloud.returning, s.name);
   if (!s.copies.launch || !may_stop) return Decision::pass();
+  // An outdated instance serves again, and then gets its turn in the rolling update.
+  if (!restart_reason(ctx.cluster, s.desired, s.instance, *s.vm).empty()) return Decision::pass();
   const std::string why = "returning to the hosts";
   if (const Decision decision = drain_roles(ctx, s.desired, s.instance, *s.vm, why))
     return decision;

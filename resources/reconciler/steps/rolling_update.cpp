@@ -15,6 +15,7 @@ namespace {
 constexpr const char* rollback_advice = ". If it does not recover, run: agentctl rollback ";
 
 std::string update_reason(const Context& ctx, const Subject& s) {
+  if (ctx.cluster.cloud.returning.contains(s.name)) return {};  // Its return is canceled first.
   return restart_reason(ctx.cluster, s.desired, s.instance, *s.vm);
 }
 
