@@ -6,7 +6,7 @@
 #include "monitor/autoscale/reading.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/common/lookup.hpp"
-#include "resources/desired/expand.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/cloud/leaving.hpp"
