@@ -16,7 +16,7 @@ struct Login {
   Cloud cloud;  // It is not used for other settings or credentials.
   std::string token, project;
   std::map<std::string, std::string> urls;  // By service type, with the version of the API.
-  Instant renew_at;
+  Instant renew_at, expires_at;
 };
 
 // Any thread. Tests replace the functions.

@@ -16,6 +16,7 @@
 namespace cierzo::openstack {
 namespace {
 
+constexpr Duration renewal_limit = std::chrono::seconds(5), renewal_pause = std::chrono::minutes(1);
 constexpr int pages_max = 100;
 constexpr std::size_t listed_max = 10'000;
 constexpr std::ptrdiff_t json_values_max = 1'000'000;
@@ -200,7 +201,8 @@ Login Session::authenticate() {
              value_or(response.headers, "x-subject-token"),
              text_of(member(token, "project"), "id"),
              {},
-             asked + token_lifetime(token) / 2};
+             asked + token_lifetime(token) / 2,
+             asked + token_lifetime(token)};
   // Keystone's own words are left out, since they can quote the request in any encoding. An unknown
   // application credential has the status 404.
   if (response.status == 401 || response.status == 403 ||
@@ -227,14 +229,23 @@ const Login& Session::login() {
   if (login_) return *login_;
   std::unique_lock lock(connector_.mutex);
   std::erase_if(connector_.logins,
-                [this](const auto& entry) { return entry.second.renew_at <= connector_.now(); });
+                [this](const auto& entry) { return entry.second.expires_at <= connector_.now(); });
   if (const Login* known = find_value(connector_.logins, cloud_.name);
       known && known->cloud == cloud_) {
     secrets_.push_back(known->token);
-    return login_.emplace(*known);
+    login_ = *known;
+    if (connector_.now() < known->renew_at) return *login_;
   }
   lock.unlock();
-  login_ = authenticate();
+  const Instant deadline = deadline_;
+  if (login_) deadline_ = std::min(deadline, connector_.now() + renewal_limit);
+  try {
+    login_ = authenticate();
+  } catch (const Failure&) {
+    if (!login_) throw;
+    login_->renew_at = connector_.now() + renewal_pause;
+  }
+  deadline_ = deadline;
   lock.lock();
   connector_.logins[cloud_.name] = *login_;
   return *login_;

@@ -39,7 +39,8 @@ class Session {
   Session(Connector& connector, const Cloud& cloud);
 
   void set_time_limit(Duration limit) { deadline_ = connector_.now() + limit; }
-  // Returns the cloud's login. It authenticates if half of the token's lifetime has passed.
+  // Returns the cloud's login. It authenticates if half of the token's lifetime has passed, and
+  // keeps the old token while that fails.
   const Login& login();
   // Makes the next request authenticate again.
   void forget_login();

@@ -85,6 +85,16 @@ TEST_F(OpenStackDriver, ATokenIsRenewedAtHalfItsLifetimeAndForNewCredentials) {
   EXPECT_EQ(sent[log_in], 3);
 }
 
+TEST_F(OpenStackDriver, ATokenThatCannotBeRenewedIsUsedUntilItExpires) {
+  EXPECT_TRUE(list().ok());
+  responses[log_in] = {503};
+  now += 599s;
+  EXPECT_TRUE(list().ok() && list().ok());
+  EXPECT_EQ(sent[log_in], 2);
+  now += 1s;
+  EXPECT_EQ(list().error, CloudError::refused);
+}
+
 TEST_F(OpenStackDriver, ARequestThatMayHaveCreatedAServerIsNotRepeatedAndKeepsItsPort) {
   for (const Response& response :
        {Response{}, json("", 504), json("", 408), json("", 302), json("<html>", 202),
