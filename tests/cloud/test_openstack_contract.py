@@ -237,6 +237,16 @@ def test_servers_that_failed_or_were_powered_off_have_halted(nova):
     assert nova.leftovers() == []
 
 
+def test_a_server_is_deleted_during_its_build_but_not_without_its_tag(nova):
+    nova.call("terminate", nova.launch())
+    kept = nova.launch()
+    nova.wait_for("running")
+    nova.cloud.call("compute", "DELETE", f"/servers/{kept}/tags")
+    nova.call("terminate", kept)
+    assert [(one["id"], one["OS-EXT-STS:task_state"]) for one in nova.cloud.servers()] == [(kept, None)]
+    assert all(one["in_use"] == (one["token"] == nova.token) for one in nova.listed("attachments"))
+
+
 def test_a_token_is_reused_until_it_is_rejected(nova):
     def logins():
         return sum(one.service == "identity" for one in nova.cloud.calls)

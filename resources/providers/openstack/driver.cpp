@@ -238,7 +238,12 @@ CloudReply Driver::list(const Cloud& cloud, const std::string& owner) {
 
 CloudReply Driver::terminate(const Cloud& cloud, const std::string& id) {
   Session session(connector_, cloud);
-  return delete_object(session, nova, "/servers/" + id);
+  return reply_of([&] {
+    // An administrator may have removed the tag in order to keep the server.
+    const auto shown = session.request_if_found(nova, "GET", "/servers/" + id);
+    const bool is_tagged = shown && !tag_of(member(*shown, "server"), owner_tag).empty();
+    return is_tagged ? delete_object(session, nova, "/servers/" + id) : CloudReply{};
+  });
 }
 
 CloudReply Driver::release(const Cloud& cloud, const CloudAttachment& attachment) {

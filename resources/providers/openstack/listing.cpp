@@ -12,15 +12,6 @@ std::string after_prefix(const std::string& text, const std::string& prefix) {
   return text.starts_with(prefix) ? text.substr(prefix.size()) : "";
 }
 
-std::string tag_of(const Json& server, const char* key) {
-  for (const Json& tag : items(server, "tags")) {
-    if (!tag.is_string()) continue;
-    if (auto value = after_prefix(tag.get<std::string>(), mark(key, "")); !value.empty())
-      return value;
-  }
-  return {};
-}
-
 CloudInstance::State state_of(const std::string& status) {
   using State = CloudInstance::State;
   static const std::map<std::string, State> states = {{"ACTIVE", State::running},
@@ -160,6 +151,15 @@ class Listing {
 };
 
 }  // namespace
+
+std::string tag_of(const Json& server, const char* key) {
+  for (const Json& tag : items(server, "tags")) {
+    if (!tag.is_string()) continue;
+    if (auto value = after_prefix(tag.get<std::string>(), mark(key, "")); !value.empty())
+      return value;
+  }
+  return {};
+}
 
 CloudReply list_owned(Session& session, const Cloud& cloud, const std::string& owner) {
   return Listing(session, owner).read(!cloud_setting(cloud.settings, floating_network).empty());

@@ -13,6 +13,9 @@ inline constexpr const char* port_name_prefix = "cierzo-";  // The launch's toke
   return key + "=" + value;
 }
 
+// Returns the value of a server's tag, or an empty string.
+[[nodiscard]] std::string tag_of(const Json& server, const char* key);
+
 // Implements CloudDriver::list(), but throws Failure.
 [[nodiscard]] CloudReply list_owned(Session& session, const Cloud& cloud, const std::string& owner);
 
