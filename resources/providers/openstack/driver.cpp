@@ -142,6 +142,7 @@ Json prepare_server(Session& session, const LaunchRequest& request,
   const std::string owner = mark(owner_tag, value_or(request.tags, owner_tag));
   Json server = {{"name", value_or(request.tags, "Name")},
                  {"tags", Json::array({owner, mark(launch_tag, request.token)})}};
+  server["config_drive"] = true;  // A provider network may have no metadata service.
   server["imageRef"] = id_of(find_image(session, request.image));
   server["flavorRef"] = text_of(find_flavor(session, request.type), "id");
   if (!request.user_data.empty()) server["user_data"] = encode_base64(request.user_data);
