@@ -276,6 +276,8 @@ Failure Session::read_failure(const std::string& subject,
             status};
   if (type.starts_with("IpAddressGenerationFailure") || type == "ExternalIpAddressExhausted")
     return {CloudError::no_capacity, text, status};
+  if (message.starts_with("Only volume-backed"))
+    return {CloudError::refused, text + ". Give overflow.types a flavor with a root disk", status};
   const bool is_denied = status == 401 || status == 403;
   return {CloudError::refused,
           text + (is_denied ? ". Check that the credentials have the role `member` in the project"
