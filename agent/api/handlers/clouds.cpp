@@ -99,8 +99,11 @@ std::vector<std::string> find_change_errors(const ClusterState& cluster, const C
   const auto stored = cluster.cloud.clouds.find(cloud.name);
   const bool has_instances = std::ranges::any_of(
       cluster.cloud.launches, [&](const auto& entry) { return entry.second.cloud == cloud.name; });
-  if (has_instances && stored != cluster.cloud.clouds.end() &&
-      (stored->second.location != cloud.location || stored->second.provider != cloud.provider)) {
+  if (!has_instances || stored == cluster.cloud.clouds.end()) return errors;
+  // An omitted location must be named once the cloud has a second one.
+  if (stored->second.provider != cloud.provider) {
+    errors.push_back("the cloud has instances, so its provider cannot change; use another name");
+  } else if (!stored->second.location.empty() && stored->second.location != cloud.location) {
     errors.push_back("the cloud has instances in " + stored->second.location + ", so its " +
                      location_noun + " cannot change; add the other " + location_noun +
                      " under another name");

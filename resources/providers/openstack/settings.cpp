@@ -159,7 +159,6 @@ std::optional<AccountError> read_account(const AccountSource& source, Cloud& clo
 
 void complete(Cloud& cloud) {
   cloud.location = cloud_setting(cloud.settings, region);
-  if (cloud.location.empty()) cloud.location = "the default region";
   cloud.placements = cloud.settings[networks];
   std::string chosen = cloud_setting(cloud.settings, interface);
   if (chosen.ends_with("URL")) chosen.resize(chosen.size() - 3);  // Such as "publicURL".
