@@ -12,6 +12,8 @@ using manifests::YamlNode;
 using Account = std::map<std::string, std::string>;  // By the keys of clouds.yaml.
 
 constexpr std::size_t ca_bytes_max = 32 * 1024, credential_bytes_max = 4096;
+// Every host has its own, so it is not stored.
+constexpr const char* system_ca_file = "/etc/ssl/certs/ca-certificates.crt";
 
 // Returns the variable that stands for a key, such as OS_AUTH_URL for auth_url.
 std::string variable_for(const AccountSource& source, std::string key) {
@@ -21,11 +23,20 @@ std::string variable_for(const AccountSource& source, std::string key) {
   return source.variable("OS_" + key);
 }
 
-// Returns the first file of that name in the standard directories, or an empty string.
-std::string find_file(const AccountSource& source, const std::string& name) {
-  for (const std::string& path :
-       {name, source.variable("HOME") + "/.config/openstack/" + name, "/etc/openstack/" + name}) {
-    if (source.exists(path)) return path;
+std::string identity_url(std::string url) {
+  for (const std::string_view suffix : {"/", "/v3", "/v2.0"}) {
+    if (url.ends_with(suffix)) url.resize(url.size() - suffix.size());
+  }
+  return url + "/v3";
+}
+
+// Returns the YAML file of that name in `first` or a standard directory, or an empty string.
+std::string find_file(const AccountSource& source, const std::string& first, const char* name) {
+  for (const std::string& directory :
+       {first, source.variable("HOME") + "/.config/openstack/", std::string("/etc/openstack/")}) {
+    for (const char* extension : {".yaml", ".yml"}) {
+      if (std::string path = directory + name + extension; source.exists(path)) return path;
+    }
   }
   return {};
 }
@@ -56,7 +67,7 @@ std::optional<AccountError> read_entries(const AccountSource& source, const std:
 std::optional<AccountError> read_files(const AccountSource& source, std::string entry,
                                        const std::string& cloud, Account& account) {
   std::string file = source.file.empty() ? source.variable("OS_CLIENT_CONFIG_FILE") : source.file;
-  if (file.empty()) file = find_file(source, "clouds.yaml");
+  if (file.empty()) file = find_file(source, "", "clouds");
   if (file.empty()) {
     return AccountError{"credentials are required, and no clouds.yaml was found",
                         "use --credentials FILE, or set the OS_* variables of an openrc file"};
@@ -70,13 +81,20 @@ std::optional<AccountError> read_files(const AccountSource& source, std::string 
                             manifests::join(accounts, ", ", [](auto& one) { return one.first; })};
   }
   const std::string directory = file.substr(0, file.rfind('/') + 1);
-  if (file != "-" && source.exists(directory + "secure.yaml")) {
-    if (auto error = read_entries(source, directory + "secure.yaml", accounts)) return error;
+  // A secret of another cloud must not be sent to this one. Entries of different files often have
+  // the same name, so a file from --credentials gets only the secure.yaml beside it.
+  std::string secure = source.variable("OS_CLIENT_SECURE_FILE");
+  if (!source.file.empty()) secure = file == "-" ? "" : directory + "secure.yaml";
+  if (source.file.empty() && secure.empty()) secure = find_file(source, directory, "secure");
+  if (source.exists(secure)) {
+    if (auto error = read_entries(source, secure, accounts)) return error;
   }
   account = accounts[entry];
-  // The file that the dashboard offers lacks these.
-  for (const char* key : {"password", "cacert"}) {
-    if (account[key].empty()) account[key] = variable_for(source, key);
+  const std::string sourced = source.variable("OS_AUTH_URL");
+  const bool is_same_cloud =
+      sourced.empty() || identity_url(sourced) == identity_url(account["auth_url"]);
+  for (const char* key : {"password", "cacert", "region_name"}) {
+    if (is_same_cloud && account[key].empty()) account[key] = variable_for(source, key);
   }
   std::string& ca = account["cacert"];
   if (ca.starts_with("~/")) ca = source.variable("HOME") + ca.substr(1);
@@ -130,6 +148,12 @@ std::optional<AccountError> read_account(const AccountSource& source, Cloud& clo
     return AccountError{"the auth_type '" + type + "' is not supported",
                         "create an application credential, and use that"};
   }
+  for (const std::string key : {"cert", "compute_endpoint_override", "network_endpoint_override",
+                                "image_endpoint_override"}) {
+    if (!get(key).empty())
+      return AccountError{"the setting '" + key + "' is not supported",
+                          "remove it if the cloud works without it"};
+  }
   auto& credentials = cloud.credentials;
   for (const std::string& key : provider().credentials) credentials[key] = get(key);
   for (const std::string suffix : {"_id", "_name"}) {
@@ -137,16 +161,19 @@ std::optional<AccountError> read_account(const AccountSource& source, Cloud& clo
     fill(credentials["user_domain" + suffix], "domain" + suffix);
     fill(credentials["project_domain" + suffix], "domain" + suffix);
   }
+  if (credentials["user_domain_name"].empty())
+    fill(credentials["user_domain_id"], "default_domain");
   // Only the secret that is used gets stored.
   if (wants_password) credentials["application_credential_secret"].clear();
   if (!credentials["application_credential_secret"].empty()) credentials["password"].clear();
-  if (const std::string path = get("cacert"); !path.empty()) {
+  if (const std::string path = get("cacert"); !path.empty() && path != system_ca_file) {
     credentials[ca_certificates] = source.read(path);
     // The API carries only UTF-8, and PEM needs only ASCII.
     std::erase_if(credentials[ca_certificates], [](char c) { return (c & 0x80) != 0; });
   }
   fill(cloud.endpoint, "auth_url");
-  for (const auto& [setting, key] : {std::pair{region, "region_name"}, {interface, "interface"}}) {
+  for (const auto& [setting, key] :
+       {std::pair{region, "region_name"}, {interface, "interface"}, {interface, "endpoint_type"}}) {
     if (cloud_setting(cloud.settings, setting).empty()) cloud.settings[setting] = {get(key)};
   }
   const std::string error =
@@ -163,8 +190,7 @@ void complete(Cloud& cloud) {
   std::string chosen = cloud_setting(cloud.settings, interface);
   if (chosen.ends_with("URL")) chosen.resize(chosen.size() - 3);  // Such as "publicURL".
   cloud.settings[interface] = {chosen.empty() ? "public" : chosen};
-  while (cloud.endpoint.ends_with('/')) cloud.endpoint.pop_back();
-  if (!cloud.endpoint.ends_with("/v3")) cloud.endpoint += "/v3";
+  cloud.endpoint = identity_url(cloud.endpoint);
 }
 
 CloudProvider::Setting optional_setting(CloudProvider::Setting setting) {

@@ -228,6 +228,7 @@ TEST_F(OpenStackAccount, ASelectedEntryIsNotMixedWithAnOpenrcFile) {
                {"OS_TENANT_NAME", "t"}};
   EXPECT_EQ(read(), "");
   EXPECT_EQ(cloud.endpoint, "https://rc");
+  EXPECT_TRUE(read("", "uni").starts_with("the credentials lack password"));
   variables["OS_CLOUD"] = "other";
   EXPECT_EQ(read(), "");
   EXPECT_EQ(cloud.endpoint, "https://other");
