@@ -226,8 +226,16 @@ void remove_cloud(const Call& call, Leader& leader) {
     return call.answer(refused("cloud " + name + " is used by " + manifests::join(users, ", "), {},
                                "remove `overflow` from their manifests, or delete them"));
   }
+  ApplyAnswer removed = accepted_answer(name, ChangeKind::removed);
+  // It is not refused, because the account may be closed for good.
+  if (cluster.cloud.cloud_errors.contains(name) && cluster.cloud.identity) {
+    removed.add_warnings("cloud " + name +
+                         " cannot be listed, so failed launches may have left something there. "
+                         "Delete whatever has the tag " +
+                         owner_tag + "=" + cluster.cloud.identity->owner);
+  }
   store_changes(call, {{cloud_key(name), std::nullopt}, {cloud_usage_key(name), std::nullopt}},
-                to_json(accepted_answer(name, ChangeKind::removed)));
+                to_json(removed));
 }
 
 }  // namespace cierzo::api

@@ -149,6 +149,7 @@ int run_cloud_list(Context& context) {
 int run_cloud_remove(Context& context, const CloudOptions& options) {
   const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
       context, "DELETE", "/v1/clouds/" + encode_path_segment(options.name)));
+  print_warnings(context, answer.warnings());
   return print_answer(context, answer,
                       changes_nothing(answer.changes()) ? "there is no cloud " + options.name + "\n"
                                                         : "cloud " + options.name + ": removed\n");
