@@ -13,6 +13,7 @@
 #include "resources/cloud/lifecycle.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/common/text.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/providers/clouds/providers.hpp"
 
@@ -30,6 +31,11 @@ constexpr std::ptrdiff_t requests_max = 16;  // For each cloud.
 // An instance moves on to its role's next cloud when the calls for its launch have failed for this
 // long.
 constexpr Duration failing_cloud_timeout = 30s;
+// Nova accepts the deletion of a server whose hypervisor hangs, so no call reports that failure.
+constexpr Duration usual_deletion_time = 60s;
+// Deletions of the sweep that hang or have no effect must leave threads for the launches.
+constexpr Duration sweep_pause = 5s;
+constexpr std::size_t sweep_calls_max = 4;
 
 class CloudController final : public Controller {
  public:
@@ -66,6 +72,15 @@ class CloudController final : public Controller {
     }
     for (const auto& [name, poll] : polls_) {
       if (!poll.error.empty()) state.cloud_errors[name] = poll.error;
+      for (const auto& [token, since] : poll.ending_since) {
+        if (poll.last < since + usual_deletion_time) continue;
+        if (const CloudLaunch* launch = find_by_token(token)) {
+          state.launch_errors.emplace(launch->instance,
+                                      "the cloud has not completed the deletion in " +
+                                          format_duration(usual_deletion_time) +
+                                          ". Check the events, and ask the cloud's operator");
+        }
+      }
     }
     state.wall_seconds = host_.wall_seconds();
     derive_cloud_vms(cluster);
@@ -111,7 +126,8 @@ class CloudController final : public Controller {
     Time pause_until{};  // The cloud has throttled a call, so all calls wait.
     int errors = 0, throttled = 0;
     std::string error;
-    std::set<std::string> swept;  // The actions of the last sweep.
+    std::map<std::string, Time> swept;  // When each action of the last sweep may be repeated.
+    std::map<std::string, Time> ending_since;  // By token, for launches that are sent at most once.
   };
 
   [[nodiscard]] Duration pause_after(int errors) const {
@@ -402,12 +418,16 @@ class CloudController final : public Controller {
           "cloud " + name + (reply.ok() ? " is reachable again" : ": " + reply.text));
     }
     if (std::exchange(poll.error, reply.text) != reply.text) leader_.converge_soon();
+    const std::map<std::string, Time> were_ending = std::exchange(poll.ending_since, {});
     for (const auto& [instance, launch] : stored_.launches) {
       if (launch.cloud != name) continue;
       LaunchProgress& progress = progress_of(launch, cloud->second);
       if (reply.ok()) {
         take(launch, take_listing(launch, reply, progress, began, host_.wall_seconds()));
         take(launch, end_if_stuck(launch, cloud->second, host_.wall_seconds()));
+        if (launch.phase == LaunchPhase::terminating && progress.mode == LaunchMode::at_most_once)
+          poll.ending_since[launch.request.token] =
+              value_or(were_ending, launch.request.token, began);
       } else {
         progress.unlisted_since.reset();
       }
@@ -419,15 +439,19 @@ class CloudController final : public Controller {
   // that an earlier call can have launched.
   void sweep(const Cloud& cloud, const CloudReply& listing, Poll& poll) {
     const std::string& owner = stored_.identity->owner;
-    const std::set<std::string> before = std::exchange(poll.swept, {});
+    const std::map<std::string, Time> before = std::exchange(poll.swept, {});
     // `action` is a verb with its object. An empty reason gives no event.
     const auto remove = [&](const std::string& action, const std::string& reason, auto work) {
-      poll.swept.insert(action);
+      Time& due = poll.swept[action] = value_or(before, action);
+      if (context_.now() < due) return;
+      due = Time::max();
+      const std::string strand = "sweep " + std::to_string(poll.swept.size() % sweep_calls_max);
       const bool is_new = !before.contains(action);
       if (is_new && !reason.empty())
         context_.events.add("cloud", cloud.name,
                             action + " in cloud " + cloud.name + ": " + reason);
-      call(cloud, action, work, [this, name = cloud.name, action, is_new](const CloudReply& reply) {
+      call(cloud, strand, work, [this, name = cloud.name, action, is_new](const CloudReply& reply) {
+        polls_[name].swept[action] = context_.now() + sweep_pause;
         if (reply.ok() || !is_new) return;
         context_.events.add("cloud", name, "failed to " + action + ": " + reply.text);
       });
