@@ -56,7 +56,7 @@ cierzo_library(cloud_http providers/http DEPENDS common LINKS PkgConfig::CURL)
 # agentctl links only the settings, and so does not load libcurl.
 cierzo_library(ec2 providers/ec2 DEPENDS cloud cloud_http LINKS pugixml::pugixml
   SEPARATE providers/ec2/settings.cpp)
-cierzo_library(openstack providers/openstack DEPENDS cloud cloud_http LINKS nlohmann_json::nlohmann_json
+cierzo_library(openstack providers/openstack DEPENDS cloud cloud_http LINKS nlohmann_json::nlohmann_json Threads::Threads
   SEPARATE providers/openstack/settings.cpp)
 cierzo_library(clouds providers/clouds DEPENDS ec2 openstack)
 cierzo_library(wireguard providers/wireguard DEPENDS cloud ssh LINKS OpenSSL::Crypto)

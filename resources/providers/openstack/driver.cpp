@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <future>
+
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "resources/common/base64.hpp"
@@ -203,10 +205,16 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
         warnings.push_back("the " + type +
                            " endpoint is not encrypted, so others can read the token");
     }
+    // One after the other, these requests would take a slow cloud longer than the limit.
+    auto listing =
+        std::async([&, own = session]() mutable { return list_owned(own, cloud, owner); });
+    auto others = std::async([&, own = session]() mutable {
+      verify_zone(own, cloud_setting(cloud.settings, availability_zone));
+      own.request(glance, "GET", "/images?limit=1");
+    });
     verify_networks(session, cloud, warnings);
-    verify_zone(session, cloud_setting(cloud.settings, availability_zone));
-    session.request(glance, "GET", "/images?limit=1");
-    CloudReply verified = list_owned(session, cloud, owner);
+    others.get();
+    CloudReply verified = listing.get();
     verified.text = manifests::join(warnings, "\n");
     return verified;
   });
