@@ -180,6 +180,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   [[nodiscard]] bool guest_hangs(const StopVm& stop) const;
   void destroy(const StopVm& stop);
   void remove_disk(const RemoveDisk& remove);
+  void configure_failed(const Configure& configure, const GuestProgress& progress, Duration limit);
   void script_ended(const RunScript& run, const GuestProgress& progress);
 
   Action action_;
@@ -445,12 +446,30 @@ void ActionRunner::begin(Configure configure) {
   const Duration limit = command.timeout;
   watch->run(std::move(command),
              [self = shared_from_this(), watch, configure, limit](const GuestProgress& progress) {
-               if (!progress.outcome.ok()) return self->finish(progress.outcome);
-               if (progress.exit_code != 0)
-                 return self->finish(script_failure_outcome(progress, limit));
+               if (!progress.outcome.ok() || progress.exit_code != 0)
+                 return self->configure_failed(configure, progress, limit);
                watch->configured(configure.digest);
                self->finish({});
              });
+}
+
+// A former standby whose guest fails or hangs is destroyed, and the leader then boots the VM. No
+// role has started in it yet. (rule 29.5)
+void ActionRunner::configure_failed(const Configure& configure, const GuestProgress& progress,
+                                    Duration limit) {
+  Outcome outcome =
+      progress.outcome.ok() ? script_failure_outcome(progress, limit) : progress.outcome;
+  const bool is_guest_at_fault =
+      outcome.kind != FailureKind::not_found && outcome.kind != FailureKind::frozen;
+  const auto watch = context_.watch();
+  if (!is_guest_at_fault || !watch || !watch->is_taking_over() || !context_.may_begin())
+    return finish(std::move(outcome));
+  call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, configure.incarnation),
+       [self = shared_from_this(), outcome](const Outcome& destroyed) {
+         const char* result =
+             destroyed.ok() ? "the standby could not take over, so the VM is booted: " : "";
+         self->finish({outcome.kind, result + outcome.text});
+       });
 }
 
 void ActionRunner::begin(const RunScript& run) {

@@ -78,6 +78,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] bool is_booting() const;
   // True once the volumes and the network are set up in this boot of the guest.
   [[nodiscard]] bool is_configured() const { return !knowledge_.network_digest.empty(); }
+  // True while a former standby lacks that setup.
+  [[nodiscard]] bool is_taking_over() const { return knowledge_.was_standby && !is_configured(); }
   [[nodiscard]] bool role_failing(const RoleName& role) const;
   // Fills in what is known of the guest, its roles and their checks.
   void describe(Observed& observed) const;

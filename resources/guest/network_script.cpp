@@ -168,7 +168,7 @@ std::string check_addresses_part(const std::vector<GuestInterface>& interfaces) 
   }
   return text + R"sh(; do
   # The link of a standby has only just come up.
-  for pause in ${taking_over:+0.1 0.1 0.1 0.2 0.5 1 2} 0; do
+  for pause in ${taking_over:+0.1 0.1 0.1 0.2 0.5 1 2 2 2 2} 0; do
     case "$(ip addr show)" in *" $address/"*) continue 2 ;; esac
     sleep $pause
   done

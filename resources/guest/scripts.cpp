@@ -450,6 +450,8 @@ done
 if [ -f /run/cierzo/network ] && read -r when digest </run/cierzo/network; then
   [ "$when" = "$boot" ] && echo "network $digest"
 fi
+[ -f /run/cierzo/standby ] && read -r when </run/cierzo/standby && [ "$when" = "$boot" ] &&
+  echo "standby yes"
 echo "up ${up%%.*}"
 echo "boot $boot"
 )sh";
@@ -476,6 +478,7 @@ void read_fact(const std::vector<std::string>& words, ProbeResult& result) {
   const std::string& kind = words[0];
   if (words.size() == 2) {
     if (kind == "boot") result.boot = words[1];
+    if (kind == "standby") result.was_standby = true;
     if (kind == "network") result.network_digest = words[1];
     const auto up = kind == "up" ? whole_number(words[1]) : std::nullopt;
     if (up) result.up = std::chrono::seconds(*up);

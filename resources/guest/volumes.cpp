@@ -138,10 +138,7 @@ await_volume() {
       echo 1 >/sys/bus/pci/rescan
       for scan in /sys/class/scsi_host/*/scan; do echo '- - -' >"$scan"; done
     fi 2>/dev/null
-    if [ $tries = 200 ]; then
-      reboot
-      volume_fails "the guest has not noticed it, and is rebooted"
-    fi
+    [ $tries != 200 ] || volume_fails "the guest has not noticed it"
     sleep 0.05
   done
 }

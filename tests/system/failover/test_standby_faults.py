@@ -65,6 +65,23 @@ def test_a_failed_hot_plug_gives_way_to_a_boot_of_the_former_root_disk(cluster, 
     db.shell("test -e /data/former")
 
 
+@pytest.mark.parametrize("fault", ["fails", "hangs"])
+def test_a_failed_setup_of_the_guest_gives_way_to_a_boot(cluster, db, writer, fault):
+    standby = db.wait_for_standby()
+    obstacle = "mkdir" if fault == "fails" else "mkfifo"
+    assert standby.shell(f"rm /run/cierzo/volumes && {obstacle} /run/cierzo/volumes")[0] == 0
+    os.kill(db.pid(), signal.SIGKILL)
+    if fault == "hangs":
+        cluster.wait_until(lambda: standby.shell("test -e /run/cierzo/log/configure")[0] == 0, 60,
+                           "the setup has begun")
+        os.kill(standby.pid, signal.SIGSTOP)
+    cluster.wait_until(
+        lambda: any("the standby could not take over" in event["message"]
+                    and ("exit status" in event["message"]) == (fault == "fails")
+                    for event in cluster.events(cluster.leader())), 60, "the takeover is given up")
+    assert writer.missing() == [] and db.boot_id() != standby.boot_id
+
+
 @pytest.mark.parametrize("moment", ["the root disk is exchanged", "the volume is attached"])
 def test_the_agent_dies_during_the_takeover(cluster, db, writer, moment):
     standby = db.wait_for_standby()
