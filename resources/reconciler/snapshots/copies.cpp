@@ -82,7 +82,12 @@ std::string describe_snapshot_risk(const StateIndex& index, const Instance& inst
                                    const std::string& id) {
   const auto best = std::ranges::find_if(copies, [&](const auto& copy) { return copy.has(id); });
   if (best == copies.end()) return "no host reports it";
-  if (best->place != CopyPlace::disk) return describe_left_behind(*best);
+  if (best->place != CopyPlace::disk) {
+    const auto online = std::find_if(best, copies.end(), [&](const SnapshotCopy& copy) {
+      return copy.has(id) && StateIndex::answers(*copy.host);
+    });
+    return describe_left_behind(online == copies.end() ? *best : *online);
+  }
   const StorageTraits storage = storage_traits(instance.disk);
   if (storage.survives_host_loss) return {};
   const std::string only = "it is only on " + best->host->name + ", so it does not survive ";

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import samples
+from harness import samples, snapshots
 from harness.cluster import Cluster
 from harness.standbys import WithStandby
 from harness.vms import is_connected
@@ -39,6 +39,7 @@ def test_a_standby_is_isolated_and_then_takes_over_with_the_data(cluster):
         assert status == 0, output
         assert not is_connected(standby.pid)
         db.shell("touch /data/on-the-old-root && sync")
+        snapshots.snapshot(cluster, "create", "db", "before")
 
         db.fail_over(writer)
 
@@ -49,3 +50,7 @@ def test_a_standby_is_isolated_and_then_takes_over_with_the_data(cluster):
         assert any("standby took over" in disk["reason"]
                    for disk in samples.retained_disks(cluster, db.name))
         assert writer.missing() == []
+
+    assert "only on the retained disk" in db.agentctl("snapshot", "list", "db")
+    snapshots.snapshot(cluster, "rollback", "db", "before", "--yes")
+    db.shell("test -e /data/on-the-old-root")
