@@ -15,6 +15,7 @@ inside an enclosure, an outer set of namespaces that the kernel removes however 
     logins          the cards of a lab, and SSH logins with them
     image           copies of the mini image with additional programs
     writers         clients that write numbered records; recorder.c is their server in a guest
+                    (dirtier.c keeps the memory of a guest busy during a migration)
     disks           small guests that BIOS or UEFI boots from a disk, and an installer
     replication     an instance with a replicated disk, and faults of its storage
     thesis          the environment that the thesis' manifests expect

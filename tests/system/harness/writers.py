@@ -139,21 +139,22 @@ class RandomWriter(Writer):
         connection.ask("churn", RAW_DISK, self._mib)
 
 
-def recorder_images(size=None):
+def recorder_images(size=None, tools=()):
     """Creates an image directory for a cluster, with a mini image that runs recorder.c.
 
     Only an image in that directory allows a live migration. With a `size` such as "4G", the disk
-    has room for the recorder's raw data behind its file system.
+    has room for the recorder's raw data behind its file system. `tools` names further C programs
+    of this directory for the guest.
     """
     images = enclosure.scratch() / "recorder-images"
     (images / "boot").mkdir(parents=True)
     for name in ("mini.qcow2", "mini.qcow2.yaml", "boot/vmlinux", "boot/mini.cpio"):
         shutil.copy(IMAGES / name, images / name)
-    program = enclosure.scratch() / "recorder"
-    run("cc", "-static", "-O2", "-s", "-o", str(program),
-        str(pathlib.Path(__file__).with_name("recorder.c")))
-    image.add_to_mini(images, images / RECORDER_IMAGE, {"/sbin/recorder": program},
-                      "::respawn:/sbin/recorder\n")
+    programs = {f"/sbin/{name}": enclosure.scratch() / name for name in ("recorder", *tools)}
+    for program in programs.values():
+        run("cc", "-static", "-O2", "-s", "-o", str(program),
+            str(pathlib.Path(__file__).with_name(f"{program.name}.c")))
+    image.add_to_mini(images, images / RECORDER_IMAGE, programs, "::respawn:/sbin/recorder\n")
     if size:
         run("qemu-img", "resize", str(images / RECORDER_IMAGE), size)
     sidecar = images / f"{RECORDER_IMAGE}.yaml"

@@ -20,14 +20,12 @@ ADDRESS = "10.77.9.1"
 LINK_BYTES_PER_SECOND = 25_000_000
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 MARKER = "in-the-memory-of-the-guest"
-# The link needs 0.7 s for this file, and a VM may pause for only 0.3 s.
 FILL = f"""mkdir /fill; mount -t tmpfs none /fill; cd /fill
 yes {MARKER} | head -c 1048576 >block; for i in $(seq 16); do cat block; done >file"""
-REWRITE = """touch /fill/busy
-while [ -e /fill/busy ]; do dd if=/fill/file of=/fill/file bs=256k conv=notrunc
-done >/dev/null 2>&1 </dev/null &"""
-# An idle emulated guest has arrived with a stale kernel stack. QEMU 7.2's emulator probably misses
-# writes through entries that stay in its TLB, and each switch between processes flushes that.
+# The link needs 0.7 s for the memory that this dirties, and a VM may pause for only 0.3 s.
+DIRTY = "touch /fill/busy; /sbin/dirtier /fill/busy >/fill/verdict 2>&1 </dev/null &"
+VERDICT = "rm /fill/busy; until [ -s /fill/verdict ]; do sleep 0.1; done; cat /fill/verdict"
+# Each switch between processes flushes the TLB, which old emulators need (PITFALLS.md L29).
 SWITCH_PROCESSES = "while :; do sleep 0.01; done >/dev/null 2>&1 </dev/null &"
 ALL_PROTOCOLS = 3  # ETH_P_ALL
 
@@ -35,7 +33,7 @@ ALL_PROTOCOLS = 3  # ETH_P_ALL
 @pytest.fixture(scope="module")
 def cluster():
     """Three hosts whose heartbeats share a slow link and its deep queue with the migrations."""
-    with Cluster(hosts=3, images=recorder_images()) as created:
+    with Cluster(hosts=3, images=recorder_images(tools=["dirtier"])) as created:
         for host in created.hosts:
             run("tc", "qdisc", "add", "dev", port(host.number), "root", "tbf", "rate",
                 f"{LINK_BYTES_PER_SECOND}bps", "burst", "256k", "latency", "500ms")
@@ -54,7 +52,6 @@ def vm(cluster):
         volumes={f"data{number}": {"size": "32M"} for number in range(7)}))
     created = Instance(cluster, "db-vm-1")
     created.shell(FILL)
-    created.shell(SWITCH_PROCESSES)
     return created
 
 
@@ -102,16 +99,17 @@ def test_a_guest_that_dirties_memory_faster_than_the_link_still_moves(cluster, v
         return command.poll() is not None
 
     cluster.make_leader(target)  # The answers to its heartbeats wait behind the VM's data.
-    vm.shell(REWRITE)
+    vm.shell(DIRTY)
     with migration(cluster, vm, target) as command:
         cluster.wait_until(has_ended, 200, "the migration has ended", poll=0.5)
-    vm.shell("rm /fill/busy")
+    assert vm.shell(VERDICT).strip() == "intact"
     print(seen)
-    assert seen["Auto converge throttle"] > 0  # How far QEMU goes depends on the guest's speed.
+    assert seen["Auto converge throttle"] > 20  # QEMU's first step.
 
 
 def test_a_stranger_can_neither_read_nor_disturb_a_migration(cluster, vm, source, target):
     cluster.make_leader(source)
+    vm.shell(SWITCH_PROCESSES)
     captured = 0
     with contextlib.ExitStack() as sockets, migration(cluster, vm, target) as command:
         tap = sockets.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
@@ -141,6 +139,22 @@ def test_a_port_that_a_firewall_blocks_is_named(cluster, vm, source, target):
     assert f"{target.address} port 7" in errors and "firewalls" in errors
     assert vm.hosts() == [source]
     cluster.wait_until(lambda: not open_port(target), 30, "the port is closed")
+
+
+def test_a_path_that_swallows_only_large_packets_ends_the_migration(cluster, vm, source, target):
+    source.virsh("migrate-setspeed", vm.name, "8")  # MiB/s, so that the fault comes first.
+    with subprocess.Popen(cluster.agentctl_command(
+            source, "migrate", vm.name, "--to", target.name, "--timeout", "1m")) as command:
+        cluster.wait_until(lambda: "Memory processed" in source.virsh("domjobinfo", vm.name), 60,
+                           "the migration is sending")
+        run("nft", "add rule bridge cuts pair tcp dport 7700-7899 meta length > 1000 drop")
+    cluster.switch.heal()
+    assert command.returncode != 0
+    assert any("one of its connections had no response for 5 s" in host.log_tail(200)
+               for host in (source, target))
+    cluster.wait_until(lambda: vm.hosts() == [source] and not open_port(target), 30,
+                       "the target has neither a VM nor an open port")
+    vm.shell("true")
 
 
 def test_a_source_that_loses_power_leaves_nothing_on_the_target(cluster, vm, source, target):
