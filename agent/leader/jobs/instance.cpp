@@ -44,6 +44,8 @@ class RequestJob {
       return await_service(index, vm);
     const RequestOutcome* outcome = find_value(round_.plan().requests, name_);
     if (outcome == nullptr) return;
+    // libvirt may not answer for a VM while it cleans up a failed migration.
+    if (!outcome->error.empty() && vm.state == InstanceState::unknown) return fail(outcome->error);
     if (!outcome->error.empty())
       return fail(outcome->error + "; it is " + describe_state(index, vm));
     job_.mutable_request()->set_has_taken_effect(true);

@@ -70,6 +70,15 @@ bool is_gone(virDomainPtr domain) {
          last_error().code == VIR_ERR_NO_DOMAIN;
 }
 
+// libvirt reports a broken tunnel as an internal error of its RPC client.
+std::string explain_failed_migration(const Connection& connection) {
+  const bool is_rpc_error = virGetLastErrorDomain() == VIR_FROM_RPC;
+  const std::string text = last_error().text;
+  if (!is_rpc_error || virConnectIsAlive(connection.get()) != 1) return text;
+  return "the connection to the destination was lost (" + text +
+         "); check that host and the network";
+}
+
 void chown_to_qemu(const std::string& path, const Connection& connection) {
   const Text capabilities(virConnectGetCapabilities(connection.get()));
   if (!capabilities) refuse("cannot determine QEMU's user: " + last_error().text);
@@ -165,14 +174,14 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
                name, to = "qemu+unix:///system?socket=" + sockets.hypervisor] {
     const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
                                              parameters->count(), flags) == 0;
-    const Error error = left ? Error{} : last_error();
+    const std::string error = left ? "" : explain_failed_migration(connection);
     // libvirt may leave a paused domain behind. The destination has the complete VM, so destroy it.
     if (left) virDomainDestroy(handle.get());
     const bool gone = left && is_gone(handle.get());
     const std::lock_guard run_lock(run->mutex);
     run->over = true;
     run->progress.finished = gone;
-    if (!left) run->progress.outcome = {FailureKind::other, error.text};
+    if (!left) run->progress.outcome = {FailureKind::other, error};
     if (left && !gone) {
       run->progress.outcome = {FailureKind::other,
                                name + " was migrated, but could not be removed from the source"};
