@@ -15,6 +15,7 @@
 #include <cstring>
 #include <map>
 #include <utility>
+#include <vector>
 
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/error.hpp"
@@ -29,7 +30,8 @@ using std::chrono::steady_clock;
 constexpr std::uint16_t port = 22;
 constexpr auto poll_interval = 20ms;  // libssh may have buffered data while the socket is idle.
 constexpr std::size_t commands_max = 64;
-constexpr auto abandoned_after = 60s;  // Callers poll their commands far more often.
+constexpr std::size_t connections_max = 10;  // To Dropbear. OpenSSH allows as many sessions.
+constexpr auto abandoned_after = 60s;        // Callers poll their commands far more often.
 
 template <auto free>
 struct Free {
@@ -133,9 +135,12 @@ struct SshSession::State {
   void create_session();
   void verify_host_key();
   [[nodiscard]] Channel open(Until until);
-  [[nodiscard]] Channel execute(const std::string& command, Until until);
   void read(Command& command, bool errors) const;
   void gather(Command& command) const;
+  [[nodiscard]] bool can_start_command();
+  void add_connection();
+  [[nodiscard]] State& choose_connection(Until until);
+  [[nodiscard]] State& connection_of(std::int64_t command);
 
   const SshTarget target;
   Stage stage = Stage::begin;
@@ -145,6 +150,10 @@ struct SshSession::State {
   Key key;
   std::string host_key;
   std::map<std::int64_t, Command> commands;
+  // Only the first connection has these. See can_start_command().
+  std::vector<std::unique_ptr<SshSession>> others;
+  std::unique_ptr<SshSession> connecting;
+  std::size_t turn = 0;
 };
 
 void SshSession::State::start_connect() {
@@ -264,40 +273,75 @@ Channel SshSession::State::open(Until until) {
   }
 }
 
-// Starts a command in a new channel. When any command ends, Dropbear 2022.83 closes the
-// channels that have none yet, and never answers their requests (its issue 321). Another attempt is
-// safe, because the command is a shell that has had no input.
-Channel SshSession::State::execute(const std::string& command, Until until) {
-  for (Channel channel = open(until);;) {
-    const int answer = ssh_channel_request_exec(channel.get(), command.c_str());
-    if (answer == SSH_OK) return channel;
-    const bool is_closed = ssh_channel_is_closed(channel.get()) != 0;
-    if (ssh_is_connected(session.get()) == 0 || (answer != SSH_AGAIN && !is_closed))
-      refuse_unreachable();
-    if (!wait(until)) refuse(FailureKind::timeout, where() + ": no response");
-    if (!is_closed) continue;
-    channel.reset();
-    channel = open(until);
+// Dropbear gets one command at a time on each connection. When a command ends, version 2022.83 also
+// closes the channels that have none yet. It then ignores their requests, or aborts with all other
+// commands of that connection (its issue 321).
+bool SshSession::State::can_start_command() {
+  std::erase_if(commands, [](const auto& one) {
+    return steady_clock::now() - one.second.polled_at > abandoned_after;
+  });
+  const char* banner = ssh_get_serverbanner(session.get());
+  if (banner == nullptr || std::strstr(banner, "dropbear") == nullptr) return true;
+  for (auto& [number, command] : commands) gather(command);
+  return std::ranges::all_of(commands, [](const auto& one) { return one.second.output.ended; });
+}
+
+// Continues to open one more connection to the same guest. Does not block.
+void SshSession::State::add_connection() {
+  if (!connecting) {
+    SshTarget same = target;
+    same.host_key = host_key;
+    connecting = std::make_unique<SshSession>(std::move(same));
+  }
+  try {
+    if (connecting->connect(steady_clock::now())) others.push_back(std::move(connecting));
+  } catch (const Refused&) {
+    connecting.reset();  // The guest ends a handshake that has not been continued for minutes.
   }
 }
 
+// The connections take turns, so that none reaches an idle timeout.
+SshSession::State& SshSession::State::choose_connection(Until until) {
+  for (bool is_first_round = true;; is_first_round = false) {
+    for (std::size_t tried = 0; tried <= others.size(); ++tried) {
+      turn = (turn + 1) % (others.size() + 1);
+      State& one = turn == 0 ? *this : *others[turn - 1]->state_;
+      if (one.can_start_command()) return one;
+      // Only traffic reveals that the guest has rebooted and lost the running command.
+      if (is_first_round) (void)ssh_send_ignore(one.session.get(), "");
+    }
+    if (others.size() + 1 < connections_max) add_connection();
+    if (!wait(until)) refuse(FailureKind::no_capacity, where() + ": all connections are busy");
+  }
+}
+
+SshSession::State& SshSession::State::connection_of(std::int64_t command) {
+  for (const auto& other : others) {
+    if (other->state_->commands.contains(command)) return *other->state_;
+  }
+  return *this;
+}
+
 std::int64_t SshSession::start(const std::string& command, const std::string& input, Until until) {
-  State& it = *state_;
-  std::erase_if(it.commands, [](const auto& one) {
-    return steady_clock::now() - one.second.polled_at > abandoned_after;
-  });
+  State& it = state_->choose_connection(until);
   if (it.commands.size() >= commands_max) {
     refuse(FailureKind::no_capacity, it.where() + ": too many commands are running");
   }
-  Channel channel = it.execute(command, until);
+  Channel channel = it.open(until);
+  const auto await = [&] {
+    if (!it.wait(until)) refuse(FailureKind::timeout, it.where() + ": no response");
+  };
+  int answer = SSH_AGAIN;
+  while ((answer = ssh_channel_request_exec(channel.get(), command.c_str())) == SSH_AGAIN) await();
+  if (answer != SSH_OK) it.refuse_unreachable();
   for (std::size_t sent = 0; sent < input.size();) {
     const auto rest = static_cast<std::uint32_t>(input.size() - sent);
     const int taken = ssh_channel_write(channel.get(), input.data() + sent, rest);
     if (taken == SSH_ERROR) it.refuse_unreachable();
     if (taken > 0) {
       sent += static_cast<std::size_t>(taken);
-    } else if (!it.wait(until)) {
-      refuse(FailureKind::timeout, it.where() + ": no response");
+    } else {
+      await();
     }
   }
   if (ssh_channel_send_eof(channel.get()) != SSH_OK) it.refuse_unreachable();
@@ -339,7 +383,7 @@ void SshSession::State::gather(Command& command) const {
 }
 
 SshOutput SshSession::poll_command(std::int64_t command) {
-  State& it = *state_;
+  State& it = state_->connection_of(command);
   const auto found = it.commands.find(command);
   if (found == it.commands.end()) {
     refuse(FailureKind::not_found, it.where() + ": the connection that ran the command was lost");
@@ -355,7 +399,7 @@ SshOutput SshSession::poll_command(std::int64_t command) {
 SshOutput SshSession::wait(std::int64_t command, Until until) {
   for (;;) {
     SshOutput output = poll_command(command);
-    if (output.ended || !state_->wait(until)) return output;
+    if (output.ended || !state_->connection_of(command).wait(until)) return output;
   }
 }
 

@@ -44,8 +44,7 @@ class SshSession {
   [[nodiscard]] const std::string& host_key() const;
 
   // Runs a command in the user's shell with that standard input, and returns a number that is
-  // unique in this process. Throws Refused. After a timeout the command may still run. It may be
-  // started more than once, so it must do nothing without its input, which is sent only once.
+  // unique in this process. Throws Refused. After a timeout the command may still run.
   [[nodiscard]] std::int64_t start(const std::string& command, const std::string& input,
                                    Until until);
   // Returns the output once the command has ended, and then forgets the command. Throws Refused:

@@ -4,6 +4,7 @@ The guest has a fake cloud-init, which applies the address and the host's SSH ke
 tests share one `generic` resource on one host, and run in order.
 """
 
+import concurrent.futures
 import pathlib
 import re
 import signal
@@ -91,10 +92,17 @@ def test_the_role_is_started_and_checked_over_ssh(cluster):
 
 def test_a_command_starts_while_others_end(cluster):
     """Dropbear closes a channel that has no command yet when it gets SIGCHLD."""
-    storm = 'timeout 2 sh -c "while :; do kill -CHLD $(pidof dropbear); done"; touch /run/calm'
-    inside(cluster, "sh", "-c", f"setsid sh -c '{storm}' </dev/null >/dev/null 2>&1 &")
-    # wait_until() would hide a command that fails.
-    assert any("calm" in inside(cluster, "ls", "/run") for _ in range(1000))
+    keeps_ending = '''server=$$
+        until grep -q dropbear /proc/$server/comm; do server=$(cut -d ' ' -f 4 /proc/$server/stat); done
+        touch /run/signaling
+        until [ -e /run/enough ]; do kill -CHLD $server; done'''
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        other = pool.submit(inside, cluster, "sh", "-c", keeps_ending)
+        inside(cluster, "sh", "-c", "until [ -e /run/signaling ]; do sleep 0.1; done")
+        for _ in range(5):
+            assert inside(cluster, "echo", "started") == "started\n"
+        inside(cluster, "touch", "/run/enough")
+        other.result()
 
 
 def test_a_killed_service_is_restarted(cluster):
