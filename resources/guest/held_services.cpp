@@ -32,16 +32,15 @@ constexpr std::string_view offer_part = R"sh(if [ -n "$held_units" ]; then
     mkdir -p "/run/systemd/system/$unit.d" &&
       printf '[Service]\nIPAddressDeny=any\nIPAddressAllow=\nIPAddressAllow=localhost %s\n' \
         "$(hostname -I)" >"/run/systemd/system/$unit.d/cierzo-local.conf" &&
-      systemctl daemon-reload && : >"/run/cierzo/$unit.offered" && systemctl start "$unit" &&
-      systemctl show -p InvocationID "$unit" >"/run/cierzo/$unit.offered"
+      systemctl daemon-reload && systemctl start "$unit"
   done
   : >"/run/cierzo/${fact##*/}.tried"
 fi
 )sh";
 
 // The settings reach the disk before a boot can start the services. A `start` may have disabled a
-// unit, in order to run the daemon in its own way. A service that still runs from the offer has
-// not read the settings.
+// unit, in order to run the daemon in its own way. A service that runs from the offer may not have
+// read the settings, and systemd keeps its packet filter until it stops.
 constexpr std::string_view release_part = R"sh(have_all_started() {
   read -r awaited </run/cierzo/awaited-roles || return 1
   for one in $awaited; do
@@ -51,20 +50,20 @@ constexpr std::string_view release_part = R"sh(have_all_started() {
 if [ -n "$held_units" ] && have_all_started; then
   sync -f /etc || exit 1
   set --
+  no_block=--no-block
   for unit in $held_units; do
-    hold=/etc/systemd/system/$unit.d/cierzo-held.conf offered=/run/cierzo/$unit.offered
-    [ ! -e "$offered" ] || case $(systemctl show -p InvocationID "$unit") in
-      "$(cat "$offered")"*) systemctl try-restart "$unit" || exit 1 ;;
-    esac
+    hold=/etc/systemd/system/$unit.d/cierzo-held.conf
+    filter=/run/systemd/system/$unit.d/cierzo-local.conf
+    [ ! -e "$filter" ] || { no_block= && systemctl stop "$unit"; } || exit 1
     case $(systemctl is-enabled "$unit") in
       masked*) ;;
       disabled) ! grep -qsx '# disabled' "$hold" || set -- "$@" "$unit" ;;
       *) set -- "$@" "$unit" ;;
     esac
-    rm -f "$hold" "/run/systemd/system/$unit.d/cierzo-local.conf" || exit 1
+    rm -f "$hold" "$filter" || exit 1
   done
   systemctl daemon-reload && sync -f /etc || exit 1
-  [ $# = 0 ] || systemctl start --no-block "$@"
+  [ $# = 0 ] || systemctl start $no_block "$@"
   rm -f $held_list
 fi
 )sh";
