@@ -40,6 +40,7 @@ EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& laun
 
 CloudLaunch as_abandoned(CloudLaunch launch, std::int64_t wall_seconds) {
   launch.instance = InstanceName{"abandoned-" + launch.request.token.substr(0, 12)};
+  launch.address.clear();
   if (launch.launched_at != 0) launch.launched_at = wall_seconds;
   return launch;
 }

@@ -363,6 +363,8 @@ class CloudController final : public Controller {
         event = name.value + ": " + describe_launch(after) + " counts as terminated, because " +
                 update.text + ". The cloud has not confirmed this; check that the instance is gone";
       }
+    } else if (after.interrupted && !before.interrupted) {
+      event = name.value + ": the spot interruption of " + describe_launch(after) + " is announced";
     } else if (before.id.empty() && !after.id.empty()) {
       event = name.value + " is " + describe_launch(after);
     }
