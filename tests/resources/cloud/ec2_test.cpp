@@ -102,7 +102,7 @@ TEST_F(Ec2Driver, LackOfCapacityAfterAnAcceptedLaunchTriesTheNextTypeAtOnce) {
         page(item("i-1", state, "<stateReason><code>" + reason + "</code></stateReason>"))};
     LaunchProgress progress;
     const LaunchUpdate update =
-        take_listing(accepted, driver.list(cloud, "owner").instances, progress, Time{}, 1);
+        take_listing(accepted, driver.list(cloud, "owner"), progress, Time{}, 1);
     note_launch_end(history, update, order.overflow.types.size(), "subnet", false, Time{});
     return make_launch(order, cloud, {}, history, {}).request.type;
   };
