@@ -25,15 +25,13 @@ yes {MARKER} | head -c 1048576 >block; for i in $(seq 16); do cat block; done >f
 # The link needs 0.7 s for the memory that this dirties, and a VM may pause for only 0.3 s.
 DIRTY = "touch /fill/busy; /sbin/dirtier /fill/busy >/fill/verdict 2>&1 </dev/null &"
 VERDICT = "rm /fill/busy; until [ -s /fill/verdict ]; do sleep 0.1; done; cat /fill/verdict"
-# Each switch between processes flushes the TLB, which old emulators need (PITFALLS.md L29).
-SWITCH_PROCESSES = "while :; do sleep 0.01; done >/dev/null 2>&1 </dev/null &"
 ALL_PROTOCOLS = 3  # ETH_P_ALL
 
 
 @pytest.fixture(scope="module")
 def cluster():
     """Three hosts whose heartbeats share a slow link and its deep queue with the migrations."""
-    with Cluster(hosts=3, images=recorder_images(tools=["dirtier"])) as created:
+    with Cluster(hosts=3, images=recorder_images(tools=["dirtier"]), pads_memory=True) as created:
         for host in created.hosts:
             run("tc", "qdisc", "add", "dev", port(host.number), "root", "tbf", "rate",
                 f"{LINK_BYTES_PER_SECOND}bps", "burst", "256k", "latency", "500ms")
@@ -109,7 +107,6 @@ def test_a_guest_that_dirties_memory_faster_than_the_link_still_moves(cluster, v
 
 def test_a_stranger_can_neither_read_nor_disturb_a_migration(cluster, vm, source, target):
     cluster.make_leader(source)
-    vm.shell(SWITCH_PROCESSES)
     captured = 0
     with contextlib.ExitStack() as sockets, migration(cluster, vm, target) as command:
         tap = sockets.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
