@@ -63,6 +63,8 @@ def unharmed(db, disk, writer):
     boot, since = db.shell(BOOT_ID), time.monotonic()
     yield
     assert writer.missing() == []
+    if disk == "replicated":
+        db.wait_until_in_sync()  # A sync pauses the VM briefly, and libvirt then refuses commands.
     assert db.shell(BOOT_ID) == boot
     print(f"longest stall: {writer.longest_stall(since):.1f} s")
     assert writer.longest_stall(since) < STALL_SECONDS
