@@ -19,6 +19,14 @@ bool can_move_to(const CloudState& state, const CloudLaunch& launch, const Overf
          std::ranges::count_if(state.launches, is_there) < overflow.max;
 }
 
+InstanceName name_after_token(const std::string& prefix, const CloudLaunch& launch) {
+  return {prefix + "-" + launch.request.token.substr(0, 12)};
+}
+
+bool awaits_only_its_cloud(const CloudState& state, const CloudLaunch& launch) {
+  return launch.phase == LaunchPhase::terminating && !state.vms.contains(launch.instance);
+}
+
 }  // namespace
 
 EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& launch) {
@@ -33,16 +41,31 @@ EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& laun
     return EscapeStep::none;
   }
   if (!launch.is_ending()) return launch.endpoint.empty() ? EscapeStep::give_up : EscapeStep::none;
-  const bool is_cut_off = !cluster.cloud.vms.contains(launch.instance);
-  return launch.phase == LaunchPhase::terminating && is_cut_off ? EscapeStep::abandon
-                                                                : EscapeStep::none;
+  return awaits_only_its_cloud(cluster.cloud, launch) ? EscapeStep::abandon : EscapeStep::none;
 }
 
 CloudLaunch as_abandoned(CloudLaunch launch, std::int64_t wall_seconds) {
-  launch.instance = InstanceName{"abandoned-" + launch.request.token.substr(0, 12)};
+  launch.instance = name_after_token("abandoned", launch);
   launch.address.clear();
   if (launch.launched_at != 0) launch.launched_at = wall_seconds;
   return launch;
+}
+
+bool can_set_aside(const ClusterState& cluster, const CloudLaunch& launch) {
+  const DesiredResource* desired = cluster.find_desired(launch.resource);
+  return !cluster.maintenance && desired && !is_undeleted(launch) &&
+         cluster.ensure_of(*desired, launch.instance) == Ensure::running &&
+         awaits_only_its_cloud(cluster.cloud, launch);
+}
+
+CloudLaunch as_undeleted(const CloudLaunch& launch, std::int64_t wall_seconds) {
+  CloudLaunch moved = as_abandoned(launch, wall_seconds);
+  moved.instance = name_after_token("undeleted", launch);
+  return moved;
+}
+
+bool is_undeleted(const CloudLaunch& launch) {
+  return launch.address.empty() && launch.instance == name_after_token("undeleted", launch);
 }
 
 }  // namespace cierzo

@@ -1,6 +1,7 @@
 // How an instance gets away from a cloud whose calls keep failing, so that it can use another. Its
 // launch is given up, disconnected, and then stored under another name until the cloud confirms the
-// termination. (rule 26) Pure.
+// termination. A server that its cloud fails to delete is renamed in the same way, and can then be
+// replaced in that cloud. (rule 26.13) Pure.
 #pragma once
 #include <cstdint>
 
@@ -17,5 +18,12 @@ enum class EscapeStep { none, give_up, abandon };
 // Returns the record that replaces the launch. Its name is that of no instance, and its usage
 // counts from `wall_seconds` (since 1970), where that of the old record ends.
 [[nodiscard]] CloudLaunch as_abandoned(CloudLaunch launch, std::int64_t wall_seconds);
+
+// True when a launch of `cluster` whose deletion is overdue can make way for a replacement.
+[[nodiscard]] bool can_set_aside(const ClusterState& cluster, const CloudLaunch& launch);
+
+// Like as_abandoned(), for such a launch. A role can have `overflow.max` of these in addition.
+[[nodiscard]] CloudLaunch as_undeleted(const CloudLaunch& launch, std::int64_t wall_seconds);
+[[nodiscard]] bool is_undeleted(const CloudLaunch& launch);
 
 }  // namespace cierzo

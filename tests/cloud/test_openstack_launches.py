@@ -182,6 +182,21 @@ def test_powered_off_and_deleted_servers_are_replaced(farm, openstack):
     assert second not in farm.wait_for(2, without=first)
 
 
+def test_a_locked_server_is_replaced_and_deleted_once_it_is_unlocked(cluster, farm, openstack):
+    def replacement():
+        row = samples.instances(cluster, "farm")["farm-node-1"]
+        return row["state"] == "booting" and row["cloud"]["id"] != locked and row["cloud"]["id"]
+    (locked,) = farm.resize(1)
+    for action in ("lock", "os-stop"):
+        openstack.call("compute", "POST", f"/servers/{locked}/action", {action: None}, "admin")
+    try:
+        new = cluster.wait_until(replacement, 150, "the node has another server", poll=1)
+        assert openstack.instances().keys() == {locked, new}
+    finally:
+        openstack.call("compute", "POST", f"/servers/{locked}/action", {"unlock": None}, "admin")
+    assert farm.wait_for(1) == [new]
+
+
 def test_a_server_in_error_is_deleted_and_the_next_flavor_is_tried(cluster, farm):
     farm.resize(1)
     farm.declare(f"{HUGE_FLAVOR}, {FLAVOR}")

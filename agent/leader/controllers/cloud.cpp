@@ -72,14 +72,11 @@ class CloudController final : public Controller {
     }
     for (const auto& [name, poll] : polls_) {
       if (!poll.error.empty()) state.cloud_errors[name] = poll.error;
-      for (const auto& [token, since] : poll.ending_since) {
-        if (poll.last < since + usual_deletion_time) continue;
-        if (const CloudLaunch* launch = find_by_token(token)) {
-          state.launch_errors.emplace(launch->instance,
-                                      "the cloud has not completed the deletion in " +
-                                          format_duration(usual_deletion_time) +
-                                          ". Check the events, and ask the cloud's operator");
-        }
+      for (const CloudLaunch* launch : find_overdue_deletions(poll)) {
+        state.launch_errors.emplace(launch->instance,
+                                    "the cloud has not completed the deletion in " +
+                                        format_duration(usual_deletion_time) +
+                                        ". Check the events, and ask the cloud's operator");
       }
     }
     state.wall_seconds = host_.wall_seconds();
@@ -98,6 +95,7 @@ class CloudController final : public Controller {
     for (const LaunchOrder& order : plan.cloud.launches) {
       if (plan.cloud.gateway_ready && complete_) request(order);
     }
+    set_aside_undeleted(cluster);
     leave_failing_clouds(cluster);
     std::erase_if(history_,
                   [&](const auto& entry) { return !is_wanted(cluster, entry.first.first); });
@@ -157,6 +155,15 @@ class CloudController final : public Controller {
     return nullptr;
   }
 
+  [[nodiscard]] std::vector<const CloudLaunch*> find_overdue_deletions(const Poll& poll) const {
+    std::vector<const CloudLaunch*> overdue;
+    for (const auto& [token, since] : poll.ending_since) {
+      if (poll.last < since + usual_deletion_time) continue;
+      if (const CloudLaunch* launch = find_by_token(token)) overdue.push_back(launch);
+    }
+    return overdue;
+  }
+
   [[nodiscard]] LaunchMode mode_of(const Cloud& cloud) const {
     const CloudDriver* driver = value_or(host_.drivers.providers, cloud.provider);
     return driver ? driver->launch_mode() : LaunchMode::at_most_once;
@@ -213,6 +220,28 @@ class CloudController final : public Controller {
                                    describe_launch(*stored), termination.reason)};
   }
 
+  // Stores a launch under the name of `moved`, in one write. `condition` is what its end awaits.
+  void rename(const InstanceName& name, const CloudLaunch& moved, const char* condition) {
+    changes_[name] = {
+        std::nullopt,
+        fmt::format("{} no longer waits for {}, which is disconnected. It is "
+                    "terminated as {} when that cloud {}",
+                    name.value, describe_launch(moved), moved.instance.value, condition)};
+    changes_[moved.instance] = {moved};
+  }
+
+  // Frees the instances whose old server a responding cloud fails to delete. (rule 26.13)
+  void set_aside_undeleted(const ClusterState& cluster) {
+    for (const auto& [cloud, poll] : polls_) {
+      for (const CloudLaunch* stored : find_overdue_deletions(poll)) {
+        const CloudLaunch* planned = find_launch(cluster, stored->instance);
+        if (planned && *planned == *stored && find_unchanged(stored->instance) &&
+            can_set_aside(cluster, *stored))
+          rename(stored->instance, as_undeleted(*stored, host_.wall_seconds()), "can delete it");
+      }
+    }
+  }
+
   // Frees the instances that wait for a failing cloud although their role names another. (rule 26)
   void leave_failing_clouds(const ClusterState& cluster) {
     const CloudState& state = cluster.cloud;
@@ -235,14 +264,8 @@ class CloudController final : public Controller {
           take(*stored, update);
           break;
         }
-        case EscapeStep::abandon: {
-          const CloudLaunch moved = as_abandoned(*stored, host_.wall_seconds());
-          changes_[name] = {std::nullopt,
-                            fmt::format("{} no longer waits for {}, which is disconnected. It is "
-                                        "terminated as {} when that cloud responds",
-                                        name.value, describe_launch(moved), moved.instance.value)};
-          changes_[moved.instance] = {moved};
-        }
+        case EscapeStep::abandon:
+          rename(name, as_abandoned(*stored, host_.wall_seconds()), "responds");
       }
     }
   }
@@ -409,6 +432,7 @@ class CloudController final : public Controller {
     const auto cloud = stored_.clouds.find(name);
     if (cloud == stored_.clouds.end()) return;
     Poll& poll = polls_[name];
+    const auto were_overdue = find_overdue_deletions(poll);
     poll.listing = false;
     poll.last = context_.now();
     poll.errors = reply.ok() ? 0 : poll.errors + 1;
@@ -434,6 +458,7 @@ class CloudController final : public Controller {
         progress.unlisted_since.reset();
       }
     }
+    if (find_overdue_deletions(poll) != were_overdue) leader_.converge_soon();
     if (reply.ok() && complete_) sweep(cloud->second, reply, poll);
   }
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/cloud/failing_cloud.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/reconciler/cloud/gateway.hpp"
@@ -24,14 +25,16 @@ struct RankedCloud {
   Time retry_at{};
 };
 
-// Instances that are being terminated count too, because they are still billed.
+// Instances that are being terminated count too, because they are still billed. Up to `max`
+// servers that the cloud fails to delete do not, or they could never be replaced.
 Reason check_cloud_max(const Context& ctx, const Subject& s, const RoleName& role,
                        const Overflow& overflow) {
-  int kept = 0, leaving = 0;
+  int kept = 0, leaving = 0, undeleted = 0;
   for (const auto& [name, launch] : ctx.cluster.cloud.launches) {
     if (launch.resource != s.instance.resource || launch.role != role ||
         launch.cloud != overflow.cloud)
       continue;
+    if (is_undeleted(launch) && ++undeleted <= overflow.max) continue;
     ++(launch.is_ending() || s.desired.surplus.contains(name) ? leaving : kept);
   }
   for (const LaunchOrder& order : ctx.plan.cloud.launches) {
@@ -46,6 +49,11 @@ Reason check_cloud_max(const Context& ctx, const Subject& s, const RoleName& rol
     return {ReasonCode::insufficient_capacity, full + ", which you can raise"};
   if (const std::string* error = find_value(ctx.cluster.cloud.cloud_errors, overflow.cloud)) {
     return {ReasonCode::cloud_error, full + ", and no termination is confirmed: " + *error};
+  }
+  if (undeleted > overflow.max) {
+    return {ReasonCode::cloud_error, full + ", because the cloud has failed to delete " +
+                                         counted(undeleted, "instance") +
+                                         ". Ask its operator, or raise the limit"};
   }
   return {ReasonCode::cloud_termination, full + "; waiting for another instance to be terminated"};
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/cloud/failing_cloud.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/standby/provisioning.hpp"
@@ -76,7 +77,7 @@ bool awaits_launch(const Context& ctx, const Subject& s) {
   const CloudState& cloud = ctx.cluster.cloud;
   const auto count = std::ranges::count_if(cloud.launches, [&](const auto& entry) {
     return entry.second.resource == s.instance.resource && entry.second.role == *role &&
-           !entry.second.id.empty();
+           !entry.second.id.empty() && !is_undeleted(entry.second);
   });
   const auto has_failed = [&](const Overflow& overflow) {
     const auto history = cloud.history.find({s.name, overflow.cloud});

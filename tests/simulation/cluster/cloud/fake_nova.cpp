@@ -85,6 +85,9 @@ CloudReply FakeCloud::Nova::list(const Cloud&, const std::string& owner) {
 }
 
 CloudReply FakeCloud::Nova::terminate(const Cloud&, const std::string& id) {
+  for (Vm& vm : cloud_.vms_) {
+    if (vm.seen.id == id && !vm.halted) vm.seen.reason = "its deletion was requested";
+  }
   if (auto refused = cloud_.refusal("terminate", faults)) return *refused;
   return send([this, id] {
     for (Vm& vm : cloud_.vms_) {
