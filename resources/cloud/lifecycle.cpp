@@ -34,16 +34,28 @@ bool belongs_to(const CloudInstance& seen, const CloudLaunch& launch) {
   return launch.id.empty() ? seen.token == launch.request.token : seen.id == launch.id;
 }
 
+// Returns why a wanted launch that was sent at most once must end, or an empty string. A duplicate
+// has the same keys and competes for the port, and its cleanup unbinds that port. `seen` is the
+// launch's instance, if that is listed. (rule 26.10)
+std::string find_port_conflict(const CloudLaunch& launch, const CloudInstance* seen,
+                               const CloudReply& listing) {
+  const std::string& token = launch.request.token;
+  const bool is_dialed = !launch.endpoint.empty();
+  if (is_dialed && seen && !seen->endpoint.empty()) return {};
+  const auto is_duplicate = [&](const CloudInstance& one) {
+    return one.token == token && &one != seen;
+  };
+  if (std::ranges::any_of(listing.instances, is_duplicate))
+    return "the cloud made several instances from one request";
+  const CloudAttachment* lost = find_by(listing.attachments, &CloudAttachment::token, token);
+  if (!is_dialed || !lost || !seen || seen->state != State::running) return {};
+  return launch.id + " has lost its " + lost->kind;
+}
+
 // Takes the sighting of a wanted instance that was sent at most once and is not connected yet.
 LaunchUpdate take_build(const CloudLaunch& launch, const CloudInstance& seen,
-                        const CloudReply& listing, std::int64_t wall_seconds) {
+                        std::int64_t wall_seconds) {
   LaunchUpdate update = take_sighting(launch, seen, wall_seconds);
-  // Both have the keys and compete for the port, and the deletion of either unbinds it.
-  // (rule 26.10)
-  if (std::ranges::count(listing.instances, launch.request.token, &CloudInstance::token) > 1) {
-    update.launch.phase = LaunchPhase::terminating;
-    return {update.launch, Cause::refused, "the cloud made several instances from one request"};
-  }
   if (update.cause != Cause::halted) return update;
   return {update.launch, Cause::refused, seen.id + " did not start (" + seen.reason + ")"};
 }
@@ -70,7 +82,10 @@ std::optional<LaunchUpdate> take_absence(const CloudLaunch& launch, const CloudR
     progress.unlisted_since.reset();
     return end_launch(launch, LaunchPhase::terminated, Cause::none, {}, wall_seconds);
   }
-  if (!stays_absent) return std::nullopt;
+  // The gateway must stop dialing a free port, which a repeated request could take.
+  const bool has_left_port =
+      !launch.endpoint.empty() && std::ranges::any_of(listing.attachments, has_token);
+  if (!stays_absent && !has_left_port) return std::nullopt;
   const auto end = [&](Cause cause, const std::string& text) {
     return end_launch(launch, LaunchPhase::terminating, cause, text, wall_seconds);
   };
@@ -127,7 +142,7 @@ LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress
 LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
                                LaunchProgress& progress, std::int64_t wall_seconds) {
   const auto end = [&](Cause cause) {
-    // A listing may have found the instance while this call was under way.
+    // A listing may have found the instance while this call was in flight.
     if (!launch.id.empty()) return LaunchUpdate{launch};
     return end_launch(launch, LaunchPhase::terminated, cause, reply.text, wall_seconds);
   };
@@ -182,9 +197,10 @@ LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
                           LaunchProgress& progress, Time began, std::int64_t wall_seconds) {
   const bool is_sent_once = progress.mode == LaunchMode::at_most_once;
   const auto& listed = listing.instances;
-  const auto seen =
+  const auto found =
       std::ranges::find_if(listed, [&](auto& one) { return belongs_to(one, launch); });
-  if (seen != listed.end()) {
+  const CloudInstance* seen = found == listed.end() ? nullptr : &*found;
+  if (seen) {
     progress.unlisted_since.reset();
     progress.may_exist = true;
     if (launch.id.empty()) progress.error.clear();
@@ -193,10 +209,16 @@ LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
         (is_sent_once && began >= progress.last_reply + absence_time)) {
       progress.termination_accepted = false;
     }
-    if (is_sent_once && launch.endpoint.empty() && !launch.is_ending())
-      return take_build(launch, *seen, listing, wall_seconds);
-    return take_sighting(launch, *seen, wall_seconds);
   }
+  if (is_sent_once && !launch.is_ending()) {
+    if (const std::string conflict = find_port_conflict(launch, seen, listing); !conflict.empty()) {
+      CloudLaunch ended = seen ? take_sighting(launch, *seen, wall_seconds).launch : launch;
+      ended.phase = LaunchPhase::terminating;
+      return {ended, launch.endpoint.empty() ? Cause::refused : Cause::halted, conflict};
+    }
+    if (seen && launch.endpoint.empty()) return take_build(launch, *seen, wall_seconds);
+  }
+  if (seen) return take_sighting(launch, *seen, wall_seconds);
   if (!progress.unlisted_since) progress.unlisted_since = began;
   if (is_sent_once) {
     if (auto update = take_absence(launch, listing, progress, began, wall_seconds)) return *update;

@@ -112,6 +112,15 @@ class Services:
             os.killpg(process.pid, signal.SIGKILL)
             process.wait()
 
+    @contextlib.contextmanager
+    def builds_paused(self):
+        """Freezes Placement, so that Nova accepts servers but does not schedule them."""
+        self._processes["placement"].send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._processes["placement"].send_signal(signal.SIGCONT)
+
     def call(self, service, method, path, body=None, user="cierzo"):
         """Makes a request without the proxy, and returns its JSON. An error raises RuntimeError."""
         if time.monotonic() > self._tokens.get(user, (None, 0))[1]:

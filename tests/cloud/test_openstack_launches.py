@@ -160,12 +160,13 @@ def test_the_call_of_a_dead_leader_arrives_after_the_next_launch(cluster, farm, 
     assert farm.wait_for(2) == servers
 
 
-def test_neither_server_of_a_repeated_request_is_kept(farm):
+def test_neither_server_of_a_repeated_request_is_kept(farm, openstack):
+    """Nova accepts the second request only until the first build binds the port."""
     farm.resize(1)
     replies = []
 
     def repeat(request):
-        with concurrent.futures.ThreadPoolExecutor() as pool:
+        with openstack.services.builds_paused(), concurrent.futures.ThreadPoolExecutor() as pool:
             replies.extend(pool.map(lambda _: request.forward(), range(2)))
         return replies[0]
     repeated = farm.disturb(CREATE_SERVER, repeat)
@@ -173,6 +174,22 @@ def test_neither_server_of_a_repeated_request_is_kept(farm):
     repeated.result(60)
     assert [status for status, _, _ in replies] == [202, 202]
     assert not {json.loads(body)["server"]["id"] for _, _, body in replies} & set(farm.wait_for(2))
+
+
+def test_a_late_duplicate_that_takes_the_port_ends_the_launch(farm, openstack):
+    farm.resize(1)
+    original = farm.resize(2)[1]
+    (port,) = (one["id"] for one in openstack.ports() if one["device_id"] == original)
+    (create,) = (one for one in openstack.calls if one.path == "/servers" and port.encode() in one.body)
+    repeated = threading.Event()
+    openstack.intercept = lambda request: request.forward() if repeated.wait(60) else None
+    openstack.call("network", "PUT", f"/ports/{port}", {"port": {"device_id": "", "device_owner": ""}})
+    duplicate = json.loads(create.forward()[2])["server"]["id"]
+    farm.cluster.wait_until(lambda: any(one["device_id"] == duplicate for one in openstack.ports()), 60,
+                            "the duplicate has the port", poll=0.5)
+    repeated.set()
+    assert duplicate not in farm.wait_for(2, without=original)
+    farm.resize(1)  # The next loss of this node would otherwise be followed by a pause.
 
 
 def test_powered_off_and_deleted_servers_are_replaced(farm, openstack):

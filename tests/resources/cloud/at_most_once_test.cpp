@@ -84,5 +84,34 @@ TEST_F(LaunchAtMostOnce, ALateDuplicateDoesNotReplaceTheEndpoint) {
   EXPECT_EQ(launch_.endpoint, "192.0.2.1");
 }
 
+TEST_F(LaunchAtMostOnce, ADuplicateEndsABuildThatIsNotListedYet) {
+  store(LaunchPhase::launched);
+  listing_.instances = {{"copy", CloudInstance::State::pending, "us", "token"}};
+  EXPECT_EQ(list_at({}), LaunchPhase::terminating);
+}
+
+TEST_F(LaunchAtMostOnce, APortIsDialedOnlyWhileItsServerHoldsIt) {
+  const CloudInstance detached{"server", CloudInstance::State::running, "us", "token"},
+      copy{"copy", CloudInstance::State::pending, "us", "token", "", "192.0.2.1"};
+  const CloudAttachment unused{"port", "p", "us", "token"}, held{"port", "p", "us", "token", true};
+  for (const CloudReply& listing :
+       {CloudReply{.instances = {copy, detached}, .attachments = {held}},
+        CloudReply{.instances = {copy}, .attachments = {held}},
+        CloudReply{.instances = {detached}, .attachments = {unused}},
+        CloudReply{.attachments = {unused}}}) {
+    store(LaunchPhase::launched);
+    launch_.endpoint = "192.0.2.1";
+    listing_ = listing;
+    EXPECT_EQ(list_at({}), LaunchPhase::terminating);
+  }
+}
+
+TEST_F(LaunchAtMostOnce, AnUnlistedPortIsNotALostOne) {
+  store(LaunchPhase::launched);
+  launch_.endpoint = "192.0.2.1";
+  listing_.instances = {{"server", CloudInstance::State::running, "us", "token"}};
+  EXPECT_EQ(list_at({}), LaunchPhase::launched);
+}
+
 }  // namespace
 }  // namespace cierzo
