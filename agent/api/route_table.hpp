@@ -106,6 +106,7 @@ void list_clouds(const Call&, Leader&);
 void verify_cloud(const Call&, Leader&, const CloudRequest&);
 void add_cloud(const Call&, Leader&, const CloudRequest&);
 void remove_cloud(const Call&, Leader&);
+void forget_cloud(const Call&, Leader&);
 
 // host_loss.cpp
 void preview_host_loss(const Call&, Leader&, const LossRequest&);
@@ -366,8 +367,10 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<add_cloud>},
     {"POST", "/v1/cloud-check", "Verify a cloud's settings with a dry run.", Role::admin,
      ServedBy::leader, Mutates::no, adapt<verify_cloud>},
-    {"DELETE", "/v1/clouds/{name}", "Remove an unused cloud.", Role::admin, ServedBy::leader,
-     Mutates::yes, adapt<remove_cloud>},
+    {"DELETE", "/v1/clouds/{cloud}", "Remove an unused cloud once it is empty.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<remove_cloud>},
+    {"POST", "/v1/clouds/{cloud}/forget", "Remove a cloud without calling it.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<forget_cloud>},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<drain_host>},
     {"POST", "/v1/hosts/shutdown", "Take the VMs off a host that is being powered off.",

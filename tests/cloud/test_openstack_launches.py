@@ -237,3 +237,19 @@ def test_the_sweep_and_the_deletion_leave_only_what_is_not_ours(cluster, farm, o
     cluster.wait_until(lambda: not ours & everything(), 60, "the strays are deleted", poll=1)
     cluster.agentctl(cluster.leader(), "delete", "farm", "--yes", seconds=120)
     assert everything() == others
+
+
+def test_a_cloud_is_removed_when_it_is_empty_or_by_force(cluster, openstack):
+    leader, remove = cluster.leader(), ("cloud", "remove", "uni")
+    tag = json.loads(cluster.agentctl(leader, "--output", "json", "cloud", "list"))["tag"]
+    openstack.intercept = lambda request: None
+    assert "--force" in samples.expect_failure(cluster, leader, *remove).errors
+    cluster.agentctl(leader, *remove, "--force")
+    assert cluster.status()["clouds"] == []
+    openstack.heal()
+    openstack.add_cloud()
+    server = openstack.launch_stray(tag)
+    port = openstack.services.create("network", "port", network_id=openstack.network, description=tag)
+    cluster.agentctl(leader, *remove, seconds=180)
+    assert not {server, port} & {one["id"] for one in openstack.servers() + openstack.ports()}
+    assert cluster.status()["clouds"] == []

@@ -792,8 +792,11 @@ std::string Scenario::agentctl(const test::Command& command) {
                                               command.option("gateway")),
                           subcommand);
   }
-  if (subcommand == "cloud") {  // cloud remove NAME
-    return await_response(cluster_->request(at, "DELETE", "/v1/clouds/" + command.words.at(2)),
+  if (subcommand == "cloud") {  // cloud remove NAME [force=yes]
+    const std::string cloud = "/v1/clouds/" + command.words.at(2);
+    return await_response(command.option("force") == "yes"
+                              ? cluster_->request(at, "POST", cloud + "/forget")
+                              : cluster_->request(at, "DELETE", cloud),
                           subcommand);
   }
   if (subcommand == "cluster") {  // cluster shutdown [cancel=yes]

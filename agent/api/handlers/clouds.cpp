@@ -8,6 +8,7 @@
 #include "agent/cluster/cloud_catalog.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/cloud/lifecycle.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/providers/clouds/providers.hpp"
@@ -79,16 +80,20 @@ std::vector<std::string> find_setting_errors(const Call& call, const Cloud& clou
   return errors;
 }
 
-// Returns the resources that overflow to the cloud or still have instances in it.
-std::set<std::string> users_of(const ClusterState& cluster, const std::string& cloud) {
+// Returns the resources that overflow to the cloud or still have instances in it. A forced removal
+// ignores the resources and instances that are being deleted.
+std::set<std::string> users_of(const ClusterState& cluster, const std::string& cloud,
+                               bool is_forced) {
   std::set<std::string> names;
   for (const DesiredResource& desired : cluster.desired) {
+    if (is_forced && desired.resource->ensure == Ensure::absent) continue;
     for (const auto& [name, role] : desired.resource->roles) {
       if (overflow_to(role.overflow, cloud)) names.insert(desired.resource->name.value);
     }
   }
   for (const auto& [name, launch] : cluster.cloud.launches) {
-    if (launch.cloud == cloud) names.insert(launch.resource.value);
+    if (launch.cloud == cloud && !(is_forced && launch.is_ending()))
+      names.insert(launch.resource.value);
   }
   return names;
 }
@@ -157,6 +162,65 @@ CloudReply check_same_account(CloudReply verified, const std::set<std::string>& 
   return verified;
 }
 
+std::string forced_removal_hint(const std::string& cloud) {
+  return "if the cloud is gone for good, run: agentctl cloud remove " + cloud + " --force";
+}
+
+// Returns the cloud that is to be removed, or answers the call.
+std::optional<Cloud> admit_cloud_removal(const Call& call, const ClusterState& cluster,
+                                         bool is_forced) {
+  const std::string& name = call.target.name;
+  const Cloud* cloud = find_value(cluster.cloud.clouds, name);
+  if (!cloud) return call.finish({200, to_json(accepted_answer(name, ChangeKind::unchanged))});
+  const std::set<std::string> users = users_of(cluster, name, is_forced);
+  if (users.empty()) return *cloud;
+  return call.finish(refused("cloud " + name + " is used by " + manifests::join(users, ", "), {},
+                             users_of(cluster, name, true).empty()
+                                 ? "wait for the terminations; " + forced_removal_hint(name)
+                                 : "remove `overflow` from their manifests, or delete them"));
+}
+
+std::string cloud_owner(const CloudState& state) {
+  return state.identity ? state.identity->owner : "";
+}
+
+// Names what the sweep has yet to delete. Another cloud may have instances in the same account.
+std::vector<std::string> name_cloud_orphans(const CloudState& state, const CloudReply& listing) {
+  std::vector<std::string> names;
+  for (const auto& one : find_orphans(listing.instances, cloud_owner(state), state.launches))
+    names.push_back("instance " + one.id);
+  for (const auto& one : find_unused_attachments(listing, cloud_owner(state), state.launches))
+    names.push_back(one.kind + " " + one.id);
+  return names;
+}
+
+void store_cloud_removal(const Call& call, const std::vector<std::string>& warnings) {
+  const std::string& name = call.target.name;
+  ApplyAnswer removed = accepted_answer(name, ChangeKind::removed);
+  append(*removed.mutable_warnings(), warnings);
+  store_changes(call, {{cloud_key(name), std::nullopt}, {cloud_usage_key(name), std::nullopt}},
+                to_json(removed));
+}
+
+// The catalog may have changed during the listing, so the removal is admitted again.
+void remove_cloud_if_empty(const Call& call, const ClusterState& cluster, const Cloud& listed,
+                           const CloudReply& listing) {
+  const std::optional<Cloud> cloud = admit_cloud_removal(call, cluster, false);
+  if (!cloud) return;
+  const std::string& name = cloud->name;
+  if (*cloud != listed || call.catalog.is_writing())
+    return call.answer(failure(429, "the leader is busy with other changes", "try again"));
+  if (!listing.ok()) {
+    return call.answer(failure(listing.error == CloudError::throttled ? 429 : 409,
+                               "cannot check that cloud " + name + " is empty: " + listing.text,
+                               "try again; " + forced_removal_hint(name)));
+  }
+  const std::vector<std::string> orphans = name_cloud_orphans(cluster.cloud, listing);
+  if (orphans.empty()) return store_cloud_removal(call, {});
+  call.answer(failure(429, "cloud " + name + " has yet to delete " + manifests::join(orphans, ", "),
+                      "see `agentctl events` and try again, or leave them there with --force"));
+}
+
 }  // namespace
 
 void list_clouds(const Call& call, Leader& leader) {
@@ -218,24 +282,30 @@ void add_cloud(const Call& call, Leader& leader, const CloudRequest& request) {
 
 void remove_cloud(const Call& call, Leader& leader) {
   const ClusterState cluster = leader.cluster();
-  const std::string& name = call.target.name;
-  if (!cluster.cloud.clouds.contains(name)) {
-    return call.reply(accepted_answer(name, ChangeKind::unchanged));
-  }
-  if (const auto users = users_of(cluster, name); !users.empty()) {
-    return call.answer(refused("cloud " + name + " is used by " + manifests::join(users, ", "), {},
-                               "remove `overflow` from their manifests, or delete them"));
-  }
-  ApplyAnswer removed = accepted_answer(name, ChangeKind::removed);
-  // It is not refused, because the account may be closed for good.
-  if (cluster.cloud.cloud_errors.contains(name) && cluster.cloud.identity) {
-    removed.add_warnings("cloud " + name +
-                         " cannot be listed, so failed launches may have left something there. "
-                         "Delete whatever has the tag " +
-                         owner_tag + "=" + cluster.cloud.identity->owner);
-  }
-  store_changes(call, {{cloud_key(name), std::nullopt}, {cloud_usage_key(name), std::nullopt}},
-                to_json(removed));
+  const std::optional<Cloud> cloud = admit_cloud_removal(call, cluster, false);
+  if (!cloud) return;
+  offload<CloudReply>(
+      call.executor, "cloud check " + cloud->name, planning_limit,
+      [driver = value_or(call.host.cloud_drivers().providers, cloud->provider), cloud,
+       owner = cloud_owner(cluster.cloud)] {
+        if (driver) return driver->list(*cloud, owner);
+        return CloudReply{CloudError::refused, "the leader has no driver for " + cloud->provider};
+      },
+      [call, cloud, term = call.cluster.leader_term()](const std::optional<CloudReply>& listing) {
+        Leader* still = call.cluster.active_leader();
+        if (!still || call.cluster.leader_term() != term)
+          return call.answer(no_leader("the leader has changed; nothing was changed"));
+        const CloudReply late{CloudError::unknown, "it did not answer in time"};
+        remove_cloud_if_empty(call, still->cluster(), *cloud, listing.value_or(late));
+      });
+}
+
+void forget_cloud(const Call& call, Leader& leader) {
+  const ClusterState cluster = leader.cluster();
+  if (!admit_cloud_removal(call, cluster, true)) return;
+  store_cloud_removal(call, {"cloud " + call.target.name +
+                             " was not checked. If it still exists, delete whatever has the tag " +
+                             owner_tag + "=" + cloud_owner(cluster.cloud)});
 }
 
 }  // namespace cierzo::api

@@ -3,11 +3,13 @@
 #include <filesystem>
 #include <map>
 #include <sstream>
+#include <thread>
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
+#include "agent/ctl/wait.hpp"
 #include "manifests/join.hpp"
 #include "resources/providers/clouds/providers.hpp"
 
@@ -15,12 +17,16 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr std::size_t credentials_bytes_max = 1024 * 1024;
+// The sweep of an unused cloud begins within a minute. Each attempt to remove it costs a listing.
+constexpr Duration cloud_removal_limit = std::chrono::minutes(5);
+constexpr int polls_between_cloud_listings = 5;
 
 struct CloudOptions {
   std::string name, endpoint, credentials, profile;
   std::string provider{default_cloud_provider().name};
   std::map<std::string, std::string> values;  // The settings of all providers, by key.
   CloudSettings lists;
+  bool force = false;
   std::vector<std::string> gateways;
   std::chrono::seconds timeout =
       std::chrono::duration_cast<std::chrono::seconds>(cloud_timeout_default);
@@ -146,9 +152,22 @@ int run_cloud_list(Context& context) {
   return print_answer(context, api_get<api::CloudsView>(context, "/v1/clouds"), show_clouds);
 }
 
+api::ApplyAnswer request_cloud_removal(const Context& context, const CloudOptions& options) {
+  const std::string path = "/v1/clouds/" + encode_path_segment(options.name);
+  if (options.force)
+    return value_or_throw(ask_view<api::ApplyAnswer>(context, "POST", path + "/forget"));
+  context.messages() << "checking that cloud " << options.name << " is empty" << std::endl;
+  for (Waiting waiting(context, cloud_removal_limit);;) {
+    auto answer = ask_view<api::ApplyAnswer>(context, "DELETE", path);
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (!refusal || !refusal->is_busy || !waiting.again()) return value_or_throw(std::move(answer));
+    waiting.report_problem(refusal->message + "; waiting");
+    std::this_thread::sleep_for(polls_between_cloud_listings * context.poll);
+  }
+}
+
 int run_cloud_remove(Context& context, const CloudOptions& options) {
-  const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
-      context, "DELETE", "/v1/clouds/" + encode_path_segment(options.name)));
+  const api::ApplyAnswer answer = request_cloud_removal(context, options);
   print_warnings(context, answer.warnings());
   return print_answer(context, answer,
                       changes_nothing(answer.changes()) ? "there is no cloud " + options.name + "\n"
@@ -225,13 +244,16 @@ const Registration cloud_list_subcommand({.name = "cloud list",
                                          run_cloud_list);
 
 std::vector<Option> declare_cloud_remove(CloudOptions& options) {
-  return {Option("NAME", &options.name, "Name of the cloud").require()};
+  return {Option("NAME", &options.name, "Name of the cloud").require(),
+          Option("--force", &options.force,
+                 "Remove a cloud that is gone for good, and give up its pending terminations")};
 }
 
 const Registration cloud_remove_subcommand({.name = "cloud remove",
                                             .summary = "Remove a cloud and its credentials",
                                             .description = R"(
-It refuses while a resource overflows to the cloud or has instances in it.
+It refuses while a resource overflows to the cloud or has instances in it. It
+then waits until the cloud lists nothing that failed launches have left.
 )",
                                             .examples = {"agentctl cloud remove aws"}},
                                            declare_cloud_remove, run_cloud_remove);

@@ -59,7 +59,7 @@ class CloudController final : public Controller {
   // The planner acts on a change only once it is stored. A new launch counts at once, or the
   // instance could meanwhile be started on a host.
   void observe(ClusterState& cluster) const override {
-    if (stored_.clouds.empty() && cluster.cloud.clouds.empty()) return;
+    if (is_unused(stored_) && is_unused(cluster.cloud)) return;
     CloudState& state = cluster.cloud = stored_;
     for (const auto& [name, change] : changes_) {
       if (change.launch) state.launches.emplace(name, *change.launch);
@@ -84,7 +84,7 @@ class CloudController final : public Controller {
   }
 
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
-    if (stored_.clouds.empty()) return;
+    if (is_unused(stored_)) return;
     for (const auto& [name, vm] : cluster.cloud.vms) {
       if (vm.takes_commands()) answered_.insert(cluster.cloud.launches.at(name).request.token);
     }
@@ -103,7 +103,7 @@ class CloudController final : public Controller {
   }
 
   void tick() override {
-    if (stored_.clouds.empty() || !stored_.identity || !leader_.is_active()) return;
+    if (is_unused(stored_) || !stored_.identity || !leader_.is_active()) return;
     for (const auto& [name, launch] : stored_.launches) make_call(launch);
     for (const auto& [name, cloud] : stored_.clouds) list(cloud);
     store_changes();  // It comes last, because a commit replaces `stored_`.
@@ -132,6 +132,10 @@ class CloudController final : public Controller {
     const double jitter =
         static_cast<double>(std::hash<std::string>{}(host_.random_id()) % 100) / 100;
     return call_backoff(errors, jitter);
+  }
+
+  static bool is_unused(const CloudState& state) {
+    return state.clouds.empty() && state.launches.empty();
   }
 
   static bool is_wanted(const ClusterState& cluster, const InstanceName& name) {
@@ -316,9 +320,19 @@ class CloudController final : public Controller {
         }));
   }
 
+  // Ends a launch whose cloud was removed by force. Its record stays until it is cut off.
+  // (rule 26.15)
+  void forget(CloudLaunch launch) {
+    if (!complete_ || launch.phase == LaunchPhase::terminated) return;
+    launch.phase = LaunchPhase::terminated;
+    changes_[launch.instance] = {launch, launch.instance.value + ": " + describe_launch(launch) +
+                                             " may still exist, but that cloud was removed"};
+  }
+
   void make_call(const CloudLaunch& launch) {
     const auto cloud = stored_.clouds.find(launch.cloud);
-    if (changes_.contains(launch.instance) || cloud == stored_.clouds.end()) return;
+    if (changes_.contains(launch.instance)) return;
+    if (cloud == stored_.clouds.end()) return forget(launch);
     LaunchProgress& progress = progress_of(launch, cloud->second);
     if (progress.calling) return;
     const LaunchCall needed = needed_call(launch, progress);
@@ -519,7 +533,8 @@ class CloudController final : public Controller {
       }
     }
     for (const auto& [cloud, seconds] : used) {
-      batch.push_back({cloud_usage_key(cloud), std::to_string(seconds)});
+      if (stored_.clouds.contains(cloud))
+        batch.push_back({cloud_usage_key(cloud), std::to_string(seconds)});
     }
     writing_ = true;
     context_.catalog.write(std::move(batch),
