@@ -160,6 +160,14 @@ def test_the_call_of_a_dead_leader_arrives_after_the_next_launch(cluster, farm, 
     assert farm.wait_for(2) == servers
 
 
+def test_a_third_launch_waits_for_its_turn(farm, openstack):
+    farm.resize(1)
+    earlier = len(openstack.calls)
+    farm.resize(4)
+    calls = [f"{one.method} {one.path}" for one in openstack.calls[earlier:]]
+    assert calls[:calls.index(CREATE_SERVER)].count("GET /images") == 2
+
+
 def test_neither_server_of_a_repeated_request_is_kept(farm, openstack):
     """Nova accepts the second request only until the first build binds the port."""
     farm.resize(1)

@@ -28,6 +28,10 @@ constexpr Duration list_while_changing = 1s, list_while_running = 10s, list_whil
 constexpr Duration quick_listing_time = 2min;
 // A new record has up to 16 KB of user data, and the catalog's size is limited.
 constexpr std::ptrdiff_t requests_max = 16;  // For each cloud.
+// A launch that is sent at most once has three steps with a time limit each. Many at a time would
+// slow a small cloud down until all of them fail.
+constexpr Duration overdue_call_time = 3 * cloud_call_limit;
+constexpr std::ptrdiff_t launch_calls_max = 2;  // For each such cloud.
 // An instance moves on to its role's next cloud when the calls for its launch have failed for this
 // long.
 constexpr Duration failing_cloud_timeout = 30s;
@@ -303,7 +307,7 @@ class CloudController final : public Controller {
   template <class Call, class Done>
   void call(const Cloud& cloud, const std::string& subject, Call work, Done done) {
     offload<CloudReply>(
-        context_.executor, "cloud " + cloud.name + " " + subject, 2 * cloud_call_limit,
+        context_.executor, "cloud " + cloud.name + " " + subject, overdue_call_time,
         [found = value_or(host_.drivers.providers, cloud.provider), cloud, work] {
           if (found) return work(*found, cloud);
           return CloudReply{CloudError::refused, "the leader has no driver for " + cloud.provider};
@@ -329,6 +333,15 @@ class CloudController final : public Controller {
                                              " may still exist, but that cloud was removed"};
   }
 
+  [[nodiscard]] std::ptrdiff_t count_launch_calls(const std::string& cloud) const {
+    return std::ranges::count_if(stored_.launches, [&](const auto& entry) {
+      const CloudLaunch& launch = entry.second;
+      if (launch.cloud != cloud || !launch.id.empty()) return false;
+      const LaunchProgress* progress = find_value(progress_, launch.request.token);
+      return progress && progress->calling;
+    });
+  }
+
   void make_call(const CloudLaunch& launch) {
     const auto cloud = stored_.clouds.find(launch.cloud);
     if (changes_.contains(launch.instance)) return;
@@ -343,6 +356,11 @@ class CloudController final : public Controller {
     }
     const Time due = std::max(progress.next_call, polls_[launch.cloud].pause_until);
     if (needed == LaunchCall::none || context_.now() < due) return;
+    if (needed == LaunchCall::launch && progress.mode == LaunchMode::at_most_once &&
+        count_launch_calls(launch.cloud) >= launch_calls_max) {
+      progress.unlisted_since.reset();  // It is not missing while it waits for its turn.
+      return;
+    }
     progress.calling = true;
     call(
         cloud->second, launch.request.token,

@@ -158,6 +158,7 @@ Json prepare_server(Session& session, const LaunchRequest& request,
   std::string floating = cloud_setting(request.settings, floating_network);
   if (!floating.empty()) floating = id_of(find_network(session, floating, "--floating-network"));
 
+  session.set_time_limit(cloud_call_limit);  // However long the lookups have taken.
   const std::string port_id = create(session, neutron, "port", port);
   made.push_back({port_kind, port_id});
   server["networks"][0]["port"] = port_id;

@@ -112,9 +112,9 @@ TEST_F(OpenStackDriver, ARequestThatMayHaveCreatedAServerIsNotRepeatedAndKeepsIt
 }
 
 TEST_F(OpenStackDriver, ASlowPreparationNeverMakesTheOutcomeUnknown) {
-  latency = 3s;
+  latency = 3500ms;  // The login and the lookups take 14 s, which the port need not share.
   EXPECT_TRUE(launch().ok());
-  latency = 4s;
+  latency = 6s;
   EXPECT_EQ(launch().error, CloudError::refused);
   EXPECT_EQ(sent[create_server], 0);
 }
