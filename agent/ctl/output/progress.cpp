@@ -118,8 +118,11 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
     const bool unremarkable = is_at_goal(instance, goal) ||
                               (instance.state() == api::InstanceState::absent && reason.empty());
-    const std::string state =
-        awaits_resize(instance) ? instance.reason_code() : api::word(instance.state());
+    const bool has_cloud_error =
+        parse_reason_code(instance.reason_code()) == ReasonCode::cloud_error;
+    const std::string state = awaits_resize(instance) || has_cloud_error
+                                  ? instance.reason_code()
+                                  : api::word(instance.state());
     if (last != state && !(last.empty() && unremarkable))
       lines.push_back(progress_line(instance, reason));
     last = state;

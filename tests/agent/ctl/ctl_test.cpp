@@ -187,6 +187,17 @@ TEST(ProgressTest, LinesDoNotRepeatTheState) {
   EXPECT_TRUE(progress.update(view, {}).empty());
 }
 
+TEST(ProgressTest, ACloudErrorIsShownAlthoughTheStateStays) {
+  Progress progress({{"mine", Ensure::running}});
+  api::StatusView view = cluster("converging", "starting", "running", "");
+  (void)progress.update(view, {});
+  merge(*view.mutable_resources(0)->mutable_instances(0),
+        "reason: 'no reply' reason_code: 'cloud_error'");
+  EXPECT_EQ(progress.update(view, {}),
+            std::vector<std::string>{"mine-one-1: starting on node1: no reply"});
+  EXPECT_TRUE(progress.update(view, {}).empty());
+}
+
 TEST(ProgressTest, TheWaitEndsWhenAnotherCommandChangesTheGoal) {
   Progress progress({{"mine", Ensure::stopped}});
   api::StatusView view = cluster("running", "running", "running", "");
