@@ -197,7 +197,8 @@ Texts of_each_provider(std::string_view CloudProvider::*member) {
 std::vector<Option> declare_cloud_add(CloudOptions& options) {
   std::vector<Option> all{
       Option("NAME", &options.name, "Name for `overflow.cloud` in manifests").require(),
-      Option("--provider NAME", &options.provider, "Kind of cloud")
+      Option("--provider NAME", &options.provider,
+             "Kind of cloud: " + manifests::join(cloud_providers(), " or ", &CloudProvider::name))
           .accept(of_each_provider<std::vector<std::string>>(&CloudProvider::name))
           .show_default(default_cloud_provider().name)};
   for (const CloudProvider& provider : cloud_providers()) {
@@ -221,7 +222,7 @@ std::vector<Option> declare_cloud_add(CloudOptions& options) {
        Option("--gateway HOST", &options.gateways, "Host that may be the VPN gateway; repeatable")
            .show_default("any host"),
        Option("--instance-timeout TIME", &options.timeout,
-              "An instance terminates itself after this time without the cluster; at least 30s")
+              "An instance powers itself off after this time without the cluster; at least 30s")
            .accept_time("smh")
            .show_default("15m")});
   return all;
