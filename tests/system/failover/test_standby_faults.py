@@ -40,6 +40,7 @@ def test_a_standby_outlasts_its_agent_and_libvirtd(cluster, db, writer):
     standby = db.wait_for_standby()
     standby.host.stop("libvirtd")
     standby.host.start_libvirtd()
+    cluster.wait_until(standby.answers, 30, "libvirtd has reconnected to the guest agent")
     standby.shell("rm /run/cierzo/log/standby")
     cluster.restart_agent(standby.host, signal.SIGKILL)
     cluster.wait_until(lambda: standby.shell("test -e /run/cierzo/log/standby")[0] == 0, 60,
@@ -69,7 +70,7 @@ def test_a_failed_hot_plug_gives_way_to_a_boot_of_the_former_root_disk(cluster, 
 def test_a_failed_setup_of_the_guest_gives_way_to_a_boot(cluster, db, writer, fault):
     standby = db.wait_for_standby()
     obstacle = "mkdir" if fault == "fails" else "mkfifo"
-    assert standby.shell(f"rm /run/cierzo/volumes && {obstacle} /run/cierzo/volumes")[0] == 0
+    assert standby.shell(f"{obstacle} /run/cierzo/volumes")[0] == 0
     os.kill(db.pid(), signal.SIGKILL)
     if fault == "hangs":
         cluster.wait_until(lambda: standby.shell("test -e /run/cierzo/log/configure")[0] == 0, 60,
