@@ -31,11 +31,13 @@ def test_the_standby_gets_the_lease_and_the_other_replica_follows(cluster):
     standby = Standby(cluster.wait_until(lambda: standby_host(3), BOOT_SECONDS,
                                          "a standby is ready", poll=0.3), db.name)
 
-    db.primary().power_cut()
+    lost = db.primary()
+    lost.power_cut()
 
     cluster.wait_until(lambda: is_reachable(ADDRESS), 60, "the address answers")
     cluster.wait_until(lambda: standby_host(2) not in (False, standby.host), BOOT_SECONDS,
                        "the third host has a replica and a standby", poll=0.3)
     assert (db.boot_id(), db.row()["address"]) == (standby.boot_id, ADDRESS)
     assert db.shell("cat /store/starts").split() == ["started"] * 2
-    assert db.compare_copies() == 2
+    cluster.boot(lost)
+    assert db.compare_copies() == 3
