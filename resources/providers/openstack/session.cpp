@@ -282,7 +282,8 @@ Failure Session::read_failure(const std::string& subject,
   return {CloudError::refused,
           text + (is_denied ? ". Check that the credentials have the role `member` in the project"
                             : ""),
-          status};
+          status,
+          status == 404 && (body.contains("itemNotFound") || body.contains("NeutronError"))};
 }
 
 Json Session::request(const Service& service, const std::string& method, const std::string& path,
@@ -315,7 +316,8 @@ std::optional<Json> Session::request_if_found(const Service& service, const std:
   try {
     return std::make_optional(request(service, method, path));
   } catch (const Failure& failure) {
-    if (failure.status != 404) throw;
+    // Glance's errors have no fixed form, and nothing is deleted because of them.
+    if (&service == &glance ? failure.status != 404 : !failure.is_not_found) throw;
     return std::nullopt;
   }
 }

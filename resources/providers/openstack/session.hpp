@@ -29,7 +29,8 @@ inline constexpr Service nova{"compute", "Nova", "v2.1"}, neutron{"network", "Ne
 struct Failure {
   CloudError error;
   std::string text;
-  long status = 0;  // The service's HTTP status, if it has answered with an error.
+  long status = 0;            // The service's HTTP status, if it has answered with an error.
+  bool is_not_found = false;  // Nova or Neutron has said so itself, and not a proxy before it.
 };
 
 // One thread. The requests block until the deadline at most, and throw Failure.

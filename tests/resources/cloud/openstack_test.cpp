@@ -69,7 +69,9 @@ class OpenStackDriver : public testing::Test {
                       request.method + " " + request.url.substr(8, request.url.find('?') - 8);
                   ++sent[key];
                   now += latency;
-                  return latency > request.limit ? Response{} : value_or(responses, key, {404});
+                  return latency > request.limit
+                             ? Response{}
+                             : value_or(responses, key, json("{'itemNotFound':{}}", 404));
                 },
                 [this] { return now; }};
 };
@@ -150,6 +152,9 @@ TEST_F(OpenStackDriver, APortIsUnusedOnlyIfNovaSaysThatItsServerIsGone) {
   EXPECT_FALSE(list().attachments.at(0).in_use);
   Response& shown = responses["GET nova/v2.1/servers/s1"] = json("", 500);
   EXPECT_FALSE(list().ok());
+  shown = json("<html>Not Found</html>", 404);
+  EXPECT_FALSE(list().ok());
+  EXPECT_FALSE(driver.terminate(cloud, "s1").ok());
   shown = json("{'server':{'id':'s1'}}");
   EXPECT_TRUE(list().attachments.at(0).in_use);
   EXPECT_TRUE(list().instances.empty());
