@@ -23,8 +23,10 @@ struct Login {
 struct Connector {
   std::function<cloud_http::Response(const cloud_http::Request&)> send = cloud_http::exchange;
   std::function<Instant()> now = [] { return std::chrono::steady_clock::now(); };
-  std::mutex mutex;                     // Guards `logins`. It is never held during a request.
+  std::mutex mutex;                     // Guards the maps. It is never held during a request.
   std::map<std::string, Login> logins;  // By the name of the cloud.
+  // The same for rejected passwords, with the time of the next attempt.
+  std::map<std::string, std::pair<Cloud, Instant>> rejections{};
 };
 
 }  // namespace cierzo::openstack

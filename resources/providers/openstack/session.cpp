@@ -17,6 +17,11 @@ namespace cierzo::openstack {
 namespace {
 
 constexpr Duration renewal_limit = std::chrono::seconds(5), renewal_pause = std::chrono::minutes(1);
+// Many attempts with an old password would lock the user's account.
+constexpr Duration rejected_password_pause = std::chrono::minutes(5);
+constexpr const char* rejection_text =
+    "Keystone rejected the credentials. Check the secret, the user, the project and their "
+    "domains, and whether the credential has expired; then run `agentctl cloud add` again";
 constexpr int pages_max = 100;
 constexpr std::size_t listed_max = 10'000;
 constexpr std::ptrdiff_t json_values_max = 1'000'000;
@@ -191,6 +196,12 @@ std::string Session::find_url(const Json& token, const Service& service) const {
 // No failure is `unknown`, because the request that needs the token is not sent.
 Login Session::authenticate() {
   const Instant asked = connector_.now();
+  {
+    const std::lock_guard lock(connector_.mutex);
+    const auto* last = find_value(connector_.rejections, cloud_.name);
+    if (last && last->first == cloud_ && asked < last->second)
+      throw Failure{CloudError::refused, rejection_text};
+  }
   const auto response =
       send("POST", cloud_.endpoint + "/auth/tokens", authentication_body(cloud_), {});
   if (response.status == 0)
@@ -207,10 +218,10 @@ Login Session::authenticate() {
   // application credential has the status 404.
   if (response.status == 401 || response.status == 403 ||
       (response.status == 404 && body.contains("error"))) {
-    throw Failure{
-        CloudError::refused,
-        "Keystone rejected the credentials. Check the secret, the user, the project and their "
-        "domains, and whether the credential has expired; then run `agentctl cloud add` again"};
+    const std::lock_guard lock(connector_.mutex);
+    if (credential(cloud_, "application_credential_secret").empty())
+      connector_.rejections[cloud_.name] = {cloud_, asked + rejected_password_pause};
+    throw Failure{CloudError::refused, rejection_text};
   }
   if (response.status / 100 != 2 || made.token.empty() || !is_printable_word(made.token) ||
       made.project.empty()) {
@@ -256,6 +267,7 @@ void Session::forget_login() {
   const std::lock_guard lock(connector_.mutex);
   std::erase_if(connector_.logins,
                 [this](const auto& entry) { return entry.second.cloud == cloud_; });
+  connector_.rejections.erase(cloud_.name);
 }
 
 Failure Session::read_failure(const std::string& subject,

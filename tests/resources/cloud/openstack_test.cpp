@@ -97,6 +97,20 @@ TEST_F(OpenStackDriver, ATokenThatCannotBeRenewedIsUsedUntilItExpires) {
   EXPECT_EQ(list().error, CloudError::refused);
 }
 
+TEST_F(OpenStackDriver, ARejectedPasswordIsSentAgainAfterFiveMinutesOrOnRequest) {
+  responses[log_in] = {401};
+  for (const int logins : {1, 1, 1, 2}) {
+    EXPECT_TRUE(list().text.starts_with("Keystone rejected"));
+    EXPECT_EQ(sent[log_in], logins);
+    now += 100s;
+  }
+  EXPECT_FALSE(driver.verify(cloud, "us").ok());
+  EXPECT_EQ(sent[log_in], 3);
+  responses[log_in] = token();
+  cloud.credentials["password"] = "rotated";
+  EXPECT_TRUE(list().ok());
+}
+
 TEST_F(OpenStackDriver, ARequestThatMayHaveCreatedAServerIsNotRepeatedAndKeepsItsPort) {
   for (const Response& response :
        {Response{}, json("", 504), json("", 408), json("", 302), json("<html>", 202),
