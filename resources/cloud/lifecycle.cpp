@@ -47,9 +47,8 @@ std::string find_port_conflict(const CloudLaunch& launch, const CloudInstance* s
   };
   if (std::ranges::any_of(listing.instances, is_duplicate))
     return "the cloud made several instances from one request";
-  const CloudAttachment* lost = find_by(listing.attachments, &CloudAttachment::token, token);
-  if (!is_dialed || !lost || !seen || seen->state != State::running) return {};
-  return launch.id + " has lost its " + lost->kind;
+  if (!seen || seen->state != State::running || !seen->endpoint.empty()) return {};
+  return launch.id + " has no port with an IPv4 address, or has lost its floating IP";
 }
 
 // Takes the sighting of a wanted instance that was sent at most once and is not connected yet.
@@ -214,7 +213,8 @@ LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
     if (const std::string conflict = find_port_conflict(launch, seen, listing); !conflict.empty()) {
       CloudLaunch ended = seen ? take_sighting(launch, *seen, wall_seconds).launch : launch;
       ended.phase = LaunchPhase::terminating;
-      return {ended, launch.endpoint.empty() ? Cause::refused : Cause::halted, conflict};
+      const bool has_run = !launch.endpoint.empty() || (seen && seen->state == State::running);
+      return {ended, has_run ? Cause::halted : Cause::refused, conflict};
     }
     if (seen && launch.endpoint.empty()) return take_build(launch, *seen, wall_seconds);
   }

@@ -247,6 +247,14 @@ def test_a_server_is_deleted_during_its_build_but_not_without_its_tag(nova):
     assert all(one["in_use"] == (one["token"] == nova.token) for one in nova.listed("attachments"))
 
 
+def test_a_server_that_has_lost_its_floating_ip_has_no_endpoint(nova):
+    nova.launch()
+    (address,) = nova.cloud.floating_ips()
+    assert nova.wait_for("running")[0]["endpoint"] == address["floating_ip_address"]
+    nova.cloud.call("network", "DELETE", f"/floatingips/{address['id']}")
+    assert nova.listed()[0]["endpoint"] == ""
+
+
 def test_a_token_is_reused_until_it_is_rejected(nova):
     def logins():
         return sum(one.service == "identity" for one in nova.cloud.calls)

@@ -167,6 +167,7 @@ Json prepare_server(Session& session, const LaunchRequest& request,
         create(session, neutron, "floatingip",
                {{"floating_network_id", floating}, {"port_id", port_id}, {"description", owner}});
     made.push_back({floating_ip_kind, id});
+    server["tags"].push_back(mark(floating_tag, "yes"));
   }
   return server;
 }

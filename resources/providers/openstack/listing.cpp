@@ -49,7 +49,7 @@ class Listing {
       for (const Json& address : list_marked("floatingips")) add_floating_ip(address);
     } catch (const Failure& failure) {
       const bool is_unsupported = failure.status == 403 || failure.status == 404;
-      if (needs_floating_ips || !is_unsupported) throw;
+      if (needs_floating_ips || !floating_.empty() || !is_unsupported) throw;
     }
     fetch_missing_faults();
     return reply_;
@@ -78,6 +78,7 @@ class Listing {
                        tag_of(server, launch_tag)};
     if (made.state == CloudInstance::State::terminated) return;
     if (!existing_.insert(made.id).second || made.owner != owner_) return;
+    if (!tag_of(server, floating_tag).empty()) floating_.insert(made.id);
     made.zone = session_.quote(text_of(server, "OS-EXT-AZ:availability_zone"));
     if (made.state == CloudInstance::State::halted) made.reason = status;
     if (status == "ERROR") read_fault(server, made);
@@ -126,6 +127,7 @@ class Listing {
                                   after_prefix(text_of(port, "name"), port_name_prefix),
                                   is_held(port)});
     holders_[id] = text_of(port, "device_id");
+    if (floating_.contains(holders_[id])) return;
     for (const Json& fixed : items(port, "fixed_ips"))
       set_endpoint(id, text_of(fixed, "ip_address"));
   }
@@ -147,6 +149,7 @@ class Listing {
   const std::string owner_, mark_;
   CloudReply reply_;
   std::set<std::string> existing_;              // The IDs of servers, whether ours or not.
+  std::set<std::string> floating_;              // The servers that have floating_tag.
   std::map<std::string, std::string> holders_;  // The ID of its server, by port.
 };
 

@@ -6,6 +6,8 @@ namespace cierzo::openstack {
 
 inline constexpr const char *port_kind = "port", *floating_ip_kind = "floating IP";
 inline constexpr const char* port_name_prefix = "cierzo-";  // The launch's token follows.
+// A server has this tag if the gateway cannot reach its fixed address.
+inline constexpr const char* floating_tag = "cierzo:floating";
 
 // Returns a tag of a server. The owner's is also the description of a port or floating IP, because
 // Neutron would need a second request for a tag.

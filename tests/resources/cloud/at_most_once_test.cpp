@@ -98,19 +98,12 @@ TEST_F(LaunchAtMostOnce, APortIsDialedOnlyWhileItsServerHoldsIt) {
        {CloudReply{.instances = {copy, detached}, .attachments = {held}},
         CloudReply{.instances = {copy}, .attachments = {held}},
         CloudReply{.instances = {detached}, .attachments = {unused}},
-        CloudReply{.attachments = {unused}}}) {
+        CloudReply{.instances = {detached}}, CloudReply{.attachments = {unused}}}) {
     store(LaunchPhase::launched);
     launch_.endpoint = "192.0.2.1";
     listing_ = listing;
     EXPECT_EQ(list_at({}), LaunchPhase::terminating);
   }
-}
-
-TEST_F(LaunchAtMostOnce, AnUnlistedPortIsNotALostOne) {
-  store(LaunchPhase::launched);
-  launch_.endpoint = "192.0.2.1";
-  listing_.instances = {{"server", CloudInstance::State::running, "us", "token"}};
-  EXPECT_EQ(list_at({}), LaunchPhase::launched);
 }
 
 }  // namespace
