@@ -222,6 +222,18 @@ def test_a_locked_server_is_replaced_and_deleted_once_it_is_unlocked(cluster, fa
     assert farm.wait_for(1) == [new]
 
 
+def test_a_server_without_its_tags_is_reported(cluster, farm, openstack):
+    server = farm.resize(2)[1]
+    tags = openstack.call("compute", "GET", f"/servers/{server}/tags")
+    openstack.call("compute", "DELETE", f"/servers/{server}/tags")
+    farm.scale(1)
+    cluster.wait_until(lambda: "Restore its tags" in samples.instances(cluster, "farm")["farm-node-2"]["reason"],
+                       60, "the status names the cause", poll=0.5)
+    assert "Restore its tags" in cluster.agentctl(cluster.leader(), "events")
+    openstack.call("compute", "PUT", f"/servers/{server}/tags", tags)
+    farm.wait_for(1, without=server)
+
+
 def test_a_server_in_error_is_deleted_and_the_next_flavor_is_tried(cluster, farm):
     farm.resize(1)
     farm.declare(f"{HUGE_FLAVOR}, {FLAVOR}")

@@ -41,6 +41,10 @@ constexpr Duration usual_deletion_time = 60s;
 constexpr Duration sweep_pause = 5s;
 constexpr std::size_t sweep_calls_max = 4;
 
+constexpr const char* hidden_server_text =
+    "it still holds its port, but is not listed with this cluster's tag. Restore its tags, or "
+    "delete it yourself";
+
 class CloudController final : public Controller {
  public:
   CloudController(const ControllerContext& context, Leader& leader)
@@ -76,6 +80,10 @@ class CloudController final : public Controller {
     }
     for (const auto& [name, poll] : polls_) {
       if (!poll.error.empty()) state.cloud_errors[name] = poll.error;
+      for (const std::string& token : poll.hidden) {
+        if (const CloudLaunch* launch = find_by_token(token))
+          state.launch_errors.emplace(launch->instance, hidden_server_text);
+      }
       for (const CloudLaunch* launch : find_overdue_deletions(poll)) {
         state.launch_errors.emplace(launch->instance,
                                     "the cloud has not completed the deletion in " +
@@ -130,6 +138,7 @@ class CloudController final : public Controller {
     std::string error;
     std::map<std::string, Time> swept;  // When each action of the last sweep may be repeated.
     std::map<std::string, Time> ending_since;  // By token, for launches that are sent at most once.
+    std::set<std::string> hidden;  // The tokens of unlisted servers that still hold their ports.
   };
 
   [[nodiscard]] Duration pause_after(int errors) const {
@@ -491,7 +500,25 @@ class CloudController final : public Controller {
       }
     }
     if (find_overdue_deletions(poll) != were_overdue) leader_.converge_soon();
+    if (reply.ok()) report_hidden_servers(name, reply, poll);
     if (reply.ok() && complete_) sweep(cloud->second, reply, poll);
+  }
+
+  // Cierzo never deletes a server without its tag, so an administrator has to act.
+  void report_hidden_servers(const std::string& cloud, const CloudReply& listing, Poll& poll) {
+    const std::set<std::string> before = std::exchange(poll.hidden, {});
+    for (const CloudAttachment& one : listing.attachments) {
+      if (!one.in_use || find_by(listing.instances, &CloudInstance::token, one.token)) continue;
+      const CloudLaunch* launch = find_by_token(one.token);
+      if (!launch || launch->cloud != cloud ||
+          find_by(listing.instances, &CloudInstance::id, launch->id))
+        continue;
+      if (!poll.hidden.insert(one.token).second || before.contains(one.token)) continue;
+      const std::string& name = launch->instance.value;
+      context_.events.add("cloud", name,
+                          name + " (" + describe_launch(*launch) + "): " + hidden_server_text);
+    }
+    if (poll.hidden != before) leader_.converge_soon();
   }
 
   // This leader held its lease after the listing arrived, so it knows the record of every instance
