@@ -51,7 +51,8 @@ def start_job(cluster):
     """Submits a job that runs until /tmp/finish exists, and waits for its start."""
     client = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/lib/gridengine:$PATH"
     shell(cluster, "queue-head-1", f"printf '#!/bin/sh\\n{JOB}\\n' >/tmp/job; chmod 755 /tmp/job; "
-          f"su worker -c 'cd /tmp; {client}; qsub -q batch@{NODE} -o /dev/null -j y /tmp/job'")
+          f"su worker -c 'cd /tmp; {client}; qsub -q batch@{NODE} -o /dev/null -j y /tmp/job'; "
+          f"{client}; qconf -tsm")  # The scheduler would otherwise run only every 15 s.
     cluster.wait_until(lambda: job_runs(cluster), 120, "the job runs", poll=1)
 
 
