@@ -73,7 +73,6 @@ def database(cluster):
                      seconds=SECONDS)
     instance = Instance(cluster, "shop-database-1")
     instance.shell("mariadb -e 'CREATE TABLE web.numbers (number INT PRIMARY KEY, padding TEXT)'")
-    instance.write_ballast(BALLAST_MIB)
     return instance
 
 
@@ -98,9 +97,14 @@ def replica(cluster, database, client):
     database.wait_until_in_sync()
 
 
-def begin_resync(cluster, database, replica):
+def begin_resync(cluster, database, client, replica):
     """Kills a replica's server, waits until the next sync has made progress, and returns its host."""
+    # A resync sends only the changes, so it is held back until there are enough of them.
+    cluster.agentctl(cluster.leader(), "maintenance", "on")
     os.kill(replica.server, signal.SIGKILL)
+    client.wait_for_writes()
+    database.write_ballast(BALLAST_MIB)
+    cluster.agentctl(cluster.leader(), "maintenance", "off")
 
     def copying():
         disk = database.disk()
@@ -134,7 +138,7 @@ def test_power_cut_of_both_hosts_of_which_only_the_replica_returns(cluster, data
 
 def test_power_cut_of_the_new_replica_during_a_resync(cluster, database, client, replica):
     process = database.pid()
-    target = begin_resync(cluster, database, replica)
+    target = begin_resync(cluster, database, client, replica)
     target.power_cut()
     client.wait_for_writes()
     assert database.wait_until_in_sync().host is not target
@@ -144,7 +148,7 @@ def test_power_cut_of_the_new_replica_during_a_resync(cluster, database, client,
 def test_power_cut_of_the_primary_during_a_resync(cluster, database, client, replica):
     """Neither the outdated replica nor the incomplete one may be promoted."""
     primary = database.primary()
-    begin_resync(cluster, database, replica)
+    begin_resync(cluster, database, client, replica)
     client.wait_for_writes()
     primary.power_cut()
     cluster.wait_until(lambda: database.row()["reason_code"] == "disk_unavailable", 60,
