@@ -81,6 +81,11 @@ def test_an_application_can_use_any_table_name(guest, database):
     assert database.run("database-start") == (0, "")
 
 
+def test_a_database_that_answers_slowly_is_healthy(guest, database):
+    output_of(guest, "pkill -STOP -x mariadbd && systemd-run sh -c 'sleep 4; pkill -CONT -x mariadbd'")
+    assert database.run("database-check") == (0, "")
+
+
 def test_a_slowly_starting_database_is_not_interrupted(guest, database):
     directory = "/run/systemd/system/mariadb.service.d"
     output_of(guest, f"mkdir -p {directory}; printf '[Service]\\nExecStartPre=sleep 5\\n' >{directory}/slow.conf;"

@@ -15,7 +15,7 @@ roles:
     count: 1
     stateful: true
     start: {run: database-start, timeout: 900s}  # Recovery after a power failure can be slow.
-    health_check: {run: database-check, interval: 5s, timeout: 3s, failure_threshold: 3}
+    health_check: {run: database-check, interval: 5s, timeout: 12s, failure_threshold: 3}
     stop: database-stop
     pre_backup: database-pre-backup
     post_backup: database-post-backup
