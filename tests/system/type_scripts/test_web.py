@@ -83,6 +83,13 @@ def test_redis_syncs_every_write_before_it_acknowledges_it(guests):
     assert back.shell("redis-cli config get appendfsync") == (0, "appendfsync\nalways\n")
 
 
+def test_a_redis_that_answers_slowly_is_healthy(guests):
+    _, back = guests
+    assert back.shell("killall -STOP redis-server; "
+                      "(sleep 4; killall -CONT redis-server) </dev/null >/dev/null 2>&1 &")[0] == 0
+    assert back.script("database-check") == (0, "")
+
+
 def test_a_second_start_changes_nothing(guests):
     front, back = guests
     before = [guest.shell("pidof nginx; pidof redis-server; cat /run/cierzo-web-server.pid")
