@@ -43,6 +43,7 @@ struct DomainInput {
   MachineTypes machine_types{};        // If empty, the template's machine type stays.
   std::vector<std::string> cdroms{};   // The paths of VmSettings::cdroms; "" is an empty drive.
   std::string firmware_monitor{};      // See add_firmware_disk().
+  unsigned long qemu_version = 0;      // As libvirt reports it: 7002022 is 7.2.22. 0 is unknown.
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

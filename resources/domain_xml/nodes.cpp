@@ -45,6 +45,12 @@ void remove_all(xml_node parent, const char* name) {
   }
 }
 
+void add_qemu_arguments(pugi::xml_node domain, std::initializer_list<std::string> words) {
+  set_attribute(domain, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
+  const pugi::xml_node arguments = child(domain, "qemu:commandline");
+  for (const std::string& word : words) add_child(arguments, "qemu:arg", {{"value", word}});
+}
+
 pugi::xml_document parse_xml(const std::string& xml) {
   pugi::xml_document document;
   if (!document.load_buffer(xml.data(), xml.size())) document.reset();

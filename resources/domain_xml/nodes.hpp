@@ -26,6 +26,9 @@ std::string value_of(pugi::xml_node node, const char* name);                    
 bool has_value(pugi::xml_node node, const char* name, std::string_view value);  // An attribute.
 void remove_all(pugi::xml_node parent, const char* name);
 
+// Appends words to the command line that libvirt gives QEMU.
+void add_qemu_arguments(pugi::xml_node domain, std::initializer_list<std::string> words);
+
 // Returns an empty document if the XML is malformed.
 pugi::xml_document parse_xml(const std::string& xml);
 // The node as indented text, without an XML declaration.

@@ -44,9 +44,7 @@ void add_root_ports(xml_node devices) {
 
 // libvirt overrides no property of a device that is plugged in later. See disable_scsi_unmap().
 void disable_scsi_unmap_by_default(xml_node domain) {
-  const xml_node arguments = child(domain, "qemu:commandline");
-  for (const char* word : {"-global", "scsi-hd.max_unmap_size=0"})
-    add_child(arguments, "qemu:arg", {{"value", word}});
+  add_qemu_arguments(domain, {"-global", "scsi-hd.max_unmap_size=0"});
 }
 
 }  // namespace

@@ -137,9 +137,7 @@ xml_node add_firmware_disk(xml_node domain, const std::string& monitor) {
   replace("bus", (usb == 0 ? "usb" : "usb" + std::to_string(usb)) + ".0");
   replace("port", usb_ports);  // libvirt assigns the ports from the first one on.
   add_child(frontend, "qemu:property", {{"name", "addr"}, {"type", "remove"}});
-  const xml_node arguments = child(domain, "qemu:commandline");
-  add_child(arguments, "qemu:arg", {{"value", "-qmp"}});
-  add_child(arguments, "qemu:arg", {{"value", "unix:" + monitor + ",server=on,wait=off"}});
+  add_qemu_arguments(domain, {"-qmp", "unix:" + monitor + ",server=on,wait=off"});
   return disk;
 }
 

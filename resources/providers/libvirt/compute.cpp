@@ -226,6 +226,8 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.identity = identity_of(start.instance, disk_id);
   input.nvram_path = disk.nvram_path;
   input.virtualization = virtualization_;
+  if (virtualization_ == "qemu")
+    (void)virConnectGetVersion(hypervisor_.link.get().get(), &input.qemu_version);
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
   for (const std::string& iso : start.instance.cdroms) {

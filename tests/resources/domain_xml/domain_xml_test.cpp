@@ -59,6 +59,24 @@ DomainInput plain() {
 
 TEST(DomainXml, BuiltInTemplate) { expect_golden("built-in.xml", domain_xml(plain())); }
 
+TEST(DomainXml, OnlyAnOldEmulatorGetsPaddedMemory) {
+  const auto is_padded = [](const DomainInput& input) {
+    return domain_xml(input).find("id=padded.ram,size=163848K") != std::string::npos;
+  };
+  DomainInput old = plain();
+  old.qemu_version = 8'002'002;
+  EXPECT_TRUE(is_padded(old));
+  DomainInput rounded = old, fixed = old, kvm = old, growing = old;
+  rounded.instance.memory_kib -= 4;
+  EXPECT_TRUE(is_padded(rounded));
+  fixed.qemu_version = 9'000'000;
+  kvm.virtualization = "kvm";
+  growing.instance.memory_max_kib = 4 << 20;  // QEMU would refuse the options beside a NUMA cell.
+  for (const DomainInput& input : {fixed, kvm, growing}) EXPECT_FALSE(is_padded(input));
+  kvm.instance.domain_template = domain_xml(old);
+  EXPECT_EQ(domain_xml(kvm).find("qemu:arg"), std::string::npos) << "a dump keeps no padding";
+}
+
 TEST(DomainXml, AStandbyGetsItsVolumesAndLinksOnlyInTheTakeover) {
   DomainInput input = plain();
   const Volumes& volumes = input.instance.volumes = {{"data", {1 << 20, "/srv"}}};

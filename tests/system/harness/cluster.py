@@ -68,13 +68,12 @@ class Cluster:
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
     accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
-    pads_memory avoids a bug of old emulators that can crash a migrated guest; see emulator/
     """
 
     def __init__(self, hosts=3, programs=BUILD / "bin", images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
-                 disk_space=None, links=1, cpus=8, accelerator=None, pads_memory=False):
+                 disk_space=None, links=1, cpus=8, accelerator=None):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -108,7 +107,6 @@ class Cluster:
                     self._mounts.append(disks)
                 host.power_on()
                 host.share_capabilities(CACHE / "emulators")
-                host.pads_memory = pads_memory
                 host.start_libvirtd()
         except BaseException:
             self.close()

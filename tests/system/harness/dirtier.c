@@ -1,27 +1,29 @@
 // Dirties 16 MiB of a guest's memory much faster than copying could, and checks that no write gets
-// lost. It runs until the file in its argument is deleted, and then prints "intact" or "damaged".
-#include <sched.h>
+// lost. It runs until FILE is deleted, and then prints "intact" or "damaged".
+//
+//     dirtier FILE [SECONDS]
+//
+// With SECONDS, it writes to only a few pages for that long after each pass. Those pages stay in
+// the TLB, through which old emulators lose writes (PITFALLS.md L29).
 #include <stdio.h>
-#include <sys/wait.h>
+#include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
-enum { pages = 2048, pages_per_turn = 8 };  // For each of two processes.
+enum { pages = 4096, hot_stride = 129 };
 static volatile unsigned memory[pages][1024];
 
-// Each switch between the processes flushes the TLB, which old emulators need (PITFALLS.md L29).
 int main(int argc, char** argv) {
-  if (argc != 2) return 2;
-  const pid_t child = fork();
+  if (argc < 2) return 2;
+  const int seconds = argc > 2 ? atoi(argv[2]) : 0;
   int damaged = 0;
+  unsigned turn = 0;
   for (unsigned pass = 0; access(argv[1], F_OK) == 0; ++pass) {
-    for (int page = 0; page < pages; ++page) {
-      if (memory[page][0]++ != pass) damaged = 1;
-      if (page % pages_per_turn == 0) sched_yield();
+    for (int page = 0; page < pages; ++page) damaged |= memory[page][0]++ != pass;
+    for (const time_t end = time(NULL) + seconds; time(NULL) < end; ++turn) {
+      for (int page = 0; page < pages; page += hot_stride) damaged |= memory[page][1]++ != turn;
     }
   }
-  if (child == 0) return damaged;
-  int status = 1;
-  wait(&status);
-  puts(damaged || status != 0 ? "damaged" : "intact");
+  puts(damaged ? "damaged" : "intact");
   return 0;
 }

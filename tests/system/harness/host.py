@@ -111,7 +111,6 @@ class Host:
         self._process = None
         self.pid = None  # The host's first process, as seen from the enclosure.
         self._stopped_before = set()  # Processes that were already stopped at the last freeze.
-        self.pads_memory = False  # See Cluster.
         self.daemons = {}
         self.clock = []  # Command prefix that gives agent and guard a skewed clock.
         for part in ("etc", "lib", "log", "cache", "cierzo"):
@@ -252,10 +251,7 @@ class Host:
 
     def start_libvirtd(self, *options):
         """Starts the host's libvirtd and waits until it answers."""
-        wrappers = pathlib.Path(__file__).resolve().with_name("emulator")
-        prefix = ["env", f"PATH={wrappers}:{os.environ['PATH']}"] if self.pads_memory else []
-        self.start("libvirtd", *prefix, "libvirtd", "--config", "/etc/libvirt/libvirtd.conf",
-                   *options)
+        self.start("libvirtd", "libvirtd", "--config", "/etc/libvirt/libvirtd.conf", *options)
         wait_until(lambda: self.virsh("list") is not None, 30, f"libvirtd of {self.name} answers",
                    logs=self.log_tail, poll=0.05)
 

@@ -27,7 +27,7 @@ STALL_SECONDS = 20
 @pytest.fixture(scope="module")
 def cluster():
     """Three hosts with the recorder's image."""
-    with Cluster(hosts=3, images=recorder_images(), pads_memory=True) as created:
+    with Cluster(hosts=3, images=recorder_images()) as created:
         created.start_agents()
         created.wait_until_online()
         yield created

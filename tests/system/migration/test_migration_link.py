@@ -23,7 +23,7 @@ MARKER = "in-the-memory-of-the-guest"
 FILL = f"""mkdir /fill; mount -t tmpfs none /fill; cd /fill
 yes {MARKER} | head -c 1048576 >block; for i in $(seq 16); do cat block; done >file"""
 # The link needs 0.7 s for the memory that this dirties, and a VM may pause for only 0.3 s.
-DIRTY = "touch /fill/busy; /sbin/dirtier /fill/busy >/fill/verdict 2>&1 </dev/null &"
+DIRTY = "touch /fill/busy; /sbin/dirtier /fill/busy {seconds} >/fill/verdict 2>&1 </dev/null &"
 VERDICT = "rm /fill/busy; until [ -s /fill/verdict ]; do sleep 0.1; done; cat /fill/verdict"
 ALL_PROTOCOLS = 3  # ETH_P_ALL
 
@@ -31,7 +31,7 @@ ALL_PROTOCOLS = 3  # ETH_P_ALL
 @pytest.fixture(scope="module")
 def cluster():
     """Three hosts whose heartbeats share a slow link and its deep queue with the migrations."""
-    with Cluster(hosts=3, images=recorder_images(tools=["dirtier"]), pads_memory=True) as created:
+    with Cluster(hosts=3, images=recorder_images(tools=["dirtier"])) as created:
         for host in created.hosts:
             run("tc", "qdisc", "add", "dev", port(host.number), "root", "tbf", "rate",
                 f"{LINK_BYTES_PER_SECOND}bps", "burst", "256k", "latency", "500ms")
@@ -97,12 +97,19 @@ def test_a_guest_that_dirties_memory_faster_than_the_link_still_moves(cluster, v
         return command.poll() is not None
 
     cluster.make_leader(target)  # The answers to its heartbeats wait behind the VM's data.
-    vm.shell(DIRTY)
+    vm.shell(DIRTY.format(seconds=0))
     with migration(cluster, vm, target) as command:
         cluster.wait_until(has_ended, 200, "the migration has ended", poll=0.5)
     assert vm.shell(VERDICT).strip() == "intact"
     print(seen)
     assert seen["Auto converge throttle"] > 20  # QEMU's first step.
+
+
+def test_an_emulated_guest_loses_no_write_to_its_memory(cluster, vm, target):
+    """No client writes meanwhile, because each switch of processes would flush the TLB."""
+    vm.shell(DIRTY.format(seconds=2))
+    cluster.agentctl(target, "migrate", vm.name, "--to", target.name, "--timeout", "3m", seconds=200)
+    assert vm.shell(VERDICT).strip() == "intact"
 
 
 def test_a_stranger_can_neither_read_nor_disturb_a_migration(cluster, vm, source, target):
