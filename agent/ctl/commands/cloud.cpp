@@ -17,7 +17,7 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr std::size_t credentials_bytes_max = 1024 * 1024;
-// The sweep of an unused cloud begins within a minute. Each attempt to remove it costs a listing.
+// The sweep of an unused cloud begins within a minute.
 constexpr Duration cloud_removal_limit = std::chrono::minutes(5);
 constexpr int polls_between_cloud_listings = 5;
 
@@ -162,6 +162,7 @@ api::ApplyAnswer request_cloud_removal(const Context& context, const CloudOption
     const auto* refusal = std::get_if<Refusal>(&answer);
     if (!refusal || !refusal->is_busy || !waiting.again()) return value_or_throw(std::move(answer));
     waiting.report_problem(refusal->message + "; waiting");
+    // Each attempt costs a listing of the cloud.
     std::this_thread::sleep_for(polls_between_cloud_listings * context.poll);
   }
 }
