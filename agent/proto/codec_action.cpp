@@ -309,6 +309,7 @@ void describe(Table<GatewayPeer>& table) {
   table.add("endpoint", &GatewayPeer::endpoint);
   table.add("tunnel_key", &GatewayPeer::tunnel_key);
   table.add("ssh", &GatewayPeer::ssh);
+  table.add("preshared_key", &GatewayPeer::preshared_key);
 }
 
 void describe(Table<SetGateway>& table) {

@@ -171,6 +171,7 @@ void describe(Table<CloudLaunch>& table) {
   table.add("tunnel_key", &CloudLaunch::tunnel_key);
   table.add("ssh", &CloudLaunch::ssh);
   table.add("replaces", &CloudLaunch::replaces);
+  table.add("is_bound_to_id", &CloudLaunch::is_bound_to_id);
   table.add("id", &CloudLaunch::id);
   table.add("zone", &CloudLaunch::zone);
   table.add("endpoint", &CloudLaunch::endpoint);

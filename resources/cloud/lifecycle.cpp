@@ -35,7 +35,7 @@ bool belongs_to(const CloudInstance& seen, const CloudLaunch& launch) {
 }
 
 // Returns why a wanted launch that was sent at most once must end, or an empty string. A duplicate
-// has the same keys and competes for the port, and its cleanup unbinds that port. `seen` is the
+// competes for the port, and its cleanup unbinds that port. `seen` is the
 // launch's instance, if that is listed. (rule 26.10)
 std::string find_port_conflict(const CloudLaunch& launch, const CloudInstance* seen,
                                const CloudReply& listing) {
@@ -81,7 +81,7 @@ std::optional<LaunchUpdate> take_absence(const CloudLaunch& launch, const CloudR
     progress.unlisted_since.reset();
     return end_launch(launch, LaunchPhase::terminated, Cause::none, {}, wall_seconds);
   }
-  // The gateway must stop dialing a free port, which a repeated request could take.
+  // A server that has run and has left its port cannot be missing by a delay.
   const bool has_left_port =
       !launch.endpoint.empty() && std::ranges::any_of(listing.attachments, has_token);
   if (!stays_absent && !has_left_port) return std::nullopt;
@@ -97,7 +97,7 @@ std::optional<LaunchUpdate> take_absence(const CloudLaunch& launch, const CloudR
 }  // namespace
 
 CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const CloudIdentity& identity,
-                        const LaunchHistory& history, const LaunchSeed& seed) {
+                        const LaunchHistory& history, const LaunchSeed& seed, LaunchMode mode) {
   const Instance& instance = order.instance;
   const Overflow& overflow = order.overflow;
   CloudLaunch launch;
@@ -112,6 +112,7 @@ CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const Clou
   // The boot hook runs before cloud-init creates the image's other users.
   launch.ssh = {"root", seed.ssh.private_key};
   launch.replaces = history.replaces;
+  launch.is_bound_to_id = mode == LaunchMode::at_most_once;
   LaunchRequest& request = launch.request;
   request.token = seed.token;
   request.image = overflow.image;
@@ -121,10 +122,10 @@ CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const Clou
   request.spot = overflow.spot;
   request.tags = {
       {"Name", instance.name.value}, {owner_tag, identity.owner}, {launch_tag, seed.token}};
-  request.user_data =
-      cloud_user_data({instance.name, seed.token, instance.address, order.networks,
-                       seed.tunnel.private_key, identity.gateway.public_key, launch.ssh.user,
-                       seed.ssh.public_key, cloud.timeout, instance.cloud_init});
+  request.user_data = cloud_user_data({instance.name, seed.token, instance.address, order.networks,
+                                       seed.tunnel.private_key, identity.gateway.public_key,
+                                       launch.ssh.user, seed.ssh.public_key, cloud.timeout,
+                                       instance.cloud_init, launch.is_bound_to_id});
   return launch;
 }
 

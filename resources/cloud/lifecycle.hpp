@@ -15,7 +15,7 @@ namespace cierzo {
 // for this long is given up, and after twice this time it counts as terminated and purged.
 inline constexpr Duration listing_delay_max = std::chrono::minutes(5);
 
-// The same for LaunchMode::at_most_once, where only a call that is still under way can be missing.
+// The same for LaunchMode::at_most_once, where only a call that is still in flight can be missing.
 // Safety does not depend on it, because the instance of a later call is swept. (rule 26.12)
 inline constexpr Duration absence_time = cloud_call_limit;
 
@@ -43,7 +43,7 @@ struct LaunchSeed {
 // placement: all placements with the first type, then all with the second, and so on.
 [[nodiscard]] CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud,
                                       const CloudIdentity& identity, const LaunchHistory& history,
-                                      const LaunchSeed& seed);
+                                      const LaunchSeed& seed, LaunchMode mode);
 
 // What one leader knows about a launch beyond its record.
 struct LaunchProgress {

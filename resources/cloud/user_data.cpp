@@ -70,6 +70,14 @@ while :; do
 done
 )sh";
 
+// Gives the tunnel the same key as preshared_key_of(). cloud-init reads the server's UUID from the
+// config drive. Its data source Ec2 has another ID, but Nova also puts the UUID in SMBIOS.
+constexpr const char* bind_to_id_script =
+    R"sh(id=${INSTANCE_ID:-$(cat /var/lib/cloud/data/instance-id)}
+case $id in *-*-*-*-*) ;; *) id=$(cat /sys/class/dmi/id/product_uuid) ;; esac
+echo "PresharedKey = $(echo "$id" | tr -d -- -)AAAAAAAAAAA=" >>/etc/cierzo/tunnel.conf
+)sh";
+
 constexpr const char* start_tunnel_script = R"sh(if [ -d /run/systemd/system ]; then
   systemd-run --no-block --unit=cierzo-tunnel --property=Restart=always /bin/sh /etc/cierzo/tunnel
 else
@@ -88,6 +96,7 @@ std::string boot_hook(const GuestSettings& guest) {
       "[Interface]\nPrivateKey = {}\nListenPort = {}\nFwMark = 51\n"
       "[Peer]\nPublicKey = {}\nAllowedIPs = 0.0.0.0/0\nEND\n",
       guest.tunnel_key, tunnel_port, guest.gateway_key);
+  if (guest.is_bound_to_id) text += bind_to_id_script;
   text += fmt::format("cat >/etc/cierzo/tunnel <<'END'\naddress={} networks={} timeout={}{}END\n",
                       shell_quote(guest.address), shell_quote(manifests::join(guest.networks, " ")),
                       seconds, tunnel_script);

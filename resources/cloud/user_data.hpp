@@ -29,6 +29,7 @@ struct GuestSettings {
   std::string ssh_user, ssh_key;      // The key is public.
   Duration timeout{};                 // Cloud::timeout
   CloudInit own;                      // From the manifest.
+  bool is_bound_to_id = false;        // CloudLaunch::is_bound_to_id
 };
 
 [[nodiscard]] std::string cloud_user_data(const GuestSettings& guest);

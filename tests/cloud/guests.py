@@ -9,6 +9,7 @@ that runs the boot hook.
 """
 
 import email
+import json
 import pathlib
 import re
 import shutil
@@ -30,22 +31,31 @@ ip link set eth0 up
 ip route add default via 10.0.2.2
 mkdir -p /etc/dropbear /run/cloud-init
 chmod 700 /root
-sh /boothook
+INSTANCE_ID={instance_id} sh /boothook
 dropbear -R -s
 touch /run/cloud-init/result.json
 """
+# Reports on the console whether the gateway's first packet has led to a handshake.
+REPORT_HANDSHAKE = """\
+(
+  until wg show cierzo0 transfer | cut -f2 | grep -q '^[1-9]'; do sleep 1; done
+  sleep 5
+  wg show cierzo0 latest-handshakes | cut -f2 | sed 's/^0$/failed/; s/^[0-9]*$/done/; s/^/handshake /'
+) >/dev/console 2>/dev/null &
+"""
 
 
-def additions(directory, user_data):
+def additions(directory, user_data, server):
     """Returns an initramfs archive with everything that a small image lacks."""
     hook = next(part.get_payload() for part in email.message_from_bytes(user_data).walk()
                 if part.get_content_type() == "text/cloud-boothook")
     root = directory / "root"
+    cloud_init = FAKE_CLOUD_INIT.format(instance_id=server or directory.name) + (REPORT_HANDSHAKE if server else "")
     libraries = {path for program in PROGRAMS
                  for path in re.findall(r"=> (/\S+)", run("ldd", program)) if "/libc.so" not in path}
     files = {path: pathlib.Path(path).read_bytes() for path in (*PROGRAMS, *libraries)}
     files |= {f"/lib/modules/{module.name}": module.read_bytes() for module in MODULES.glob("*.ko")}
-    files |= {"/boothook": hook.encode(), "/etc/boot.d/zz-cloud-init": FAKE_CLOUD_INIT.encode(),
+    files |= {"/boothook": hook.encode(), "/etc/boot.d/zz-cloud-init": cloud_init.encode(),
               "/usr/bin/cloud-init": b"#!/bin/sh\n",
               "/usr/sbin/qemu-ga": b"#!/bin/sh\nexec sleep 1000000\n"}
     for path, content in files.items():
@@ -70,23 +80,37 @@ def seed_disk(directory, user_data):
     return seed
 
 
+def config_drive(directory, user_data, server):
+    """Returns a config drive like Nova's, whose fake hypervisor makes none."""
+    files = directory / "openstack" / "latest"
+    files.mkdir(parents=True)
+    (files / "user_data").write_bytes(user_data)
+    (files / "meta_data.json").write_text(json.dumps({"uuid": server}), encoding="utf-8")
+    drive = directory / "config.img"
+    run("mformat", "-C", "-f", "1440", "-v", "CONFIG-2", "-i", str(drive), "::")
+    run("mcopy", "-s", "-i", str(drive), str(files.parent), "::")
+    return drive
+
+
 def consoles(directory):
     """Returns the ends of the consoles of all guests below a directory."""
     return "\n".join(f"--- {file.parent.name}\n{file.read_text(errors='replace')[-3000:]}"
                      for file in directory.glob("*/console"))
 
 
-def boot(cluster, directory, image, address, user_data):
-    """Starts QEMU, which ends when the guest powers off. The console is `directory`/console."""
+def boot(cluster, directory, image, address, user_data, server=None):
+    """Starts QEMU, which ends when the guest powers off. The console is `directory`/console.
+    `server` is the UUID of an OpenStack server."""
     directory.mkdir(parents=True)
     base = cluster.images / f"{IMAGES[image]}.qcow2"
     sidecar = yaml.safe_load(pathlib.Path(f"{base}.yaml").read_text(encoding="utf-8"))
     disk, initrd = directory / "disk.qcow2", cluster.images / sidecar["initrd"]
     run("qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", str(base), str(disk))
     if image == "ami-debian":
-        more = ["-m", "640", "-drive", f"file={seed_disk(directory, user_data)},format=raw,if=virtio"]
+        seed = config_drive(directory, user_data, server) if server else seed_disk(directory, user_data)
+        more = ["-m", "640", "-drive", f"file={seed},format=raw,if=virtio"]
     else:
-        (directory / "initrd").write_bytes(initrd.read_bytes() + additions(directory, user_data))
+        (directory / "initrd").write_bytes(initrd.read_bytes() + additions(directory, user_data, server))
         initrd = directory / "initrd"
         # The image waits for the port of its guest agent.
         more = ["-m", "256", "-device", "virtio-serial", "-chardev", "null,id=agent",

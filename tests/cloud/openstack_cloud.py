@@ -8,6 +8,7 @@ import base64
 import contextlib
 import http.client
 import http.server
+import re
 import sqlite3
 import ssl
 import threading
@@ -151,6 +152,11 @@ class OpenStack:
         """The ends of the guests' consoles."""
         return guests.consoles(self.directory)
 
+    def handshake(self, server):
+        """How a small guest's first handshake with the gateway has ended: "done", "failed" or None."""
+        text = "".join(file.read_text(errors="replace") for file in self.directory.glob(f"{server}-*/console"))
+        return next(iter(re.findall(r"handshake (done|failed)", text)), None)
+
     def _list(self, service, path, key):
         found = []
         while True:
@@ -217,7 +223,7 @@ class OpenStack:
         floating = self.call("network", "GET", f"/floatingips?port_id={port['id']}")["floatingips"]
         address = floating[0]["floating_ip_address"] if floating else port["fixed_ips"][0]["ip_address"]
         return guests.boot(self.cluster, self.directory / f"{server}-{time.monotonic_ns()}", f"ami-{image}", address,
-                           base64.b64decode(user_data))
+                           base64.b64decode(user_data), server)
 
     def _watch(self):
         """Reads Nova's database, which takes far less CPU time than its API."""

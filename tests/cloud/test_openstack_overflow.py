@@ -70,7 +70,7 @@ def small_hosts():
 
 @pytest.fixture(scope="module", autouse=True)
 def full_host(cluster, openstack, ec2):
-    """Starts the site with one server, and leaves no capacity for a second."""
+    """Starts the web site with one server, and leaves no capacity for a second."""
     openstack.add_cloud("--floating-network", "public")
     samples.apply(cluster, cluster.leader(), FILLER + SHOP.format(minimum=1, flavor=FLAVOR))
 

@@ -133,6 +133,31 @@ def test_the_next_flavor_is_tried_and_a_powered_off_server_is_replaced(cluster, 
     wait_for_only_server()
 
 
+def test_a_duplicate_that_replaces_its_original_unnoticed_cannot_join_the_vpn(cluster, openstack):
+    """A proxy repeats the request when the port is free again, and the leader gets no listing."""
+    def wait_for_handshake(server):
+        return cluster.wait_until(lambda: openstack.handshake(server), 120, "the gateway dials", poll=0.5)
+    (original,), (port,) = openstack.instances(), openstack.ports()
+    (create,) = (one for one in openstack.calls if one.path == "/servers" and port["id"].encode() in one.body)
+    assert wait_for_handshake(original) == "done"
+    openstack.intercept = lambda request: None
+    openstack.call("compute", "DELETE", f"/servers/{original}")
+    cluster.wait_until(lambda: not openstack.instances(), 60, "the original is gone", poll=0.5)
+    duplicate = json.loads(create.forward()[2])["server"]["id"]
+    assert wait_for_handshake(duplicate) == "failed"
+    declare(cluster, image="debian")
+    openstack.heal()
+    cluster.wait_until(lambda: duplicate not in openstack.instances(), 120, "the duplicate is deleted", poll=1)
+
+
+def test_the_real_cloud_init_joins_the_vpn_from_a_config_drive(cluster, openstack):
+    samples.apply(cluster, cluster.leader(), FARM.format(image="debian", types=FLAVOR), "--timeout", "600",
+                  seconds=620)
+    (server,) = openstack.instances()
+    assert agentctl(cluster, "exec", "farm-node-1", "--", "cloud-init", "query", "--format",
+                    "{{v1.platform}} {{v1.instance_id}}") == f"openstack {server}"
+
+
 def test_credentials_can_be_rotated_but_not_to_another_project(cluster, openstack):
     before = openstack.instances()
     other = openstack.auth | dict.fromkeys(("username", "password", "project_name"), "admin")

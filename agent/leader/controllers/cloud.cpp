@@ -213,8 +213,9 @@ class CloudController final : public Controller {
     }
     const LaunchSeed seed{sha256(host_.random_id()).substr(0, 32), leader_.next_incarnation(),
                           host_.drivers.make_tunnel_key(), host_.drivers.make_ssh_key()};
-    const CloudLaunch launch = make_launch(order, cloud->second, *stored_.identity,
-                                           history_of(name, order.overflow), seed);
+    const CloudLaunch launch =
+        make_launch(order, cloud->second, *stored_.identity, history_of(name, order.overflow), seed,
+                    mode_of(cloud->second));
     progress_[seed.token].may_exist = false;
     changes_[name] = {launch,
                       fmt::format("launch {} in cloud {} as {} in {}: {}", name.value, launch.cloud,

@@ -23,8 +23,18 @@ struct GatewayPeer {
   std::string tunnel_key;    // Public.
   std::string launch_id;     // The guest has it in a file, by which SSH recognizes it.
   Ssh ssh;
+  std::string preshared_key{};  // Empty, or preshared_key_of() the only ID that may answer.
   bool operator==(const GatewayPeer&) const = default;
 };
+
+// Returns a preshared key of WireGuard (Base64) that is made from the cloud's ID of an instance. It
+// is no secret. It fails the handshake of a duplicate, which has the same user data but another ID.
+// The guest derives it in the same way (cloud/user_data.cpp). (rule 26.10)
+[[nodiscard]] inline std::string preshared_key_of(std::string id) {
+  std::erase_if(id, [](char letter) { return letter == '-' || letter == '_'; });
+  id.resize(42, 'A');
+  return id + "A=";
+}
 
 // Makes the host the gateway for exactly these peers, or ends that. Idempotent. After a failure the
 // host is not the gateway.

@@ -82,9 +82,10 @@ struct CloudLaunch {
   std::string address, mac;  // Those of the instance, as if it ran on a host.
   LaunchPhase phase = LaunchPhase::requested;
   LaunchRequest request;
-  std::string tunnel_key;  // The instance's public key.
-  Ssh ssh;                 // The login, with a key that only this launch authorizes.
-  bool replaces = false;   // It replaces an unhealthy instance, and is not replaced in turn.
+  std::string tunnel_key;       // The instance's public key.
+  Ssh ssh;                      // The login, with a key that only this launch authorizes.
+  bool replaces = false;        // It replaces an unhealthy instance, and is not replaced in turn.
+  bool is_bound_to_id = false;  // Only the guest of `id` can complete the tunnel's handshake.
   // These come from the cloud, and are empty until it has reported them.
   std::string id, zone, endpoint;
   std::int64_t launched_at = 0, terminated_at = 0;  // Seconds since 1970; 0 before the event.
@@ -95,8 +96,10 @@ struct CloudLaunch {
 };
 
 [[nodiscard]] inline GatewayPeer peer_of(const CloudLaunch& launch) {
-  return {launch.instance, launch.incarnation, launch.address,       launch.mac,
-          launch.endpoint, launch.tunnel_key,  launch.request.token, launch.ssh};
+  GatewayPeer peer{launch.instance, launch.incarnation, launch.address,       launch.mac,
+                   launch.endpoint, launch.tunnel_key,  launch.request.token, launch.ssh};
+  if (launch.is_bound_to_id) peer.preshared_key = preshared_key_of(launch.id);
+  return peer;
 }
 
 // Returns the seconds for which the instance has existed until `now`, in seconds since 1970.

@@ -60,7 +60,8 @@ std::string run_or_refuse(const std::vector<std::string>& words, const std::stri
 // The values end up in the input of `ip -batch` and `wg`.
 void check_peer(const GatewayPeer& peer) {
   if (!parse_ipv4(peer.address) || !parse_ipv4(peer.endpoint) || !parse_mac(peer.mac) ||
-      !decode_base64(peer.tunnel_key) || peer.instance.value.find('/') != std::string::npos) {
+      !decode_base64(peer.tunnel_key) || !decode_base64(peer.preshared_key) ||
+      peer.instance.value.find('/') != std::string::npos) {
     refuse("the settings for " + peer.instance.value + " are invalid");
   }
 }
@@ -142,6 +143,8 @@ class Router {
           "[Peer]\nPublicKey = {}\nAllowedIPs = {}/32\nEndpoint = {}:{}\nPersistentKeepalive = "
           "{}\n",
           peer.tunnel_key, peer.address, peer.endpoint, tunnel_port, keepalive_seconds);
+      if (!peer.preshared_key.empty())
+        configuration += "PresharedKey = " + peer.preshared_key + "\n";
       if (std::ranges::any_of(ports_, [&](const auto& port) { return port.second == peer; }))
         continue;
       const NetworkConfig* network = network_of(networks, peer.address);

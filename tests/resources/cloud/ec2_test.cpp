@@ -104,7 +104,7 @@ TEST_F(Ec2Driver, LackOfCapacityAfterAnAcceptedLaunchTriesTheNextTypeAtOnce) {
     const LaunchUpdate update =
         take_listing(accepted, driver.list(cloud, "owner"), progress, Time{}, 1);
     note_launch_end(history, update, order.overflow.types.size(), "subnet", false, Time{});
-    return make_launch(order, cloud, {}, history, {}).request.type;
+    return make_launch(order, cloud, {}, history, {}, LaunchMode::idempotent).request.type;
   };
   EXPECT_EQ(type_after("shutting-down", "Server.InsufficientInstanceCapacity"), "medium");
   EXPECT_EQ(type_after("terminated", "Server.InsufficientInstanceCapacity"), "small");
@@ -151,6 +151,7 @@ TEST(CloudUserData, TheLargestThatAManifestMayHaveFitsIntoTheLimit) {
                       std::string(100, 's'),
                       cloud_timeout_default,
                       {}};
+  guest.is_bound_to_id = true;
   guest.own.user_data.assign(own_user_data_max, '#');
   EXPECT_LE(cloud_user_data(guest).size(), cloud_user_data_max);
 }
