@@ -5,7 +5,7 @@ address is forwarded, as by a security group.
 
 The image `ami-debian` is a Debian cloud image with the real cloud-init. The others are the small
 test images, which boot ten times as fast. They get WireGuard, an SSH server and a fake cloud-init
-that runs the boot hook.
+that runs the boot hook. It is like the data source Ec2, so a server has its UUID only in SMBIOS.
 """
 
 import email
@@ -31,7 +31,7 @@ ip link set eth0 up
 ip route add default via 10.0.2.2
 mkdir -p /etc/dropbear /run/cloud-init
 chmod 700 /root
-INSTANCE_ID={instance_id} sh /boothook
+INSTANCE_ID=i-00000001 sh /boothook
 dropbear -R -s
 touch /run/cloud-init/result.json
 """
@@ -50,7 +50,7 @@ def additions(directory, user_data, server):
     hook = next(part.get_payload() for part in email.message_from_bytes(user_data).walk()
                 if part.get_content_type() == "text/cloud-boothook")
     root = directory / "root"
-    cloud_init = FAKE_CLOUD_INIT.format(instance_id=server or directory.name) + (REPORT_HANDSHAKE if server else "")
+    cloud_init = FAKE_CLOUD_INIT + (REPORT_HANDSHAKE if server else "")
     libraries = {path for program in PROGRAMS
                  for path in re.findall(r"=> (/\S+)", run("ldd", program)) if "/libc.so" not in path}
     files = {path: pathlib.Path(path).read_bytes() for path in (*PROGRAMS, *libraries)}
@@ -115,6 +115,7 @@ def boot(cluster, directory, image, address, user_data, server=None):
         # The image waits for the port of its guest agent.
         more = ["-m", "256", "-device", "virtio-serial", "-chardev", "null,id=agent",
                 "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
+        more += ["-uuid", server] if server else []
     return subprocess.Popen(
         ["qemu-system-x86_64", "-nodefaults", "-display", "none",
          "-accel", "kvm" if cluster.virtualization == "kvm" else "tcg",

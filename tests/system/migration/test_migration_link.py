@@ -106,7 +106,8 @@ def test_a_guest_that_dirties_memory_faster_than_the_link_still_moves(cluster, v
 
 
 def test_an_emulated_guest_loses_no_write_to_its_memory(cluster, vm, target):
-    """No client writes meanwhile, because each switch of processes would flush the TLB."""
+    """No client writes meanwhile, because each switch of processes would flush the TLB.
+    Only QEMU before 9.0 without KVM has the bug that this provokes (PITFALLS.md L29)."""
     vm.shell(DIRTY.format(seconds=2))
     cluster.agentctl(target, "migrate", vm.name, "--to", target.name, "--timeout", "3m", seconds=200)
     assert vm.shell(VERDICT).strip() == "intact"
