@@ -8,8 +8,16 @@
 namespace cierzo {
 namespace {
 
-// True when some host forwards the instance's traffic or may do so. (rule 27)
-bool may_be_connected(const ClusterState& cluster, const InstanceName& name) {
+// True when a host has started the instance since, which is possible only after the cut-off.
+bool has_successor(const ClusterState& cluster, const CloudLaunch& launch) {
+  return std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
+    return seen.name == launch.instance && seen.incarnation > launch.incarnation;
+  });
+}
+
+// True when some host forwards the traffic of an ending launch or may do so. (rule 27.4)
+bool may_be_connected(const ClusterState& cluster, const CloudLaunch& launch) {
+  const InstanceName& name = launch.instance;
   return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
     if (!may_be_gateway(host)) return false;
     const auto will_connect = [&](const InFlight& command) {
@@ -17,7 +25,7 @@ bool may_be_connected(const ClusterState& cluster, const InstanceName& name) {
       return set && command.action.on == host.id &&
              std::ranges::count(set->peers, name, &GatewayPeer::instance) > 0;
     };
-    return !host.inventory_known ||
+    return (!host.inventory_known && !has_successor(cluster, launch)) ||
            std::ranges::count(host.gateway.guests, name, &Observed::name) > 0 ||
            std::ranges::any_of(cluster.in_flight, will_connect);
   });
@@ -59,7 +67,7 @@ void derive_cloud_vms(ClusterState& cluster) {
   cloud.gateway = gateway ? gateway->id : HostId{};
   cloud.vms.clear();
   for (const auto& [name, launch] : cloud.launches) {
-    if (launch.is_ending() && !may_be_connected(cluster, name)) continue;
+    if (launch.is_ending() && !may_be_connected(cluster, launch)) continue;
     cloud.vms.emplace(name, observe_launch(launch, gateway));
   }
 }
