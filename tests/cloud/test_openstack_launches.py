@@ -185,6 +185,9 @@ def test_neither_server_of_a_repeated_request_is_kept(farm, openstack):
 
 
 def test_a_late_duplicate_that_takes_the_port_ends_the_launch(farm, openstack):
+    """Nova's database still gives the MAC to the original, so the build fails and frees the port again."""
+    def is_built():
+        return openstack.call("compute", "GET", f"/servers/{duplicate}")["server"]["status"] != "BUILD"
     farm.resize(1)
     original = farm.resize(2)[1]
     (port,) = (one["id"] for one in openstack.ports() if one["device_id"] == original)
@@ -193,8 +196,7 @@ def test_a_late_duplicate_that_takes_the_port_ends_the_launch(farm, openstack):
     openstack.intercept = lambda request: request.forward() if repeated.wait(60) else None
     openstack.call("network", "PUT", f"/ports/{port}", {"port": {"device_id": "", "device_owner": ""}})
     duplicate = json.loads(create.forward()[2])["server"]["id"]
-    farm.cluster.wait_until(lambda: any(one["device_id"] == duplicate for one in openstack.ports()), 60,
-                            "the duplicate has the port", poll=0.5)
+    farm.cluster.wait_until(is_built, 60, "the duplicate's build has ended", poll=0.5)
     repeated.set()
     assert duplicate not in farm.wait_for(2, without=original)
     farm.resize(1)  # The next loss of this node would otherwise be followed by a pause.

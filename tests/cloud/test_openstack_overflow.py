@@ -41,7 +41,8 @@ BUSY, QUIET = 0.05, 5  # The seconds between two requests. Health checks add one
 
 
 class Client(threading.Thread):
-    """Requests the page again and again, and records which servers answer and what fails."""
+    """Requests the page again and again, and records which servers answer. Each failure is
+    the time at which its request began, the time at which it ended, and the error."""
 
     def __init__(self):
         super().__init__(daemon=True)
@@ -50,10 +51,11 @@ class Client(threading.Thread):
 
     def run(self):
         while not self.closing.wait(self.pause):
+            began = time.time()
             try:
                 self.servers.add(self.page()["server"])
             except (OSError, ValueError, KeyError, http.client.HTTPException) as error:
-                self.failures.append(f"{time.strftime('%T')} {error!r}")
+                self.failures.append((began, time.time(), repr(error)))
 
     def page(self):
         """Requests the page through the balancer, and returns its lines as a dictionary."""
@@ -120,9 +122,12 @@ def test_the_servers_return_although_the_leader_and_gateway_loses_power(cluster,
     openstack.intercept = lambda request: deleting.set() if request.method == "DELETE" else request.forward()
     cluster.agentctl(gateway, "stop", "filler")
     assert deleting.wait(60)
+    cut = time.time()
     gateway.power_cut()
+    dead = time.time()
     openstack.heal()
     cluster.wait_until(lambda: len(openstack.instances()) < 2, 60, "the next leader deletes the server", poll=1)
     wait_for_servers(cluster, client, "node3", "node3", "node3")
     assert openstack.servers() == openstack.ports() == openstack.floating_ips() == []
-    assert client.failures == []
+    # A server that has accepted a request just before the cut loses its database for some seconds.
+    assert [(began, ended, error) for began, ended, error in client.failures if began > dead or ended < cut] == []

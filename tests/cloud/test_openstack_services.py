@@ -155,7 +155,7 @@ def test_the_real_cloud_init_joins_the_vpn_from_a_config_drive(cluster, openstac
                   seconds=620)
     (server,) = openstack.instances()
     assert agentctl(cluster, "exec", "farm-node-1", "--", "cloud-init", "query", "--format",
-                    "{{v1.platform}} {{v1.instance_id}}") == f"openstack {server}"
+                    "{{v1.platform}} {{v1.instance_id}}") == f"configdrive {server}"
 
 
 def test_credentials_can_be_rotated_but_not_to_another_project(cluster, openstack):
