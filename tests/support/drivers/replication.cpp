@@ -27,8 +27,11 @@ bool is_connected(LinkIs state) {
   return state == LinkIs::copying || state == LinkIs::copied || state == LinkIs::attached;
 }
 
-std::string retained_id(const InstanceName& name, std::uint64_t generation) {
-  return sha256_of({name.value, "replica", std::to_string(generation)}).substr(0, 8);
+// A resource that is declared again repeats its generations. As in ReplicaStore, a promotion never
+// has the ID of an outdated replica that was retained.
+std::string retained_id(const InstanceName& name, std::uint64_t generation, bool promotes) {
+  const char* kind = promotes ? "promotion" : "replica";
+  return sha256_of({name.value, kind, std::to_string(generation)}).substr(0, 8);
 }
 
 }  // namespace
@@ -460,7 +463,7 @@ Outcome FakeReplication::change_replica(const InstanceName& name, const Replicat
     found->second.own_changes = SIZE_MAX;
     return {};
   }
-  const std::string id = retained_id(name, step.generation);
+  const std::string id = retained_id(name, step.generation, promotes);
   bool is_own_base = false;
   if (found != replicas_.end()) {
     Stored& stored = found->second;
