@@ -74,6 +74,8 @@ def clean_host(number, directory, switch, images):
     (libvirt / "libvirtd.conf").write_text(LIBVIRTD_CONF.format(uuid=uuid), encoding="utf-8")
     with open(libvirt / "qemu.conf", "a", encoding="utf-8") as conf:
         conf.write(QEMU_CONF)
+    # Debian's installer writes this. libvirt looks its host up at each start, and DNS would time out.
+    (system.root / "etc" / "hosts").write_text(f"127.0.0.1 localhost\n127.0.1.1 node{number}\n", encoding="utf-8")
     system.install()
     own = {f"/{part}": str(system.root / part) for part in PARTS}
     own["/var/lib/cierzo/images"] = str(images)
