@@ -5,6 +5,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/guest/hotplug.hpp"
 #include "resources/model/restart_policy.hpp"
+#include "resources/providers/replication.hpp"
 
 namespace cierzo {
 namespace {
@@ -144,6 +145,17 @@ void LocalInstance::settle_hangs(Time now) {
 bool LocalInstance::waits_for_storage(PoolAccess pool) const {
   return vm && (vm->primary.has_link(ReplicaLink::State::failed) ||
                 (storage_traits(vm->metadata.disk).pooled && pool == PoolAccess::timed_out));
+}
+
+void LocalInstance::note_begin(const ActionSpec& work) {
+  if (!vm) return;
+  const auto* step = std::get_if<Replicate>(&work);
+  const bool detaches = step && step->step == Replicate::Step::detach;
+  for (const ReplicaLink& link : vm->primary.links) {
+    if (std::holds_alternative<StopVm>(work) ||
+        (detaches && is_detached_by(*step, link.generation)))
+      failed_generations.insert(link.generation);
+  }
 }
 
 void LocalInstance::note_link(Time now) {

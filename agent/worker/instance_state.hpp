@@ -20,6 +20,8 @@ namespace cierzo {
 inline constexpr Duration early_end = std::chrono::seconds(20);
 
 struct LocalInstance {
+  // Keeps the links that the action closes from counting as failures, if a poll sees them go.
+  void note_begin(const ActionSpec& work);
   // Updates the failure counters with the outcome of an action.
   void note_outcome(const Action& action, const Outcome& outcome, Time now);
   // Counts the end of the VM as a failed start if it ends early repeatedly.
@@ -67,7 +69,7 @@ struct LocalInstance {
   HangDetector hang;
   bool forced_off = false;  // Observed::forced_off
   Failure start, configure, resume, replication, hangs;
-  // The generations of the links that are attached, and of those whose failure was counted.
+  // The generations of the links that are attached, and of those whose end is accounted for.
   std::set<std::uint64_t> attached, failed_generations;
   std::optional<Time> links_since;  // PrimaryState::since
   Incarnation stalled;              // The last VM whose disk failure was counted.

@@ -328,6 +328,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
         settings, [this, may_begin] { return !retired_ && may_begin(); }, done);
   };
   deps_.log.info(to_string(command.action, "this host"));
+  if (LocalInstance* local = find_local(name)) local->note_begin(command.action.work);
   perform(
       command.action, std::move(action_context),
       [this, name, command](const ActionResult& result) { action_ended(name, command, result); });

@@ -84,6 +84,8 @@ def test_the_disks_wait_for_a_backup_but_the_memory_does_not(cluster, vm):
     assert backups.ended(cluster, job)["state"] == "succeeded"
     vm.apply()
     assert vm.file_system_mib() > 64
+    events = cluster.agentctl(cluster.leader(), "events")
+    assert "replication failed" not in events, "planned detaches and stops are no failures"
     backups.create(cluster, "db", "--repo", "nas")
     backups.backup(cluster, "verify", "db", "--repo", "nas")
 

@@ -1,0 +1,39 @@
+// Only the links that fail by themselves delay the next replica.
+#include <gtest/gtest.h>
+
+#include "agent/worker/instance_state.hpp"
+
+namespace cierzo {
+namespace {
+
+// Begins the action on a VM with the links 1 and 2, lets both fail, and returns the count.
+int count_link_failures_during(const ActionSpec& work) {
+  LocalInstance local;
+  auto& links = local.vm.emplace().primary.links;
+  links = {{ReplicaLink::State::attached, 1}, {ReplicaLink::State::attached, 2}};
+  local.note_link({});
+  local.note_begin(work);
+  for (ReplicaLink& link : links) link.state = ReplicaLink::State::failed;
+  local.note_link({});
+  return local.replication.count;
+}
+
+TEST(LinkFailures, ALinkThatIsClosedOnPurposeDoesNotCount) {
+  Replicate step;
+  step.generation = 3;
+  EXPECT_EQ(count_link_failures_during(step), 0);
+  step.generations = {2};
+  EXPECT_EQ(count_link_failures_during(step), 1);
+  EXPECT_EQ(count_link_failures_during(StopVm{}), 0);
+}
+
+TEST(LinkFailures, OtherActionsExcuseNoLink) {
+  Replicate step;
+  step.step = Replicate::Step::attach;
+  step.generation = 3;
+  EXPECT_EQ(count_link_failures_during(step), 2);
+  EXPECT_EQ(count_link_failures_during(Resume{}), 2);
+}
+
+}  // namespace
+}  // namespace cierzo
