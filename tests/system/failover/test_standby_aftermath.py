@@ -44,6 +44,9 @@ def test_the_vm_can_be_backed_up_migrated_and_restarted(cluster, name, address, 
         assert writer.missing() == []
 
         db.shell("(sleep 1; reboot) >/dev/null 2>&1 &")
+        # The reboot would swallow a command, whose result the harness would then wait for.
+        cluster.wait_until(lambda: "reboot: Restarting system" in db.agentctl("logs", db.name),
+                           samples.BOOT_SECONDS, "the guest has shut down", poll=0.5)
         cluster.wait_until(lambda: db.boot_id() != standby.boot_id, samples.BOOT_SECONDS,
                            "the guest has rebooted", poll=1)
         assert writer.missing() == []

@@ -40,4 +40,5 @@ def test_the_standby_gets_the_lease_and_the_other_replica_follows(cluster):
     assert (db.boot_id(), db.row()["address"]) == (standby.boot_id, ADDRESS)
     assert db.shell("cat /store/starts").split() == ["started"] * 2
     cluster.boot(lost)
+    cluster.plug_front(lost)
     assert db.compare_copies() == 3
