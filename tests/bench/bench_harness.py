@@ -70,14 +70,15 @@ def build(programs):
         subprocess.run(command, cwd=REPOSITORY, stdout=sys.stderr, check=True)
 
 
-def plain_resource(directory, count, memory):
+def plain_resource(directory, count, memory, shutdown_timeout="5m"):
     """Writes a type without services and a manifest of `count` VMs. Returns both paths."""
     types = directory / "types"
     (types / PLAIN).mkdir(parents=True, exist_ok=True)
     (types / PLAIN / "type.yaml").write_text(PLAIN_TYPE, encoding="utf-8")
     manifest = directory / f"{PLAIN}.yaml"
     manifest.write_text(f"{PLAIN}:\n  {PLAIN}:\n    ensure: running\n    vm_mem: {memory}\n"
-                        f"    server: {{ips: 10.77.2.1-10.77.2.{count}, image: mini.qcow2}}\n",
+                        f"    server: {{ips: 10.77.2.1-10.77.2.{count}, image: mini.qcow2, "
+                        f"shutdown_timeout: {shutdown_timeout}}}\n",
                         encoding="utf-8")
     return types, manifest
 

@@ -34,8 +34,7 @@ struct LinkState {
   mutable std::mutex mutex;
   std::condition_variable changed;
   bool stop = false, ended = false;
-  Connection connection;    // The connection for events; null if there is none.
-  bool in_process = false;  // The driver runs in this process, as the test driver does.
+  Connection connection;  // The connection for events; null if there is none.
   unsigned opened = 0;
   std::vector<Connection> idle;           // The unused connections for calls.
   std::map<virConnectPtr, bool> in_call;  // The connections in use; true: never reuse it.
@@ -204,7 +203,6 @@ bool serve(const State& state) {
     state->error = std::move(error);
     return false;
   }
-  // An in-process driver cannot hang, and has no keepalive or close callback.
   auto* weak = new std::weak_ptr<LinkState>(state);
   const bool watched =
       virConnectRegisterCloseCallback(connection.get(), on_close, weak, free_weak) == 0;
@@ -215,7 +213,6 @@ bool serve(const State& state) {
     virConnectSetKeepAlive(connection.get(), keepalive_seconds, keepalive_count);
     std::unique_lock lock(state->mutex);
     state->connection = connection;
-    state->in_process = !watched;
     ++state->opened;
     // Lost before the callback was set.
     if (virConnectIsAlive(connection.get()) == 0) lost(*state);
@@ -285,7 +282,8 @@ Connection Link::get() const {
   std::vector<Connection> dead;  // Closed after the mutex is released.
   std::unique_lock lock(state_->mutex);
   if (!state_->connection) throw unreachable(state_->error);
-  if (state_->in_process) return state_->connection;
+  // The test driver runs in this process, and another connection could be another host. (L13)
+  if (state_->uri.starts_with("test:///")) return state_->connection;
   while (!state_->idle.empty()) {
     Connection last = std::move(state_->idle.back());  // The most recently used.
     state_->idle.pop_back();

@@ -1,4 +1,4 @@
-// Tests the connection to libvirtd against a socket that accepts connections and never answers.
+// Tests the connection to libvirtd.
 #include "resources/providers/libvirt/connection.hpp"
 
 #include <fcntl.h>
@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <thread>
 
@@ -17,7 +19,7 @@
 namespace cierzo::libvirt {
 namespace {
 
-// Returns the URI of a new listening socket in the abstract namespace.
+// Returns the URI of a socket in the abstract namespace that accepts connections and never answers.
 std::string silent_daemon() {
   const std::string name = "cierzo-test-" + std::to_string(getpid());
   sockaddr_un address{};
@@ -56,6 +58,23 @@ TEST(LibvirtLink, reports_a_lack_of_descriptors_instead_of_aborting) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_EXIT(connect_with_one_free_descriptor(), testing::ExitedWithCode(0),
               "too many open files; raise LimitNOFILE=");
+}
+
+TEST(LibvirtLink, shows_concurrent_callers_the_same_test_driver) {
+  const std::string node = testing::TempDir() + "node-" + std::to_string(getpid()) + ".xml";
+  std::ofstream(node) << "<node/>";
+  const Link link("test://" + node, std::make_shared<VmEventSink>());
+  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  while (link.opened() == 0 && std::chrono::steady_clock::now() < give_up)
+    std::this_thread::yield();
+  const Connection first = link.get(), second = link.get();
+  std::filesystem::remove(node);
+  const Domain made(virDomainCreateXML(
+      first.get(),
+      "<domain type='test'><name>a</name><memory>1024</memory><os><type>hvm</type></os></domain>",
+      0));
+  ASSERT_TRUE(made);
+  EXPECT_EQ(virConnectNumOfDomains(second.get()), 1);
 }
 
 }  // namespace
