@@ -17,6 +17,12 @@ constexpr Duration failure_kept = std::chrono::hours(24);
 // How long a VM must stay attached to a replica before earlier failures are forgotten.
 constexpr Duration link_settled = std::chrono::seconds(30);
 
+bool closes_link(const ActionSpec& work, const ReplicaLink& link) {
+  const auto* step = std::get_if<Replicate>(&work);
+  return std::holds_alternative<StopVm>(work) ||
+         (step && step->step == Replicate::Step::detach && is_detached_by(*step, link.generation));
+}
+
 // Returns the failure counter of this script.
 Failure& script_failure(LocalInstance& local, const RunScript& run) {
   switch (run.kind) {
@@ -149,12 +155,16 @@ bool LocalInstance::waits_for_storage(PoolAccess pool) const {
 
 void LocalInstance::note_begin(const ActionSpec& work) {
   if (!vm) return;
-  const auto* step = std::get_if<Replicate>(&work);
-  const bool detaches = step && step->step == Replicate::Step::detach;
   for (const ReplicaLink& link : vm->primary.links) {
-    if (std::holds_alternative<StopVm>(work) ||
-        (detaches && is_detached_by(*step, link.generation)))
-      failed_generations.insert(link.generation);
+    if (closes_link(work, link)) failed_generations.insert(link.generation);
+  }
+}
+
+void LocalInstance::note_abandoned(const ActionSpec& work) {
+  if (!vm) return;
+  for (const ReplicaLink& link : vm->primary.links) {
+    if (closes_link(work, link) && link.state != ReplicaLink::State::failed)
+      failed_generations.erase(link.generation);
   }
 }
 

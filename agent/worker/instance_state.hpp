@@ -22,6 +22,8 @@ inline constexpr Duration early_end = std::chrono::seconds(20);
 struct LocalInstance {
   // Keeps the links that the action closes from counting as failures, if a poll sees them go.
   void note_begin(const ActionSpec& work);
+  // Undoes note_begin() for the links that a failed or refused action has left open.
+  void note_abandoned(const ActionSpec& work);
   // Updates the failure counters with the outcome of an action.
   void note_outcome(const Action& action, const Outcome& outcome, Time now);
   // Counts the end of the VM as a failed start if it ends early repeatedly.

@@ -337,6 +337,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
 void Worker::action_ended(const InstanceName& name, const Command& command,
                           const ActionResult& result) {
   Local& local = locals_[name];
+  if (result.refused || !result.outcome.ok()) local.note_abandoned(command.action.work);
   if (!result.refused) {
     LocalInstance* const in_cloud = cloud_guest_of(command.action);
     (in_cloud ? *in_cloud : local)

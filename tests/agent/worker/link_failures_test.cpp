@@ -7,12 +7,13 @@ namespace cierzo {
 namespace {
 
 // Begins the action on a VM with the links 1 and 2, lets both fail, and returns the count.
-int count_link_failures_during(const ActionSpec& work) {
+int count_link_failures_during(const ActionSpec& work, bool is_abandoned = false) {
   LocalInstance local;
   auto& links = local.vm.emplace().primary.links;
   links = {{ReplicaLink::State::attached, 1}, {ReplicaLink::State::attached, 2}};
   local.note_link({});
   local.note_begin(work);
+  if (is_abandoned) local.note_abandoned(work);
   for (ReplicaLink& link : links) link.state = ReplicaLink::State::failed;
   local.note_link({});
   return local.replication.count;
@@ -25,6 +26,10 @@ TEST(LinkFailures, ALinkThatIsClosedOnPurposeDoesNotCount) {
   step.generations = {2};
   EXPECT_EQ(count_link_failures_during(step), 1);
   EXPECT_EQ(count_link_failures_during(StopVm{}), 0);
+}
+
+TEST(LinkFailures, AStopThatIsGivenUpExcusesNoLaterFailure) {
+  EXPECT_EQ(count_link_failures_during(StopVm{}, true), 2);
 }
 
 TEST(LinkFailures, OtherActionsExcuseNoLink) {
