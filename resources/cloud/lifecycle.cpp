@@ -35,8 +35,8 @@ bool belongs_to(const CloudInstance& seen, const CloudLaunch& launch) {
 }
 
 // Returns why a wanted launch that was sent at most once must end, or an empty string. A duplicate
-// competes for the port, and its cleanup unbinds that port. `seen` is the
-// launch's instance, if that is listed. (rule 26.10)
+// competes for the port, and its cleanup unbinds that port. `seen` is the launch's instance, if
+// that is listed. (rule 26.10)
 std::string find_port_conflict(const CloudLaunch& launch, const CloudInstance* seen,
                                const CloudReply& listing) {
   const std::string& token = launch.request.token;

@@ -17,6 +17,7 @@ bool has_successor(const ClusterState& cluster, const CloudLaunch& launch) {
 
 // True when some host forwards the traffic of an ending launch or may do so. (rule 27.4)
 bool may_be_connected(const ClusterState& cluster, const CloudLaunch& launch) {
+  if (has_successor(cluster, launch)) return false;
   const InstanceName& name = launch.instance;
   return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
     if (!may_be_gateway(host)) return false;
@@ -25,7 +26,7 @@ bool may_be_connected(const ClusterState& cluster, const CloudLaunch& launch) {
       return set && command.action.on == host.id &&
              std::ranges::count(set->peers, name, &GatewayPeer::instance) > 0;
     };
-    return (!host.inventory_known && !has_successor(cluster, launch)) ||
+    return !host.inventory_known ||
            std::ranges::count(host.gateway.guests, name, &Observed::name) > 0 ||
            std::ranges::any_of(cluster.in_flight, will_connect);
   });

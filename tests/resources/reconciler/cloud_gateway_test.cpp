@@ -79,5 +79,29 @@ TEST_F(GatewayUplink, ItsLossIsAFaultOfTheCloudInstances) {
   EXPECT_NE(fault().find("on node1, the uplink is down"), std::string::npos);
 }
 
+// A host that has crashed during the command reports it as unfinished when it returns.
+TEST(CutOff, IsFinalOnceAHostHasStartedTheInstance) {
+  FakeCluster fake;
+  const HostId host = fake.add_host("node1", 4096, 4).id;
+  ClusterState state = fake.cluster();
+  const InstanceName name{"farm-vm-1"};
+  CloudLaunch& launch = state.cloud.launches[name];
+  launch.instance = name;
+  launch.phase = LaunchPhase::terminating;
+  SetGateway stale;
+  stale.peers.emplace_back().instance = name;
+  Action& action = state.in_flight.emplace_back().action;
+  action.on = host;
+  action.work = stale;
+  derive_cloud_vms(state);
+  EXPECT_TRUE(state.cloud.vms.contains(name));
+
+  Observed& successor = state.observed.emplace_back();
+  successor.name = name;
+  successor.incarnation = Incarnation{1, 1};
+  derive_cloud_vms(state);
+  EXPECT_FALSE(state.cloud.vms.contains(name));
+}
+
 }  // namespace
 }  // namespace cierzo::test
