@@ -26,10 +26,27 @@ Decision reset_until_healthy(Context& ctx, const Subject& s, std::size_t i,
                   text + ", retrying in " + format_duration(next - ctx.cluster.now));
 }
 
+// No repair helps a service whose dependency is paused, and that pause ends by itself.
+Decision await_migrating_dependency(Context& ctx, const Subject& s, const RoleType& role) {
+  const auto is_dependency = [&](const RoleName& name) { return role.after.contains(name); };
+  for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+    const Instance& instance = s.desired.instances[which];
+    if (instance.seat != s.instance.seat || std::ranges::none_of(instance.roles, is_dependency))
+      continue;
+    const Observed* vm = ctx.subject(s.resource, which).vm;
+    if (vm && vm->run == RunState::paused && vm->leave.state == Leave::State::in_progress) {
+      return ctx.wait(s.name, ReasonCode::waiting_for_dependency,
+                      "waiting for the migration of " + instance.name.value);
+    }
+  }
+  return Decision::pass();
+}
+
 Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Subject& s,
                               std::size_t i) {
   const Observed& vm = *s.vm;
   const RoleType& role = s.role(i);
+  if (const Decision decision = await_migrating_dependency(ctx, s, role)) return decision;
   // Nothing holds back a service that its guest starts, so it may fail for lack of a dependency.
   if (!role.start) {
     if (const Decision decision = dependencies.await(s, role)) return decision;
