@@ -10,6 +10,7 @@
 #include "resources/domain_xml/ceph.hpp"
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
+#include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/port_filter.hpp"
@@ -402,12 +403,6 @@ void set_guest_agent(xml_node devices) {
   add_child(channel, "target", {{"type", "virtio"}, {"name", name}});
 }
 
-bool is_pc(xml_node domain) {
-  const xml_node type = domain.child("os").child("type");
-  const std::string_view arch = type.attribute("arch").as_string("x86_64");
-  return (arch == "x86_64" || arch == "i686") && !has_value(type, "machine", "microvm");
-}
-
 // A guest with the pvpanic driver reports its kernel panic, which ends the VM at once. The device
 // is on the ISA bus, which only the PC machine types have.
 void add_panic_device(xml_node domain, xml_node devices) {
@@ -416,37 +411,6 @@ void add_panic_device(xml_node domain, xml_node devices) {
   };
   if (!is_pc(domain) || devices.find_child(is_pvpanic)) return;
   add_child(devices, "panic", {{"model", "isa"}});
-}
-
-constexpr std::string_view padded_backend = "memory-backend-ram,id=padded.ram,size=";
-
-// Removes the six words of pad_emulated_memory(), which the dump of such a VM has as a template.
-void remove_memory_padding(xml_node domain) {
-  xml_node arguments = domain.child("qemu:commandline");
-  const auto is_backend = [](xml_node node) {
-    return value_of(node, "value").starts_with(padded_backend);
-  };
-  const xml_node option = arguments.find_child(is_backend).previous_sibling();
-  if (!option) return;
-  for (int left = 5; left > 0; --left) arguments.remove_child(option.next_sibling());
-  arguments.remove_child(option);
-  if (!arguments.first_child()) domain.remove_child(arguments);
-}
-
-// Adds 8 KiB to the memory of an emulated PC. Before QEMU 9.0, its live migration loses writes if
-// the size is a multiple of 256 KiB, and libvirt rounds every size to that. The later options
-// replace libvirt's, which is not possible for a NUMA cell. (docs/design/PITFALLS.md, L29)
-void pad_emulated_memory(xml_node domain, const DomainInput& input) {
-  constexpr unsigned long fixed_in = 9'000'000;
-  if (input.virtualization != "qemu" || input.qemu_version == 0 || input.qemu_version >= fixed_in ||
-      !is_pc(domain) || domain.child("cpu").child("numa") ||
-      domain.child("memoryBacking").first_child()) {
-    return;
-  }
-  const std::string size =
-      std::to_string((input.instance.memory_kib + 1023) / 1024 * 1024 + 8) + "K";
-  add_qemu_arguments(domain, {"-object", std::string(padded_backend) + size, "-machine",
-                              "memory-backend=padded.ram", "-m", size});
 }
 
 // The leader would resume a VM that its watchdog has paused, so that action would repair nothing.
@@ -570,8 +534,7 @@ std::string domain_xml(const DomainInput& input) {
   set_machine_type(domain, input.machine_types);
   set_virtualization(domain, input.virtualization);
   allow_growth(domain, input.instance);
-  remove_memory_padding(domain);
-  pad_emulated_memory(domain, input);
+  set_memory_padding(domain, input.instance.memory_kib, input.qemu_version);
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_firmware(domain, input.instance);
   set_working_files(domain, input.nvram_path);

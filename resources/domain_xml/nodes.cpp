@@ -45,6 +45,12 @@ void remove_all(xml_node parent, const char* name) {
   }
 }
 
+bool is_pc(xml_node domain) {
+  const xml_node type = domain.child("os").child("type");
+  const std::string_view arch = type.attribute("arch").as_string("x86_64");
+  return (arch == "x86_64" || arch == "i686") && !has_value(type, "machine", "microvm");
+}
+
 void add_qemu_arguments(pugi::xml_node domain, std::initializer_list<std::string> words) {
   set_attribute(domain, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
   const pugi::xml_node arguments = child(domain, "qemu:commandline");

@@ -26,6 +26,8 @@ std::string value_of(pugi::xml_node node, const char* name);                    
 bool has_value(pugi::xml_node node, const char* name, std::string_view value);  // An attribute.
 void remove_all(pugi::xml_node parent, const char* name);
 
+// True for a Q35 or i440FX machine.
+bool is_pc(pugi::xml_node domain);
 // Appends words to the command line that libvirt gives QEMU.
 void add_qemu_arguments(pugi::xml_node domain, std::initializer_list<std::string> words);
 

@@ -226,8 +226,11 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.identity = identity_of(start.instance, disk_id);
   input.nvram_path = disk.nvram_path;
   input.virtualization = virtualization_;
-  if (virtualization_ == "qemu")
-    (void)virConnectGetVersion(hypervisor_.link.get().get(), &input.qemu_version);
+  if (virtualization_ == "qemu") {
+    const auto connection = hypervisor_.link.get();
+    if (virConnectGetVersion(connection.get(), &input.qemu_version) != 0)
+      hypervisor_.refuse_last(connection, "reading QEMU's version");
+  }
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
   for (const std::string& iso : start.instance.cdroms) {

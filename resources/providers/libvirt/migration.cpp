@@ -8,10 +8,12 @@
 #include <thread>
 #include <utility>
 
+#include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/migration.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/compute.hpp"
+#include "resources/providers/libvirt/replication/monitor.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -61,6 +63,12 @@ void check_processor(const Processor& destination) {
       refuse("the VM uses host-passthrough, and the destination's CPU lacks the flag " + flag);
     }
   }
+}
+
+// Asks the process, which is older than the installed QEMU after an upgrade of the host.
+unsigned long read_qemu_version(virDomainPtr domain) {
+  const Json version = call_monitor(domain, "query-version").value("qemu", Json::object());
+  return version.value("major", 0UL) * 1'000'000 + version.value("minor", 0UL) * 1'000;
 }
 
 // True only if libvirt confirms it. After any other error the domain may still exist.
@@ -114,6 +122,7 @@ struct Migrations::Run {
   MigrationProgress progress;
   steady_clock::time_point asked{};
   bool over = false;
+  bool is_live = true;  // Otherwise libvirt pauses the VM after the disks are copied.
 };
 
 Migrations::~Migrations() {
@@ -142,9 +151,12 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
   if (uses_host_passthrough(xml.get())) check_processor(arrival.processor);
 
   auto parameters = std::make_shared<Parameters>();
+  auto run = std::make_shared<Run>();
+  run->is_live = !loses_writes_in_live_migration(
+      xml.get(), [&] { return read_qemu_version(migrating.handle.get()); });
+  unsigned flags = VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED;
   // Auto-converge throttles a guest that dirties memory faster than the network can copy it.
-  unsigned flags =
-      VIR_MIGRATE_LIVE | VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED | VIR_MIGRATE_AUTO_CONVERGE;
+  if (run->is_live) flags |= VIR_MIGRATE_LIVE | VIR_MIGRATE_AUTO_CONVERGE;
   parameters->add(VIR_MIGRATE_PARAM_DEST_XML, migrated_xml(xml.get(), arrival.domain, disk.id));
   parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + sockets.memory);
   // libvirt cannot know that the two files are equal. A write that the replica has failed pauses
@@ -166,7 +178,6 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
   // On failure, the default applies.
   virDomainMigrateSetMaxDowntime(migrating.handle.get(), downtime_ms, 0);
 
-  auto run = std::make_shared<Run>();
   runs_[name] = run;
   // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
   std::thread([run, connection = migrating.connection,
@@ -226,7 +237,9 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     holds_vm = hangs || run_state(domain) == RunState::paused;
   });
   run_lock.lock();
-  run->progress.holds_vm = holds_vm;
+  // The planned pause lasts as long as the copy advances.
+  const bool is_planned = !run->is_live && info.dataProcessed > run->progress.done;
+  run->progress.holds_vm = holds_vm && !is_planned;
   if (info.dataTotal > 0) {
     run->progress.bytes = info.dataTotal;
     run->progress.done = info.dataProcessed;

@@ -10,6 +10,7 @@
 #include <iterator>
 #include <stdexcept>
 
+#include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/domain_xml/migration.hpp"
 #include "resources/domain_xml/standby.hpp"
@@ -73,6 +74,11 @@ TEST(DomainXml, OnlyAnOldEmulatorGetsPaddedMemory) {
   kvm.virtualization = "kvm";
   growing.instance.memory_max_kib = 4 << 20;  // QEMU would refuse the options beside a NUMA cell.
   for (const DomainInput& input : {fixed, kvm, growing}) EXPECT_FALSE(is_padded(input));
+  const auto needs_pause = [](const DomainInput& input) {
+    return loses_writes_in_live_migration(domain_xml(input), [&] { return input.qemu_version; });
+  };
+  for (const DomainInput& input : {old, fixed, kvm}) EXPECT_FALSE(needs_pause(input));
+  EXPECT_TRUE(needs_pause(growing));
   kvm.instance.domain_template = domain_xml(old);
   EXPECT_EQ(domain_xml(kvm).find("qemu:arg"), std::string::npos) << "a dump keeps no padding";
 }

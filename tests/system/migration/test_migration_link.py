@@ -113,6 +113,40 @@ def test_an_emulated_guest_loses_no_write_to_its_memory(cluster, vm, target):
     assert vm.shell(VERDICT).strip() == "intact"
 
 
+def test_an_emulated_guest_with_hot_plug_memory_loses_no_write_either(cluster):
+    """Its memory cannot be padded, so it is paused for the copy. A failure must end that pause."""
+    samples.apply(cluster, cluster.leader(), recorder_manifest(
+        "big", "10.77.9.2", stateful=True, disk="local", vm_mem="192 MiB", vm_mem_max="1 GiB"))
+    big = Instance(cluster, "big-vm-1")
+    big.shell(FILL)
+    boot, source = big.shell(BOOT_ID), big.primary()
+    target = cluster.host(source.number % 3 + 1)
+    arguments = ["migrate", big.name, "--to", target.name, "--timeout", "3m"]
+    big.shell(DIRTY.format(seconds=2))
+    cluster.agentctl(target, *arguments, seconds=200)
+    assert big.shell(VERDICT).strip() == "intact"
+
+    arguments[3] = source.name
+    target.virsh("migrate-setspeed", big.name, "6")  # MiB/s: slower than a switchover may be.
+    with subprocess.Popen(cluster.agentctl_command(target, *arguments)) as command:
+        cluster.wait_until(lambda: "Memory processed" in target.virsh("domjobinfo", big.name), 60,
+                           "the memory is being copied")
+        is_affected = int(re.search(r"hypervisor: QEMU (\d+)", target.virsh("version"))[1]) < 9
+        if is_affected and "<domain type='qemu'" in target.virsh("dumpxml", big.name):
+            assert target.virsh("domstate", big.name).strip() == "paused"
+        run("nft", "add rule bridge cuts pair tcp dport 7700-7899 drop")
+    cluster.switch.heal()
+    assert command.returncode != 0
+    cluster.wait_until(lambda: big.hosts() == [target] and not open_port(source), 30,
+                       "the failed migration is cleaned up")
+    assert big.shell(BOOT_ID) == boot
+
+    target.virsh("migrate-setspeed", big.name, "6")
+    cluster.agentctl(target, *arguments, seconds=200)
+    assert big.hosts() == [source] and big.shell(BOOT_ID) == boot
+    cluster.agentctl(source, "delete", "--yes", "big")
+
+
 def test_a_stranger_can_neither_read_nor_disturb_a_migration(cluster, vm, source, target):
     cluster.make_leader(source)
     captured = 0
