@@ -9,6 +9,7 @@
 
 #include "resources/common/ids.hpp"
 #include "resources/common/outcome.hpp"
+#include "resources/common/work_scope.hpp"
 
 namespace cierzo {
 
@@ -24,6 +25,11 @@ inline constexpr const char* poll_strand = "poll";
 [[nodiscard]] inline std::string unresponsive_guest_strand(const InstanceName& name) {
   return "silent " + name.value;
 }
+
+// The queues of Executor::compute(), each with a thread of its own. A reader's work thus delays no
+// change, and no request delays a failover.
+enum class Lane { convergence, jobs, status, preview, change };
+using ComputeDone = std::function<void(const std::optional<InternalError>&)>;
 
 class Executor {
  public:
@@ -47,6 +53,12 @@ class Executor {
   // strand, and the state of its subject is unknown until it returns.
   virtual void offload(const std::string& strand, Duration deadline, std::function<void()> call,
                        std::function<void(bool in_time)> done) = 0;
+
+  // Runs pure `work` on another thread, after the earlier work of its lane. It may use only what it
+  // owns, and must take no lock and write no log. Then calls `done` once on the main loop, with the
+  // error if the work has thrown, crashed or run for longer than `limit`; its results must not be
+  // used then. Work that has waited for `limit` never begins. The default catches only exceptions.
+  virtual void compute(Lane lane, Duration limit, std::function<void()> work, ComputeDone done);
 };
 
 // Offloads a call that has a result. `done` receives none if the deadline passed.

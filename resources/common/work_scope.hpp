@@ -1,0 +1,56 @@
+// Attributes a bug to the resource or the request that triggered it. Code that works on one subject
+// opens a WorkScope, which is read after an exception, a fatal signal or a timeout on that thread.
+// A scope never changes a result, so the pure libraries use it too. (docs/design/CONTAINMENT.md)
+#pragma once
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace cierzo {
+
+// The subject of `front` is a request's target, that of `handler` a route ("GET /v1/status"), and
+// that of the others a resource's name. `quarantine` is the planning of a quarantined resource.
+enum class WorkKind { front, handler, expansion, planning, driver, quarantine };
+[[nodiscard]] const char* to_string(WorkKind kind);
+
+// A bug that has ended a piece of work.
+struct InternalError {
+  // `busy` is no bug: the work waited too long, for earlier work or for a CPU.
+  enum class Cause { exception, crash, limit, busy };
+  Cause cause = Cause::exception;
+  std::string text{};     // "exception: map::at", "SIGABRT", "no result within 5s"
+  WorkKind kind{};        // Of the innermost scope, if there was one.
+  std::string subject{};  // Empty outside any scope.
+};
+
+class WorkScope {
+ public:
+  // `subject` must outlive the scope.
+  WorkScope(WorkKind kind, std::string_view subject);
+  ~WorkScope();
+  WorkScope(const WorkScope&) = delete;
+  WorkScope& operator=(const WorkScope&) = delete;
+
+  // Returns the innermost scope of this thread, or null. It is async-signal-safe.
+  [[nodiscard]] static const WorkScope* current();
+  [[nodiscard]] WorkKind kind() const { return kind_; }
+  [[nodiscard]] std::string_view subject() const { return subject_; }
+
+  // Called inside each new scope. Only tests set it, to inject bugs.
+  static inline void (*on_entry)(const WorkScope&) = nullptr;
+
+ private:
+  struct Entered {};
+  WorkScope(Entered, WorkKind kind, std::string_view subject);
+
+  const WorkKind kind_;
+  const std::string_view subject_;
+  const WorkScope* const outer_;
+  const int exceptions_;  // Those that were in flight at the entry.
+};
+
+// Calls `work`. Returns its exception, if any, with the innermost scope that the exception left.
+[[nodiscard]] std::optional<InternalError> catch_internal_error(const std::function<void()>& work);
+
+}  // namespace cierzo
