@@ -322,7 +322,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                const std::function<void(const std::string&)>& done) {
     if (!has_dns_name(address)) return done(address);
     offload<std::string>(
-        executor_, name_lookup_strand, timeout, [address] { return resolve_address(address); },
+        executor_, {Pool::cloud, name_lookup_strand}, timeout,
+        [address] { return resolve_address(address); },
         [done](const std::optional<std::string>& resolved) { done(resolved.value_or("")); });
   }
 

@@ -15,13 +15,13 @@ void compute_aside(const Call& call, Leader& leader, const char* strand, Time gi
     return then(leader);
   }
   call.executor.offload(
-      strand, give_up - call.executor.now(), std::move(work),
+      {Pool::planning, strand}, give_up - call.executor.now(), std::move(work),
       [&cluster = call.cluster, term = call.cluster.leader_term(), answer = call.answer,
-       then = std::move(then)](bool in_time) {
+       then = std::move(then)](CallEnd end) {
         Leader* still = cluster.active_leader();
         if (still == nullptr || cluster.leader_term() != term)
           return answer(no_leader("the leader has changed; nothing was changed"));
-        if (in_time) return then(*still);
+        if (end == CallEnd::returned) return then(*still);
         answer(failure(429, "the leader did not finish planning in time; nothing was changed",
                        "try again, with fewer instances at once"));
       });

@@ -24,7 +24,7 @@ void Outlet::deliver(const Target& target, const Message& message, Delivery::Ski
   const Delivery delivery{render(target, message, {host, wall_seconds(), random_id()}),
                           is_test ? test_limit : delivery_limit, skips};
   offload_call(
-      executor, (is_test ? "notify test " : "notify ") + target.name,
+      executor, {Pool::notify, (is_test ? "notify test " : "notify ") + target.name},
       is_test ? test_deadline : delivery_deadline, "the server did not answer in time",
       [call = send, target, delivery] {
         Outcome outcome = call ? call(target, delivery)

@@ -38,11 +38,11 @@ struct Race {
   }
   std::atomic<Phase> phase = Phase::waiting;
   asio::steady_timer timer;
-  std::function<void(bool)> done;
+  std::function<void(CallEnd)> done;
   void end(bool in_time) {
     if (!done) return;
     timer.cancel();
-    std::exchange(done, nullptr)(in_time);
+    std::exchange(done, nullptr)(in_time ? CallEnd::returned : CallEnd::overdue);
   }
 };
 
@@ -82,10 +82,10 @@ struct AsioExecutor::State {
     std::shared_ptr<Race> race;
   };
   // The unfinished calls of one strand. The first one is on its thread pool.
-  using Strand = std::deque<Waiting>;
+  using Calls = std::deque<Waiting>;
 
   void run_first(const std::string& name) {
-    Strand& strand = strands[name];
+    Calls& strand = strands[name];
     // Expired calls are dropped, because their callers may have retried them already.
     while (!strand.empty() && !strand.front().race->done) strand.pop_front();
     if (strand.empty()) {
@@ -109,7 +109,7 @@ struct AsioExecutor::State {
 
   asio::io_context& io;
   Clock clock;
-  std::map<std::string, Strand> strands;
+  std::map<std::string, Calls> strands;
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
   std::map<std::string, asio::thread_pool> clouds;
@@ -154,8 +154,8 @@ void AsioExecutor::after(Duration delay, std::function<void()> then) {
   });
 }
 
-void AsioExecutor::offload(const std::string& strand, Duration deadline, std::function<void()> call,
-                           std::function<void(bool in_time)> done) {
+void AsioExecutor::offload(const Strand& strand, Duration deadline, std::function<void()> call,
+                           std::function<void(CallEnd)> done) {
   auto race = std::make_shared<Race>(state_->io);
   race->done = std::move(done);
   race->timer.expires_after(deadline);
@@ -164,9 +164,9 @@ void AsioExecutor::offload(const std::string& strand, Duration deadline, std::fu
     (void)race->try_enter(Race::Phase::expired);  // A running call continues.
     race->end(false);
   });
-  auto& waiting = state_->strands[strand];
+  auto& waiting = state_->strands[strand.name];
   waiting.push_back({std::move(call), race});
-  if (waiting.size() == 1) state_->run_first(strand);
+  if (waiting.size() == 1) state_->run_first(strand.name);
 }
 
 }  // namespace cierzo

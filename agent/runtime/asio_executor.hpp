@@ -31,8 +31,8 @@ class AsioExecutor : public Executor {
   [[nodiscard]] Time now() const override;
   void post(std::function<void()> then) override;
   void after(Duration delay, std::function<void()> then) override;
-  void offload(const std::string& strand, Duration deadline, std::function<void()> call,
-               std::function<void(bool in_time)> done) override;
+  void offload(const Strand& strand, Duration deadline, std::function<void()> call,
+               std::function<void(CallEnd)> done) override;
 
  private:
   struct State;

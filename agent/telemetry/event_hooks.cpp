@@ -127,7 +127,8 @@ void EventHooks::run(const HookEvent& event) {
   if (!admit()) return;
   // The directory is read on another thread, because its disk may hang.
   offload<std::vector<std::string>>(
-      executor_, "hook ", hook_queue_timeout, [hooks = programs_] { return hooks->list(); },
+      executor_, {Pool::hook, "hook "}, hook_queue_timeout,
+      [hooks = programs_] { return hooks->list(); },
       lifetime_.bind([this, event](const auto& programs) {
         ended();
         if (!programs) return;
@@ -138,7 +139,7 @@ void EventHooks::run(const HookEvent& event) {
 void EventHooks::begin(const std::string& program, const HookEvent& event) {
   if (!admit()) return;
   offload<HookResult>(
-      executor_, "hook " + program, hook_queue_timeout,
+      executor_, {Pool::hook, "hook " + program}, hook_queue_timeout,
       [hooks = programs_, program, event] { return hooks->run(program, event); },
       lifetime_.bind([this, program, event](const std::optional<HookResult>& end) {
         ended();

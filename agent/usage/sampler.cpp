@@ -46,7 +46,7 @@ void UsageSampler::sample() {
   for (const auto& [name, vm] : vms_) names->push_back(name);
   reading_ = names;
   offload<UsageReadings>(
-      deps_.executor, "usage kernel", round_limit,
+      deps_.executor, {Pool::usage, "usage kernel"}, round_limit,
       [source = deps_.source, names] { return source->read(*names); },
       [this, time, began = deps_.executor.now()](const auto& readings) {
         if (!readings) return;
@@ -77,7 +77,7 @@ void UsageSampler::read_next_disks(std::int64_t time, Time began) {
   const auto asked = std::make_shared<InstanceName>(disks_due_.front());
   disks_due_.pop_front();
   offload<UsageReading>(
-      deps_.executor, "usage disks " + asked->value, disks_limit,
+      deps_.executor, {Pool::usage, "usage disks " + asked->value}, disks_limit,
       [source = deps_.source, asked] { return source->read_disks(*asked); },
       [this, time, began, name = *asked, running = Running(asked)](const auto& reading) {
         if (!reading) {
@@ -105,7 +105,7 @@ void UsageSampler::store(std::int64_t time, Time began) {
   const bool prunes = now >= prune_at_;
   if (prunes) prune_at_ = now + prune_every;
   offload_call(
-      deps_.executor, "usage store", round_limit, "the disk does not respond",
+      deps_.executor, {Pool::usage, "usage store"}, round_limit, "the disk does not respond",
       [files = deps_.files, samples, time, prunes] {
         Outcome outcome;
         for (const auto& one : *samples) {

@@ -44,7 +44,7 @@ void UsageService::received(HostId from, const UsageQuestion& question) {
   }
   if (std::cmp_greater(files_.use_count(), usage_questions_max)) return;
   offload<std::string>(
-      deps_.executor, "usage history", usage_answer_limit,
+      deps_.executor, {Pool::usage, "usage history"}, usage_answer_limit,
       [files = files_, question, own_now = deps_.wall_seconds()] {
         UsageHistory history(question.now, question.seconds);
         // The parts of a VM's history must line up even if the clocks of its hosts differ.

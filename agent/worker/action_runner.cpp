@@ -104,7 +104,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 
   // Calls a driver on the pool; a call that overruns is a failure with an unknown outcome.
   void call(const std::string& what, Duration deadline, Call function, Then then) {
-    offload_call(*context_.executor, action_.instance.value, deadline,
+    offload_call(*context_.executor, {Pool::vm, action_.instance.value}, deadline,
                  what + " timed out, and its outcome is unknown", std::move(function),
                  std::move(then));
   }
@@ -126,8 +126,8 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void change_snapshots(Duration deadline, Method method, const Work& work) {
     if (context_.snapshots == nullptr)
       return finish({FailureKind::other, "this host does not support snapshots"});
-    offload_call(*context_.executor, "snapshot " + action_.instance.value, deadline,
-                 "it timed out, and its outcome is unknown",
+    offload_call(*context_.executor, {Pool::snapshot, "snapshot " + action_.instance.value},
+                 deadline, "it timed out, and its outcome is unknown",
                  std::bind_front(method, context_.snapshots, action_.instance, work), finisher());
   }
 
@@ -198,8 +198,8 @@ void ActionRunner::unblock_if_paused(const Incarnation& incarnation,
     const InstanceName& name = self->action_.instance;
     if (self->context_.guard->stopped_under(name) == 0)
       return self->unblock_if_paused(incarnation, pending);
-    offload<Outcome>(*self->context_.executor, "unblock " + name.value, destroy_deadline,
-                     self->on_vm(&ComputeDriver::destroy, incarnation),
+    offload<Outcome>(*self->context_.executor, {Pool::kill, "unblock " + name.value},
+                     destroy_deadline, self->on_vm(&ComputeDriver::destroy, incarnation),
                      [self, incarnation, pending](const std::optional<Outcome>& /*outcome*/) {
                        self->unblock_if_paused(incarnation, pending);
                      });
@@ -281,7 +281,7 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
   context_.executor->after(
       delay, [self = shared_from_this(), stop, deadline, press_again, is_slow] {
         offload<HostPoll>(
-            *self->context_.executor, self->action_.instance.value, call_deadline,
+            *self->context_.executor, {Pool::vm, self->action_.instance.value}, call_deadline,
             [compute = self->context_.compute] { return compute->poll(); },
             [self, stop, deadline, press_again, is_slow](std::optional<HostPoll> poll) {
               bool running = true;  // A failed poll does not prove that the VM is gone. (rule 18)

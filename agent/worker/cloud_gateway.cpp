@@ -31,8 +31,8 @@ void CloudGateway::abort(const std::function<void(Outcome)>& done, const Outcome
 void CloudGateway::call(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
                         std::function<void()> then) {
   offload_call(
-      executor_, gateway_name.value, gateway_call_deadline, "the setup of the gateway timed out",
-      std::move(work),
+      executor_, {Pool::network, gateway_name.value}, gateway_call_deadline,
+      "the setup of the gateway timed out", std::move(work),
       lifetime_.bind([this, done, then = std::move(then), closings = closings_](Outcome outcome) {
         if (outcome.ok() && closings != closings_) outcome = gateway_lease_ended();
         outcome.ok() ? then() : abort(done, outcome);

@@ -21,10 +21,10 @@ constexpr int commands_max = 16;  // Concurrent exec commands; each polls a gues
 constexpr Duration exec_timeout_default = 60s;  // Applies if the request has no time limit.
 constexpr Duration logs_limit = 10s;            // For reading the logs in the guest.
 constexpr int lines_max = 10'000;
-constexpr Duration console_deadline = 8s;  // For one hypervisor call.
-constexpr Duration console_poll = 20ms;    // How often to check for new output.
-constexpr Duration console_wait = 200ms;   // How long a request waits for output.
-constexpr Duration vnc_wait = 40ms;        // The same; the pointer cannot move meanwhile.
+constexpr Duration console_deadline = 8s;   // For one hypervisor call.
+constexpr Duration console_poll = 20ms;     // How often to check for new output.
+constexpr Duration console_wait = 200ms;    // How long a request waits for output.
+constexpr Duration vnc_wait = 40ms;         // The same; the pointer cannot move meanwhile.
 constexpr Duration console_long_wait = 2s;  // The same for ConsoleRequest.long_poll.
 // A console without data for `console_quiet` is checked less often.
 constexpr Duration console_quiet = 5s, console_quiet_poll = 100ms;
@@ -34,7 +34,7 @@ constexpr Duration console_idle = 30s;  // An idle session is closed after this 
 
 api::ApiResponse ok(std::string body) { return {200, std::move(body)}; }
 
-std::string console_strand(const InstanceName& name) { return "console " + name.value; }
+Strand console_strand(const InstanceName& name) { return {Pool::console, "console " + name.value}; }
 
 api::ApiResponse unresponsive(const InstanceName& name) {
   return api::refused(
@@ -315,7 +315,7 @@ void GuestSessions::close_console(const ConsoleName& name) {
   sessions_.erase(name);
   executor_.offload(
       console_strand(name.vm), console_deadline,
-      [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
+      [consoles = consoles_, name] { consoles->close(name); }, [](CallEnd) {});
 }
 
 bool GuestSessions::is_open(const ConsoleName& name, const std::string& session) const {

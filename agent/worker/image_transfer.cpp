@@ -30,7 +30,7 @@ ImageCopier::ImageCopier(Executor& executor, ImageStore& store, PeerSender& peer
 template <class Result>
 void ImageCopier::call(const char* strand, std::function<Result()> work,
                        std::function<void(std::optional<Result>)> then) {
-  offload<Result>(executor_, strand, disk_deadline, std::move(work),
+  offload<Result>(executor_, {Pool::image, strand}, disk_deadline, std::move(work),
                   lifetime_.bind(std::move(then)));
 }
 
@@ -163,8 +163,8 @@ void ImageCopier::tidy() {
     if (!old || (copy_ && copy_->order.image == image)) return false;
     if (!copy.in_progress) {
       executor_.offload(
-          write_strand, disk_deadline, [&store = store_, image = image] { store.drop(image); },
-          [](bool) {});
+          {Pool::image, write_strand}, disk_deadline,
+          [&store = store_, image = image] { store.drop(image); }, [](CallEnd) {});
     }
     return true;
   });

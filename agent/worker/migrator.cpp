@@ -28,7 +28,9 @@ constexpr Duration supervise_interval = 1s;
 
 // Migration calls have their own strand. libvirt blocks indefinitely on a process that the guard
 // has paused, and the command that resumes it must not queue behind such a call.
-std::string migration_strand(const InstanceName& name) { return "leaving " + name.value; }
+Strand migration_strand(const InstanceName& name) {
+  return {Pool::migration, "leaving " + name.value};
+}
 
 Outcome migration_canceled() { return {FailureKind::other, "it was canceled"}; }
 
@@ -57,7 +59,7 @@ void Migrator::later(const InstanceName& name, Duration delay, std::function<voi
 void Migrator::abort(const InstanceName& name) {
   executor_.offload(
       migration_strand(name), migration_call_deadline,
-      [driver = driver_, name] { driver->abort(name); }, [](bool) {});
+      [driver = driver_, name] { driver->abort(name); }, [](CallEnd) {});
 }
 
 // ---- Source
@@ -267,7 +269,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
   if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
   offload_call(
-      executor_, name.value, expect_deadline, "creating the destination disk timed out",
+      executor_, {Pool::disk, name.value}, expect_deadline,
+      "creating the destination disk timed out",
       [driver = driver_, wanted, there] {
         return driver->expect(wanted.like, wanted.disk_bytes, wanted.replica, *there);
       },

@@ -54,7 +54,7 @@ void NetworkMonitor::update(const std::vector<const LocalInstance*>& instances) 
   if (!request) return;
   probing_ = true;
   offload<NetworkFindings>(
-      executor_, "network probe", network_probe_deadline,
+      executor_, {Pool::network, "network probe"}, network_probe_deadline,
       [probe = probe_, request] { return probe->probe(*request); },
       lifetime_.bind(
           [this, sends_arp = request->sends_arp](const std::optional<NetworkFindings>& result) {

@@ -27,9 +27,9 @@ void Replicator::perform(const InstanceName& name, const Replicate& step,
   if (step.step != Replicate::Step::detach) return call_driver(name, step, std::move(done));
   // An earlier call on the replication strand may be waiting for the replica too.
   executor_.offload(
-      "disconnecting " + name.value, disconnect_deadline,
+      {Pool::disconnect, "disconnecting " + name.value}, disconnect_deadline,
       [driver = driver_, name, step] { driver->disconnect(name, step); },
-      lifetime_.bind([this, name, step, done](bool) { call_driver(name, step, done); }));
+      lifetime_.bind([this, name, step, done](CallEnd) { call_driver(name, step, done); }));
 }
 
 void Replicator::call_driver(const InstanceName& name, const Replicate& step,
@@ -37,7 +37,8 @@ void Replicator::call_driver(const InstanceName& name, const Replicate& step,
   // Only one call at a time may change the instance's disk.
   const bool changes_disk = step.step == Replicate::Step::promote || step.reuses_disk;
   offload_call(
-      executor_, changes_disk ? name.value : replication_strand(name), step_deadline, "timed out",
+      executor_, {Pool::replication, changes_disk ? name.value : replication_strand(name)},
+      step_deadline, "timed out",
       [driver = driver_, name, step] { return driver->perform(name, step); },
       lifetime_.bind(std::move(done)));
 }
@@ -52,8 +53,8 @@ void Replicator::follow(const PolledVm& vm) {
                        primary.has_link(State::copying) || primary.has_link(State::copied);
   if (!changes || !refreshing_.insert(name).second) return;
   executor_.offload(
-      replication_strand(name), refresh_deadline,
-      [driver = driver_, name] { driver->refresh(name); }, lifetime_.bind([this, name](bool) {
+      {Pool::replication, replication_strand(name)}, refresh_deadline,
+      [driver = driver_, name] { driver->refresh(name); }, lifetime_.bind([this, name](CallEnd) {
         owner_.poll_soon();
         executor_.after(refresh_interval, lifetime_.bind([this, name] {
           refreshing_.erase(name);
@@ -66,9 +67,9 @@ void Replicator::follow(const PolledVm& vm) {
 void Replicator::shrink_bitmaps(const InstanceName& name) {
   if (!shrinking_.insert(name).second) return;
   executor_.offload(
-      "shrinking " + name.value, step_deadline,
+      {Pool::bitmap, "shrinking " + name.value}, step_deadline,
       [driver = driver_, name] { driver->shrink_bitmaps(name); },
-      lifetime_.bind([this, name](bool) {
+      lifetime_.bind([this, name](CallEnd) {
         executor_.after(shrink_interval, lifetime_.bind([this, name] { shrinking_.erase(name); }));
       }));
 }

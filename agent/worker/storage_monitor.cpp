@@ -71,7 +71,7 @@ void StorageMonitor::identify() {
 void StorageMonitor::identify(const std::string& strand, const Questions& questions) {
   if (!identifying_.insert(strand).second) return;
   offload<Answers>(
-      executor_, strand, identify_deadline,
+      executor_, {Pool::storage, strand}, identify_deadline,
       [&storage = storage_, &compute = compute_, questions, host = host_] {
         Answers found;
         for (const auto& [source, mark] : questions.sources) {
@@ -107,8 +107,8 @@ std::vector<RetainedDisk> StorageMonitor::time_retention(const DiskInventory& di
                  disks.retention_ages, disks.wall_time, executor_.now());
   if (const auto ages = timers_.take_ages_to_store(executor_.now())) {
     executor_.offload(
-        "retention ages", purge_deadline,
-        [&storage = storage_, ages] { storage.store_retention_ages(*ages); }, [](bool) {});
+        {Pool::disk, "retention ages"}, purge_deadline,
+        [&storage = storage_, ages] { storage.store_retention_ages(*ages); }, [](CallEnd) {});
   }
   return timed;
 }
@@ -182,7 +182,7 @@ void StorageMonitor::purge(const InstanceName& instance, const std::string& id,
 void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
                             std::function<void(const Outcome&)> done) {
   offload_call(
-      executor_, disk.instance.value, purge_deadline, "the deletion timed out",
+      executor_, {Pool::disk, disk.instance.value}, purge_deadline, "the deletion timed out",
       [&storage = storage_, disk] { return storage.purge(disk.instance, disk.id); },
       lifetime_.bind([this, disk, why, done = std::move(done)](const Outcome& outcome) {
         if (outcome.ok()) {

@@ -433,7 +433,7 @@ void Worker::poll() {
   poll_running_ = true;
   const unsigned number = ++polls_;
   offload<HostPoll>(
-      deps_.executor, poll_strand, poll_deadline,
+      deps_.executor, {Pool::poll, poll_strand}, poll_deadline,
       [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_,
        originals = originals_asked_] {
         const std::uint64_t mapping_id = guard.mapping_id();

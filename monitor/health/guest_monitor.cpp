@@ -123,8 +123,10 @@ void GuestMonitor::ping() {
   asking_ = true;
   const Time asked = executor_.now();
   offload<Outcome>(
-      executor_, slow_ ? unresponsive_guest_strand(name_) : guest_strand(name_), call_deadline,
-      [&channel = channel_, name = name_] { return channel.ping(name); },
+      executor_,
+      slow_ ? Strand{Pool::silent_guest, unresponsive_guest_strand(name_)}
+            : Strand{Pool::guest, guest_strand(name_)},
+      call_deadline, [&channel = channel_, name = name_] { return channel.ping(name); },
       while_running([this, asked](std::optional<Outcome> outcome) {
         asking_ = false;
         const Time now = executor_.now();
@@ -378,7 +380,7 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
   asking.log = command.log;
   asking.pause = value_or(usual_, command.log, poll_first);
   offload<Started>(
-      executor_, guest_strand(name_), call_deadline,
+      executor_, {Pool::guest, guest_strand(name_)}, call_deadline,
       [&channel = channel_, name = name_, command = std::move(command)] {
         Started started;
         started.outcome = channel.start_command(name, command, started.handle);
@@ -400,7 +402,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
     if (self->stopped_) return done(no_answer("the VM no longer exists"));
     const GuestHandle handle = asking.handle;
     offload<GuestProgress>(
-        self->executor_, guest_strand(self->name_), call_deadline,
+        self->executor_, {Pool::guest, guest_strand(self->name_)}, call_deadline,
         [&channel = self->channel_, name = self->name_, handle] {
           return channel.command_progress(name, handle);
         },

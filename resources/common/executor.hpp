@@ -13,18 +13,66 @@
 
 namespace cierzo {
 
-// A strand's name selects its thread pool, so that a hanging call only blocks calls of its own
-// kind. There are pools for the hypervisor poll, responsive guests, unresponsive guests, fence
-// agents, hooks ("hook ..."), images ("images ..."), external disks ("storage ..."), snapshots
-// ("snapshot ..."), notifications ("notify ..."), usage figures ("usage ..."), passwords
-// ("login ...") and clouds ("cloud ..."). Any other name selects the pool for hypervisor calls.
-inline constexpr const char* poll_strand = "poll";
+// The thread pools for blocking calls. A call that hangs takes a thread only from its own pool, so
+// choose by what the call may wait for. agent/runtime/call_queue.cpp has the sizes.
+enum class Pool {
+  // Recovery. Each of these may have to free a call of another one, so they share no threads.
+  disconnect,
+  kill,
+  resume,
+  detach,
+  promote,
+  fence,
+  // The other calls of a host's drivers.
+  poll,
+  start,
+  vm,    // Calls that wait for a VM's process.
+  disk,  // Changes of a VM's disks and replicas that do not involve its process.
+  replication,
+  bitmap,
+  migration,
+  guest,
+  silent_guest,
+  console,
+  snapshot,
+  storage,  // Probes of mounts and external disks.
+  image,
+  network,
+  usage,
+  // The rest.
+  hook,
+  notify,
+  login,
+  cloud,
+  upgrade,
+  parser,  // Calls that wait for a process that parses untrusted input.
+  planning,
+};
+
+// Where a blocking call runs.
+struct Strand {
+  Strand(Pool its_pool, std::string its_name, std::string its_owner = {})
+      : pool(its_pool), name(std::move(its_name)), owner(std::move(its_owner)) {}
+
+  Pool pool;
+  // Calls with the same name run one at a time and in order, even in different pools.
+  std::string name;
+  // The resource for which a driver is called, if any. The call runs in its WorkScope, and one
+  // owner never gets all threads of a pool. In Pool::cloud it is the cloud, which gets no scope.
+  std::string owner;
+};
+
+// The names of strands that several files use.
+inline constexpr const char* poll_strand = "host poll";
 [[nodiscard]] inline std::string guest_strand(const InstanceName& name) {
   return "guest " + name.value;
 }
 [[nodiscard]] inline std::string unresponsive_guest_strand(const InstanceName& name) {
   return "silent " + name.value;
 }
+
+// Unless a call has `returned`, its effect is unknown.
+enum class CallEnd { returned, threw, overdue };
 
 // The queues of Executor::compute(), each with a thread of its own. A reader's work thus delays no
 // change, and no request delays a failover.
@@ -48,11 +96,10 @@ class Executor {
   virtual void after(Duration delay, std::function<void()> then) = 0;
 
   // Runs `call` in a thread pool after the earlier calls of its strand. Then calls `done` once on
-  // the main loop: with true if the call returned, or false if `deadline` passed first. A call that
-  // has not started by its deadline never starts. An overdue call keeps running and blocks its
-  // strand, and the state of its subject is unknown until it returns.
-  virtual void offload(const std::string& strand, Duration deadline, std::function<void()> call,
-                       std::function<void(bool in_time)> done) = 0;
+  // the main loop, at the latest after `deadline`. A call that has not started by then is dropped.
+  // An overdue call keeps running and blocks its strand. An exception is logged. Main loop only.
+  virtual void offload(const Strand& strand, Duration deadline, std::function<void()> call,
+                       std::function<void(CallEnd)> done) = 0;
 
   // Runs pure `work` on another thread, after the earlier work of its lane. It may use only what it
   // owns, and must take no lock and write no log. Then calls `done` once on the main loop, with the
@@ -61,27 +108,23 @@ class Executor {
   virtual void compute(Lane lane, Duration limit, std::function<void()> work, ComputeDone done);
 };
 
-// Offloads a call that has a result. `done` receives none if the deadline passed.
+// Offloads a call that has a result. `done` receives none if it threw or is overdue.
 template <class Result, class Call>
-void offload(Executor& executor, const std::string& strand, Duration deadline, Call call,
+void offload(Executor& executor, const Strand& strand, Duration deadline, Call call,
              std::function<void(std::optional<Result>)> done) {
   // Shared, because an overdue call still writes its result after `done` has run.
   auto slot = std::make_shared<std::optional<Result>>();
   executor.offload(
       strand, deadline, [slot, call = std::move(call)]() mutable { *slot = call(); },
-      [slot, done = std::move(done)](bool in_time) {
-        done(in_time ? std::move(*slot) : std::optional<Result>());
+      [slot, done = std::move(done)](CallEnd end) {
+        done(end == CallEnd::returned ? std::move(*slot) : std::optional<Result>());
       });
 }
 
-// Offloads a driver's call. If the deadline passes, `done` receives a `timeout` with that text.
-inline void offload_call(Executor& executor, const std::string& strand, Duration deadline,
-                         const std::string& timeout_text, std::function<Outcome()> call,
-                         std::function<void(Outcome)> done) {
-  offload<Outcome>(executor, strand, deadline, std::move(call),
-                   [timeout_text, done = std::move(done)](const std::optional<Outcome>& outcome) {
-                     done(outcome.value_or(Outcome{FailureKind::timeout, timeout_text}));
-                   });
-}
+// Offloads a driver's call. If the deadline passes, `done` receives a `timeout` with that text. An
+// exception is a `timeout` too, because the outcome is just as unknown, but has a text of its own.
+void offload_call(Executor& executor, const Strand& strand, Duration deadline,
+                  const std::string& timeout_text, std::function<Outcome()> call,
+                  std::function<void(Outcome)> done);
 
 }  // namespace cierzo

@@ -21,16 +21,16 @@ class VirtualExecutor : public Executor {
     queue_.emplace(now_ + delay, std::move(then));
   }
 
-  void offload(const std::string& strand, Duration deadline, std::function<void()> call,
-               std::function<void(bool in_time)> done) override {
-    if (hanging.contains(strand)) {
+  void offload(const Strand& strand, Duration deadline, std::function<void()> call,
+               std::function<void(CallEnd)> done) override {
+    if (hanging.contains(strand.name)) {
       ++hung;
-      queue_.emplace(now_ + deadline, [done = std::move(done)] { done(false); });
+      queue_.emplace(now_ + deadline, [done = std::move(done)] { done(CallEnd::overdue); });
       return;
     }
     queue_.emplace(now_ + call_takes, [call = std::move(call), done = std::move(done)] {
       call();
-      done(true);
+      done(CallEnd::returned);
     });
   }
 

@@ -118,7 +118,7 @@ void log_in_to_account(const Call& call, const LoginRequest& request) {
   }
   ++logins.pending_checks;
   offload<login::PasswordCheck>(
-      call.executor, "login " + call.host.random_id(), 2 * login::pam_time_limit,
+      call.executor, {Pool::login, "login " + call.host.random_id()}, 2 * login::pam_time_limit,
       std::bind_front(logins.check_password, given),
       [call, name = given.user, began](const std::optional<login::PasswordCheck>& check) {
         --call.logins->pending_checks;

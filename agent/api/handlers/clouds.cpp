@@ -237,7 +237,7 @@ void verify_cloud(const Call& call, Leader& leader, const CloudRequest& request)
   if (!cloud) return;
   const std::string owner = cluster.cloud.identity ? cluster.cloud.identity->owner : "dry-run";
   offload<CloudReply>(
-      call.executor, "cloud check " + cloud->name, cloud_check_limit,
+      call.executor, {Pool::cloud, "cloud check " + cloud->name, "cloud checks"}, cloud_check_limit,
       [driver = call.host.cloud_drivers().providers.at(cloud->provider), cloud, owner,
        running = running_ids(cluster, cloud->name),
        is_failing = cluster.cloud.cloud_errors.contains(cloud->name)] {
@@ -285,7 +285,7 @@ void remove_cloud(const Call& call, Leader& leader) {
   const std::optional<Cloud> cloud = admit_cloud_removal(call, cluster, false);
   if (!cloud) return;
   offload<CloudReply>(
-      call.executor, "cloud check " + cloud->name, planning_limit,
+      call.executor, {Pool::cloud, "cloud check " + cloud->name, "cloud checks"}, planning_limit,
       [driver = value_or(call.host.cloud_drivers().providers, cloud->provider), cloud,
        owner = cloud_owner(cluster.cloud)] {
         if (driver) return driver->list(*cloud, owner);

@@ -59,7 +59,7 @@ void collect_usage(const Call& call, const std::vector<HostFacts>& hosts, UsageQ
   };
   question.id = call.host.random_id();
   const auto done = [call, respond, busy](UsageService::Answers answers) {
-    offload<ApiResponse>(call.executor, "usage response", planning_limit,
+    offload<ApiResponse>(call.executor, {Pool::usage, "usage response"}, planning_limit,
                          std::bind_front(respond, std::move(answers)),
                          [call, busy](const auto& made) { call.answer(made.value_or(busy)); });
   };

@@ -165,7 +165,7 @@ class AutoscaleController final : public Controller {
     json.mutable_metrics()->insert(status.reading.metrics.begin(), status.reading.metrics.end());
     tracked.program_due.reset();
     offload<ProgramCount>(
-        context_.executor, "hook autoscale " + name_of(key), scaling_program_every,
+        context_.executor, {Pool::hook, "hook autoscale " + name_of(key)}, scaling_program_every,
         [run = host_.run_program, directory = context_.config.autoscale_programs,
          name = status.policy.program,
          text = api::to_json(json) + "\n"] { return run(directory, name, text); },

@@ -317,7 +317,8 @@ class CloudController final : public Controller {
   template <class Call, class Done>
   void call(const Cloud& cloud, const std::string& subject, Call work, Done done) {
     offload<CloudReply>(
-        context_.executor, "cloud " + cloud.name + " " + subject, overdue_call_time,
+        context_.executor, {Pool::cloud, "cloud " + cloud.name + " " + subject, cloud.name},
+        overdue_call_time,
         [found = value_or(host_.drivers.providers, cloud.provider), cloud, work] {
           if (found) return work(*found, cloud);
           return CloudReply{CloudError::refused, "the leader has no driver for " + cloud.provider};

@@ -89,7 +89,7 @@ void Fencer::begin(HostId host, const FenceDevice& device) {
   running_.insert(host);
   targets_.fencing_began(host);
   offload<FenceResult>(
-      executor_, "fence " + std::to_string(host.value), fence_deadline,
+      executor_, {Pool::fence, "fence " + std::to_string(host.value)}, fence_deadline,
       [run = run_, device] { return run(device); },
       lifetime_.bind([this, host](const std::optional<FenceResult>& how) {
         end(host, how ? *how : FenceResult{false, "the fence agent timed out"});

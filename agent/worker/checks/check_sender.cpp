@@ -67,14 +67,16 @@ void CheckSender::trace(const CheckRequest& request, ReplyJudge::Circumstances k
                         Conclude then) {
   const auto answer = network_.last_answer(request.instance);
   if (answer && !answer->answers) return then(std::move(known));  // Nothing could be sent to it.
-  offload<CheckLoss>(executor_, unresponsive_guest_strand({"check " + request.instance.value}),
-                     trace_deadline, std::bind_front(&CheckProbe::trace, probe_, request),
-                     lifetime_.bind([before = std::move(known), conclude = std::move(then)](
-                                        const std::optional<CheckLoss>& loss) {
-                       ReplyJudge::Circumstances more = before;
-                       more.loss = loss.value_or(CheckLoss::none);
-                       conclude(more);
-                     }));
+  offload<CheckLoss>(
+      executor_,
+      {Pool::silent_guest, unresponsive_guest_strand({"check " + request.instance.value})},
+      trace_deadline, std::bind_front(&CheckProbe::trace, probe_, request),
+      lifetime_.bind([before = std::move(known),
+                      conclude = std::move(then)](const std::optional<CheckLoss>& loss) {
+        ReplyJudge::Circumstances more = before;
+        more.loss = loss.value_or(CheckLoss::none);
+        conclude(more);
+      }));
 }
 
 void CheckSender::add_network_facts(const CheckRequest& request,
@@ -102,7 +104,7 @@ void CheckSender::update(const LocalInstance& local) {
   const VmMetadata& metadata = local.vm->metadata;
   const bool booted = local.watch->has_booted();
   if (booted == metadata.booted || !marking_.insert(metadata.instance).second) return;
-  offload_call(executor_, metadata.instance.value, boot_mark_deadline, {},
+  offload_call(executor_, {Pool::vm, metadata.instance.value}, boot_mark_deadline, {},
                std::bind_front(&ComputeDriver::mark_booted, &compute_, metadata.instance,
                                metadata.incarnation, booted),
                lifetime_.bind([this, name = metadata.instance](const Outcome&) {

@@ -19,7 +19,7 @@ void ClaimedAddressReader::update(LocalInstance& local) {
   if (!asked_.insert(name).second) return;
   using Answer = std::optional<ClaimedAddresses>;
   offload<Answer>(
-      executor_, "guest addresses " + name.value, claim_deadline,
+      executor_, {Pool::guest, "guest addresses " + name.value}, claim_deadline,
       [&compute = compute_, name] { return compute.read_guest_addresses(name); },
       lifetime_.bind([this, name](const std::optional<Answer>& answer) {
         executor_.after(claim_interval, lifetime_.bind([this, name] { asked_.erase(name); }));

@@ -15,7 +15,7 @@ void answer_upgrade_order(Executor& executor, PeerSender& peers, const PerformUp
   jobs::Message message;
   if (!perform || !message.ParseFromString(bytes.bytes) || !message.has_upgrade_order()) return;
   offload<JobMessage>(
-      executor, "upgrade", upgrade_order_deadline,
+      executor, {Pool::upgrade, "upgrade"}, upgrade_order_deadline,
       [perform, order = message.upgrade_order()] {
         jobs::Message answer;
         perform(order, *answer.mutable_upgrade_report());

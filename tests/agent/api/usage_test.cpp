@@ -13,9 +13,9 @@ using namespace std::chrono_literals;
 
 // Keeps a hanging call, as the thread that runs it does.
 struct HoldingExecutor : VirtualExecutor {
-  void offload(const std::string& strand, Duration deadline, std::function<void()> call,
-               std::function<void(bool)> done) override {
-    if (hanging.contains(strand)) held.push_back(call);
+  void offload(const Strand& strand, Duration deadline, std::function<void()> call,
+               std::function<void(CallEnd)> done) override {
+    if (hanging.contains(strand.name)) held.push_back(call);
     VirtualExecutor::offload(strand, deadline, std::move(call), std::move(done));
   }
   std::vector<std::function<void()>> held;

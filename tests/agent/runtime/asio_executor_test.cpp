@@ -36,19 +36,20 @@ TEST_F(AsioExecutorTest, BeginsNoCallWhoseDeadlinePassedWhileEveryThreadWasBusy)
   unsigned ended = 0;
   for (unsigned i = 0; i < pool_threads; ++i) {
     executor_.offload(
-        "busy " + std::to_string(i), 1h,
+        {Pool::vm, "busy " + std::to_string(i)}, 1h,
         [&busy, released] {
           ++busy;
           released.wait();
         },
-        [&](bool in_time) { ended += in_time ? 1 : 0; });
+        [&](CallEnd end) { ended += end == CallEnd::returned ? 1 : 0; });
   }
   ASSERT_TRUE(eventually([&] { return busy == pool_threads; }));
 
   std::atomic<bool> begun = false;
   std::optional<bool> in_time, next_in_time;
   executor_.offload(
-      "late", 10ms, [&] { begun = true; }, [&](bool is) { in_time = is; });
+      {Pool::vm, "late"}, 10ms, [&] { begun = true; },
+      [&](CallEnd end) { in_time = end == CallEnd::returned; });
   const bool reported = eventually([&] { return in_time.has_value(); });
   release.set_value();  // Before the assertion, or a failure would block the executor forever.
   ASSERT_TRUE(reported);
@@ -56,7 +57,7 @@ TEST_F(AsioExecutorTest, BeginsNoCallWhoseDeadlinePassedWhileEveryThreadWasBusy)
 
   // The strand's next call runs once the expired one was skipped.
   executor_.offload(
-      "late", 1h, [] {}, [&](bool is) { next_in_time = is; });
+      {Pool::vm, "late"}, 1h, [] {}, [&](CallEnd end) { next_in_time = end == CallEnd::returned; });
   ASSERT_TRUE(eventually([&] { return next_in_time && ended == pool_threads; }));
   EXPECT_TRUE(*next_in_time);
   EXPECT_FALSE(begun) << "an expired call must never begin";
@@ -68,12 +69,12 @@ TEST_F(AsioExecutorTest, SevenGuestsThatHangHoldUpNoOther) {
   const std::shared_future<void> released = release.get_future().share();
   for (int i = 0; i < 7; ++i) {
     executor_.offload(
-        guest_strand({"hung-" + std::to_string(i)}), 1h, [released] { released.wait(); },
-        [](bool) {});
+        {Pool::guest, guest_strand({"hung-" + std::to_string(i)})}, 1h,
+        [released] { released.wait(); }, [](CallEnd) {});
   }
   bool asked = false;
   executor_.offload(
-      guest_strand({"well"}), 1h, [] {}, [&](bool) { asked = true; });
+      {Pool::guest, guest_strand({"well"})}, 1h, [] {}, [&](CallEnd) { asked = true; });
   EXPECT_TRUE(eventually([&] { return asked; }));
   release.set_value();
 }
@@ -83,11 +84,12 @@ TEST_F(AsioExecutorTest, ACloudThatHangsHoldsUpNoOther) {
   const std::shared_future<void> released = release.get_future().share();
   for (unsigned i = 0; i < 2 * cloud_threads; ++i) {
     executor_.offload(
-        "cloud uni " + std::to_string(i), 1h, [released] { released.wait(); }, [](bool) {});
+        {Pool::cloud, "cloud uni " + std::to_string(i), "uni"}, 1h, [released] { released.wait(); },
+        [](CallEnd) {});
   }
   bool listed = false;
   executor_.offload(
-      "cloud aws list", 1h, [] {}, [&](bool) { listed = true; });
+      {Pool::cloud, "cloud aws list", "aws"}, 1h, [] {}, [&](CallEnd) { listed = true; });
   EXPECT_TRUE(eventually([&] { return listed; }));
   release.set_value();
 }
@@ -99,15 +101,15 @@ TEST_F(AsioExecutorTest, ReportsAnOverrunBeforeTheCallEnds) {
   std::vector<bool> reported;
   bool next = false;
   executor_.offload(
-      "slow", 200ms,
+      {Pool::vm, "slow"}, 200ms,
       [&, released = release.get_future().share()] {
         begun = true;
         released.wait();
         ended = true;
       },
-      [&](bool in_time) { reported.push_back(in_time); });
+      [&](CallEnd end) { reported.push_back(end == CallEnd::returned); });
   executor_.offload(
-      "slow", 1h, [&] { EXPECT_TRUE(ended); }, [&](bool) { next = true; });
+      {Pool::vm, "slow"}, 1h, [&] { EXPECT_TRUE(ended); }, [&](CallEnd) { next = true; });
   const bool late = eventually([&] { return !reported.empty(); });
   EXPECT_FALSE(ended);
   EXPECT_FALSE(next);

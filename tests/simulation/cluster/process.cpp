@@ -18,10 +18,10 @@ void HostExecutor::after(Duration delay, std::function<void()> then) {
      std::move(then));
 }
 
-void HostExecutor::offload(const std::string& strand, Duration deadline, std::function<void()> call,
-                           std::function<void(bool in_time)> done) {
+void HostExecutor::offload(const Strand& strand, Duration deadline, std::function<void()> call,
+                           std::function<void(CallEnd)> done) {
   const Time now = timeline_.now();
-  Time& free_from = free_from_[strand];
+  Time& free_from = free_from_[strand.name];
   const Time begins = std::max({now, free_from, machine_.hangs_until});
   const Duration takes = random_.between(call_.min, call_.max);
   const Time gives_up = now + deadline;
@@ -36,7 +36,8 @@ void HostExecutor::offload(const std::string& strand, Duration deadline, std::fu
                  });
   }
   const bool in_time = begins + takes <= gives_up;
-  at(in_time ? begins + takes : gives_up, [done = std::move(done), in_time] { done(in_time); });
+  at(in_time ? begins + takes : gives_up,
+     [done = std::move(done), in_time] { done(in_time ? CallEnd::returned : CallEnd::overdue); });
 }
 
 SimulatedStore::SimulatedStore(Disk& disk, const std::string& boot, HostExecutor& executor,

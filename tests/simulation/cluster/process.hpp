@@ -81,8 +81,8 @@ class HostExecutor : public Executor {
   [[nodiscard]] Time now() const override { return machine_.clock.read(timeline_.now()); }
   void post(std::function<void()> then) override { at(timeline_.now(), std::move(then)); }
   void after(Duration delay, std::function<void()> then) override;
-  void offload(const std::string& strand, Duration deadline, std::function<void()> call,
-               std::function<void(bool in_time)> done) override;
+  void offload(const Strand& strand, Duration deadline, std::function<void()> call,
+               std::function<void(CallEnd)> done) override;
 
   // Runs `then` in this process at a true time.
   void at(Time when, std::function<void()> then);
