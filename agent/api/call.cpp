@@ -4,6 +4,10 @@
 
 namespace cierzo::api {
 
+std::string_view BodyType::name() const {
+  return prototype != nullptr ? std::string_view(prototype().GetDescriptor()->name()) : media_type;
+}
+
 bool read_empty_body(const Call& call) {
   return read_body<EmptyRequest>(call, Body::optional).has_value();
 }

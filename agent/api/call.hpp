@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include <tuple>
+#include <type_traits>
 #include "agent/api/dependencies.hpp"
 #include "agent/api/route.hpp"
 #include "agent/proto/declarations.hpp"
@@ -87,10 +89,39 @@ void invoke_handler(void (*handler)(const Call&, Leader&, const Request&), const
   if (const auto request = read_body<Request>(call, body)) handler(call, *leader, *request);
 }
 
-// Makes a Route::handler from a handler of any of these forms.
-template <auto handler, Body body = Body::required>
-void adapt(const Call& call, Leader* leader) {
+template <class Type>
+constexpr BodyType body_type() {
+  if constexpr (requires { Type::media_type; }) {
+    return {nullptr, Type::media_type};
+  } else {
+    return {[]() -> const google::protobuf::Message& { return Type::default_instance(); }};
+  }
+}
+
+// Returns the type of the body that a handler of one of these forms takes.
+template <class... Parameters>
+constexpr BodyType request_type(void (*)(Parameters...)) {
+  using Last =
+      std::decay_t<std::tuple_element_t<sizeof...(Parameters) - 1, std::tuple<Parameters...>>>;
+  if constexpr (std::is_same_v<Last, Call> || std::is_same_v<Last, Leader>) {
+    return {};
+  } else {
+    return body_type<Last>();
+  }
+}
+
+template <auto handler, Body body>
+void run_adapted(const Call& call, Leader* leader) {
   invoke_handler(handler, call, leader, body);
 }
+
+// The Route::handler for a handler of any of these forms.
+template <auto handler, class Response, Body body = Body::required>
+inline constexpr RouteHandler adapt{run_adapted<handler, body>, request_type(handler),
+                                    body_type<Response>()};
+
+// The Route::handler for a handler that takes the body as it was sent.
+template <auto handler, class Request, class Response>
+inline constexpr RouteHandler unparsed{handler, body_type<Request>(), body_type<Response>(), true};
 
 }  // namespace cierzo::api

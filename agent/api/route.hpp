@@ -12,6 +12,9 @@
 #include "agent/proto/request.hpp"
 #include "resources/common/ids.hpp"
 
+namespace google::protobuf {
+class Message;
+}
 namespace cierzo {
 class Leader;
 }
@@ -51,6 +54,41 @@ struct QueryParameter {
 };
 [[nodiscard]] std::vector<QueryParameter> query_parameters(Query query);
 
+// What a request is about. It decides whether a token that is limited to resources may send it.
+enum class Scope {
+  cluster,   // No limited token may.
+  any,       // Every token may. The response is about no resource, or the handler filters it.
+  resource,  // The parameter of the path names a resource.
+  instance,  // It names an instance.
+  console,   // It names an instance, and the student who has its seat may send the request too.
+  job,       // It names a job.
+};
+
+// What the audit log records.
+enum class Audit {
+  if_mutating,  // The request and its result, if the route mutates.
+  always,       // The same for a read, such as one that enters a guest or returns a secret.
+  changes,      // The resources that the response names, because the request is a manifest.
+  console,      // Only the opening and the closing of a session.
+};
+
+// The body of a request or a response: a message of api.proto, a media type, or neither.
+struct BodyType {
+  const google::protobuf::Message& (*prototype)() = nullptr;
+  std::string_view media_type{};
+
+  // Returns the name of the message, the media type, or an empty string.
+  [[nodiscard]] std::string_view name() const;
+};
+
+// See adapt and unparsed in call.hpp.
+struct RouteHandler {
+  // `leader` is null unless the handler runs on the leader.
+  void (*run)(const Call& call, Leader* leader) = nullptr;
+  BodyType request{}, response{};
+  bool parses_body = false;  // The handler takes the body as it was sent.
+};
+
 struct Route {
   std::string_view method;
   // It may have one parameter: {name} for all the rest, or another word for one segment.
@@ -59,11 +97,19 @@ struct Route {
   Role role;
   ServedBy served_by;
   Mutates mutates;
-  // `leader` is null unless the handler runs on the leader. See adapt() in call.hpp.
-  void (*handler)(const Call& call, Leader* leader);
+  RouteHandler handler;
+  Scope scope = Scope::cluster;
   Query query = Query::none;
+  Audit audit = Audit::if_mutating;
   // For instance_host: finds the host, or answers the call itself and returns nothing.
   std::optional<InstanceHost> (*locate)(const Call& call, Leader& leader) = nullptr;
+
+  // Returns the method and the path, such as "GET /v1/jobs/{job}".
+  [[nodiscard]] std::string name() const { return std::string(method).append(" ").append(path); }
+  // Returns the name of the message of every response whose status is not 200.
+  [[nodiscard]] std::string_view error_message() const {
+    return query == Query::manifest ? "ManifestErrorView" : "ErrorView";
+  }
 };
 
 // The HTTP server treats these routes specially.

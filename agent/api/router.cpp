@@ -14,8 +14,8 @@ constexpr Duration slow_handler = 20ms;
 constexpr std::size_t forwards_remembered = 4096;
 
 // The request of hold_self(). Only agents send it, so it is not in the route table.
-constexpr Route hold_route{"HOLD",           "/v1/hosts/self", "",     Role::admin,
-                           ServedBy::leader, Mutates::yes,     nullptr};
+constexpr Route hold_route{"HOLD",           "/v1/hosts/self", "", Role::admin,
+                           ServedBy::leader, Mutates::yes,     {}};
 
 bool mutates(const Call& call) { return call.target.route->mutates == Mutates::yes; }
 
@@ -24,7 +24,7 @@ void serve_without_leader(const Call& call) {
   const Route& route = *call.target.route;
   if (route.served_by != ServedBy::leader_or_local) return call.refuse_without_leader();
   if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);
-  route.handler(call, nullptr);
+  route.handler.run(call, nullptr);
 }
 
 ApiResponse too_busy() {
@@ -52,7 +52,7 @@ void Router::handle(const ApiRequest& request, const Answer& answer) {
   call.answer = auditor_.record(call);
   if (call.target.route->served_by == ServedBy::any_host) {
     if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);
-    return call.target.route->handler(call, nullptr);
+    return call.target.route->handler.run(call, nullptr);
   }
   const std::string& user = request.identity.user;
   call.request.user = user + (user.empty() ? "on " : " on ") + deps_.host.config().name;
@@ -117,7 +117,8 @@ void Router::forwarded(HostId from, const Forward& forward) {
   if (deps_.cluster.active_leader() == nullptr) {
     const bool for_instance =
         target != nullptr && target->route->served_by == ServedBy::instance_host;
-    if (for_instance && from == leader_elsewhere()) return target->route->handler(call, nullptr);
+    if (for_instance && from == leader_elsewhere())
+      return target->route->handler.run(call, nullptr);
     return call.refuse_without_leader();
   }
   if (forward.method == hold_route.method) {
@@ -165,10 +166,10 @@ void Router::serve_on_leader(Call call, Leader& leader) {
 
 void Router::dispatch_on_leader(const Call& call, Leader& leader) {
   const Route& row = *call.target.route;
-  if (row.served_by != ServedBy::instance_host) return row.handler(call, &leader);
+  if (row.served_by != ServedBy::instance_host) return row.handler.run(call, &leader);
   const std::optional<InstanceHost> where = row.locate(call, leader);
   if (!where) return;
-  if (where->host.id == deps_.host.config().self) return row.handler(call, &leader);
+  if (where->host.id == deps_.host.config().self) return row.handler.run(call, &leader);
   forwarder_.send_to_host(*where, call);
 }
 

@@ -49,7 +49,7 @@ void check_body(std::string_view body, const char* what) {
 
 // The real table would link the whole agent. These rows have every kind of path and query.
 constexpr Route row(std::string_view method, std::string_view path, Query query = Query::none) {
-  return {method, path, "", Role::reader, ServedBy::leader, Mutates::no, nullptr, query};
+  return {method, path, "", Role::reader, ServedBy::leader, Mutates::no, {}, Scope::any, query};
 }
 constexpr Route routes[] = {row("GET", "/v1/status"),
                             row("POST", "/v1/apply"),

@@ -15,17 +15,6 @@ constexpr Duration audit_result_wait = std::chrono::milliseconds(500);
 constexpr Duration audit_repeat_window = std::chrono::minutes(1);
 constexpr std::size_t audited_body_max = 256 * 1024, audited_text_max = 900;  // Bytes.
 
-// These leave the catalog as it is.
-constexpr std::string_view other_audited_routes[] = {"/v1/host/cancel-migrations",
-                                                     "/v1/catalog",
-                                                     "/v1/login",
-                                                     "/v1/login/link",
-                                                     "/v1/cloud-check",
-                                                     "/v1/notifications/{target}/test",
-                                                     "/v1/instances/{instance}/logs",
-                                                     "/v1/resources/{resource}/outputs",
-                                                     "/v1/resources/{resource}/seats"};
-
 // No secret has one of these names. Of a command, only the program is recorded.
 const std::vector<std::string> audited_fields = {
     "action",     "name",  "host",   "hosts",   "instance", "instances", "resource", "resources",
@@ -39,16 +28,12 @@ std::string audited_text(const std::string& text) {
   return line;
 }
 
-bool takes_declarations(const Route& route) {
-  return route.path == "/v1/apply" || route.query == Query::manifest;
-}
-
 // A manifest is too large to be parsed here, so the response of an apply names its resources.
 std::string describe_result(const Route& route, const ApiResponse& response) {
   if (response.status == status_outcome_unknown) return "outcome unknown";
   if (response.status != 200) return "refused with status " + std::to_string(response.status);
   ApplyAnswer answer;
-  if (!takes_declarations(route) || parse_json(response.body, answer)) return "done";
+  if (route.audit != Audit::changes || parse_json(response.body, answer)) return "done";
   return manifests::join(answer.changes(), ", ", [](const ChangeRow& row) {
     const bool is_deleted = row.ensure() == DesiredState::absent;
     return row.name() + " " + (is_deleted ? "deleted" : word(row.change()));
@@ -58,8 +43,7 @@ std::string describe_result(const Route& route, const ApiResponse& response) {
 }  // namespace
 
 bool is_audited(const Route& route) {
-  return route.mutates == Mutates::yes || route.method == "DELETE" ||
-         std::ranges::count(other_audited_routes, route.path) > 0;
+  return route.mutates == Mutates::yes || route.audit != Audit::if_mutating;
 }
 
 Answer Auditor::record(const Call& call) {
@@ -73,20 +57,20 @@ Answer Auditor::record(const Call& call) {
   if (call.target.new_disks) action += " new_disks=true";
   if (call.target.allow_restart) action += " allow_restart=true";
   // Parsing an arbitrary body is work that only an operator may cause.
-  if (!takes_declarations(route) && !is_upload && role >= Role::operating)
+  if (route.audit != Audit::changes && !is_upload && role >= Role::operating)
     action += select_fields(request.body, audited_fields);
   action = audited_text(action);
   const Client client{request.identity.user, request.identity.source};
   const auto is_answered = std::make_shared<bool>(false);
   // A console's requests wait for output, and its first one, which opens it, does not.
-  if (role >= Role::reader && !route.path.ends_with("/console")) {
+  if (role >= Role::reader && route.audit != Audit::console) {
     executor_.after(audit_result_wait, [this, client, action, is_answered] {
       if (!*is_answered) add(client, action + ": in progress");
     });
   }
   // A session is recorded when it opens and closes. A viewer makes dozens of requests a second.
   ConsoleRequest console;
-  const bool is_relay = route.path.ends_with("/console") && !parse_json(request.body, console) &&
+  const bool is_relay = route.audit == Audit::console && !parse_json(request.body, console) &&
                         !console.session().empty() && !console.close();
   return [this, &route, client, role, action, is_answered, is_relay,
           answer = call.answer](ApiResponse response) {

@@ -9,11 +9,6 @@
 namespace cierzo::api {
 namespace {
 
-constexpr std::string_view routes_for_any_scope[] = {
-    "/v1/status", "/v1/apply",  "/v1/version",   "/v1/health",       "/health",
-    "/v1/types",  page_path,    "/v1/manifests", "/v1/openapi.json", "/v1/manifest.schema.json",
-    "/v1/usage",  "/v1/session"};
-
 bool has_instance_in_scope(const Call& call, const Leader& leader, const InstanceName& name) {
   return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {
     return is_in_scope(call.request.identity, entry.first.value) &&
@@ -29,6 +24,23 @@ bool has_job_in_scope(const Call& call, const Leader& leader) {
   return job && is_snapshot_job(*job) && is_in_scope(call.request.identity, job->resource());
 }
 
+bool has_target_in_scope(const Call& call, const Leader* leader) {
+  switch (call.target.route->scope) {
+    case Scope::cluster:
+      break;
+    case Scope::any:
+      return true;
+    case Scope::resource:
+      return is_in_scope(call.request.identity, call.target.name);
+    case Scope::instance:
+    case Scope::console:
+      return leader && has_instance_in_scope(call, *leader, {call.target.name});
+    case Scope::job:
+      return leader && has_job_in_scope(call, *leader);
+  }
+  return false;
+}
+
 }  // namespace
 
 bool is_in_scope(const Identity& identity, const std::string& resource) {
@@ -38,14 +50,7 @@ bool is_in_scope(const Identity& identity, const std::string& resource) {
 std::optional<ApiResponse> refuse_outside_scope(const Call& call, const Leader* leader) {
   const Identity& identity = call.request.identity;
   if (identity.role == Role::seat) return refuse_outside_seat(call, leader);
-  const std::string_view path = call.target.route->path;
-  if (identity.resources.empty() || std::ranges::count(routes_for_any_scope, path) > 0 ||
-      (path.find("{resource}") != path.npos && is_in_scope(identity, call.target.name)) ||
-      (path == "/v1/jobs/{job}" && leader && has_job_in_scope(call, *leader)) ||
-      (path.find("{instance}") != path.npos && leader &&
-       has_instance_in_scope(call, *leader, {call.target.name}))) {
-    return std::nullopt;
-  }
+  if (identity.resources.empty() || has_target_in_scope(call, leader)) return std::nullopt;
   return failure(403,
                  "this token may not " + call.request.method + " " + call.request.target +
                      ": it is limited to " + manifests::join(identity.resources, ", "),

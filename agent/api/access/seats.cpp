@@ -11,9 +11,6 @@
 namespace cierzo::api {
 namespace {
 
-// Each must name an instance and pass the leader.
-constexpr std::string_view console_routes[] = {"/v1/instances/{instance}/console"};
-
 // Many labs have a "student1", so the password selects the lab. The time that the comparison of
 // digests takes says nothing about the passwords.
 std::optional<OwnSeatView> find_own_seat(const Identity& client, const Leader& leader) {
@@ -39,9 +36,7 @@ std::string seat_proof(const std::string& user, const std::string& password) {
   return user + ":" + sha256_of({"seat proof", user, password});
 }
 
-bool is_console_route(const Route& route) {
-  return std::ranges::count(console_routes, route.path) > 0;
-}
+bool is_console_route(const Route& route) { return route.scope == Scope::console; }
 
 std::optional<ApiResponse> refuse_outside_seat(const Call& call, const Leader* leader) {
   const Route& route = *call.target.route;

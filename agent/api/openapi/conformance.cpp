@@ -2,20 +2,14 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
-
-#include "agent/api/openapi/operations.hpp"
 #include "agent/proto/json_schema.hpp"
 #include "agent/runtime/log.hpp"
 
 namespace cierzo::api {
 
 bool matches_openapi(const Route& route, const ApiResponse& response) {
-  const std::string key = fmt::format("{} {}", route.method, route.path);
-  const auto all = route_bodies();
-  const auto bodies = std::ranges::find(all, std::string_view(key), &RouteBodies::route);
-  if (bodies == all.end()) return false;
-  const std::string_view body = response.status == 200 ? bodies->response : bodies->error();
+  const std::string_view body =
+      response.status == 200 ? route.handler.response.name() : route.error_message();
   return body.find('/') != body.npos || is_json_of(body, response.body);
 }
 

@@ -3,7 +3,6 @@
 #include <map>
 #include <utility>
 
-#include "agent/api/openapi/operations.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/proto/json_schema.hpp"
 #include "manifests/ascii.hpp"
@@ -12,8 +11,8 @@
 #include "resources/schema/type_loader.hpp"
 
 namespace cierzo::api {
-namespace openapi {
 namespace {
+namespace openapi {
 
 using manifests::Value;
 
@@ -50,9 +49,8 @@ std::string operation_id(const std::string& method, std::string_view path) {
   return id;
 }
 
-Value operation(const Route& route, const std::string& method, const RouteBodies& bodies,
-                MessageSchemas& schemas) {
-  const bool takes_manifest = bodies.request == "ManifestRequest";
+Value operation(const Route& route, const std::string& method, MessageSchemas& schemas) {
+  const std::string_view request = route.handler.request.name();
   const auto response = [&](const char* description, std::string_view body) {
     return json_object({{"description", description}, {"content", content(body, schemas)}});
   };
@@ -63,11 +61,11 @@ Value operation(const Route& route, const std::string& method, const RouteBodies
                            ? "Requires no role."
                            : "Requires the role " + role_name(route.role) + "."},
        {"parameters", parameters(route)},
-       {"responses", json_object({{"200", response("Success.", bodies.response)},
-                                  {"default", response("An error.", bodies.error())}})}});
-  if (bodies.request.empty()) return made;
-  Value accepted = content(bodies.request, schemas);
-  if (takes_manifest)
+       {"responses", json_object({{"200", response("Success.", route.handler.response.name())},
+                                  {"default", response("An error.", route.error_message())}})}});
+  if (request.empty()) return made;
+  Value accepted = content(request, schemas);
+  if (route.query == Query::manifest)
     set_member(accepted, "text/plain",
                json_object({{"schema", json_object({{"type", "string"}})}}));
   set_member(made, "requestBody", json_object({{"content", std::move(accepted)}}));
@@ -80,21 +78,17 @@ manifests::Hash to_members(std::map<std::string, Value> values) {
   return members;
 }
 
-}  // namespace
 }  // namespace openapi
 
 std::string openapi_document() {
   MessageSchemas schemas;
   std::map<std::string, manifests::Value> paths;
-  const auto all = route_bodies();
   for (const Route& route : route_table) {
     std::string method(route.method);
-    const std::string path(route.path), key = method + " " + path;
-    const auto bodies = std::ranges::find(all, std::string_view(key), &RouteBodies::route);
-    if (bodies == all.end()) continue;
+    const std::string path(route.path);
     for (char& c : method) c = static_cast<char>(c - 'A' + 'a');
     set_member(paths.try_emplace(path, json_object({})).first->second, method,
-               openapi::operation(route, method, *bodies, schemas));
+               openapi::operation(route, method, schemas));
   }
   const auto bearer = json_object({{"type", "http"}, {"scheme", "bearer"}});
   return print_json(json_object(
@@ -109,8 +103,6 @@ std::string openapi_document() {
        {"components", json_object({{"schemas", openapi::to_members(std::move(schemas))},
                                    {"securitySchemes", json_object({{"token", bearer}})}})}}));
 }
-
-namespace {
 
 // Either document takes tens of milliseconds. A host without a leader serves them too.
 void reply_with_document(const Call& call, std::function<std::string()> make) {

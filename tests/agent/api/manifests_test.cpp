@@ -5,7 +5,6 @@
 #include <fstream>
 
 #include "agent/api/manifests/record.hpp"
-#include "agent/api/openapi/operations.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/shared_state.hpp"
 #include "agent/net/transport.hpp"
@@ -300,19 +299,13 @@ const google::protobuf::Descriptor* message_named(std::string_view name) {
 
 // A body with all fields of the message and an unknown one must be refused for that one alone.
 TEST_F(ManifestTest, OpenApiNamesTheRequestThatEachHandlerReads) {
-  const auto all = api::route_bodies();
-  EXPECT_EQ(all.size(), std::size(api::route_table));
   for (const api::Route& route : api::route_table) {
-    const std::string method(route.method), path(route.path), key = method + " " + path;
-    SCOPED_TRACE(key);
-    const auto* bodies = find_by(all, &api::RouteBodies::route, std::string_view(key));
-    ASSERT_NE(bodies, nullptr) << "add a row to agent/api/openapi/operations.cpp";
-    for (const std::string_view body : {bodies->request, bodies->response})
-      EXPECT_TRUE(body.empty() || body.find('/') != body.npos || message_named(body)) << body;
-    if (bodies->request.find('/') != std::string_view::npos) continue;
+    const std::string method(route.method), path(route.path);
+    SCOPED_TRACE(route.name());
+    if (!route.handler.request.media_type.empty()) continue;
     if (route.served_by == api::ServedBy::instance_host) continue;  // It needs a running VM.
     std::string fields;
-    const auto* message = message_named(bodies->request);
+    const auto* message = message_named(route.handler.request.name());
     for (int i = 0; message && i < message->field_count(); ++i)
       fields += '"' + message->field(i)->name() + "\": null, ";
     for (const std::string& body : {"{" + fields + "\"zzz\": 1}", "{\"zzz\": 1, " + fields + "}"})

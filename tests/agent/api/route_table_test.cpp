@@ -25,6 +25,9 @@ TEST(RouteTable, IsConsistent) {
     EXPECT_FALSE(mutates && route.method == "GET");
     EXPECT_FALSE(mutates && route.served_by == ServedBy::leader_or_local);
     EXPECT_EQ(route.locate != nullptr, route.served_by == ServedBy::instance_host);
+    EXPECT_EQ(route.scope == Scope::resource, route.path.find("{resource}") != route.path.npos);
+    EXPECT_EQ(route.scope == Scope::instance || route.scope == Scope::console,
+              route.path.find("{instance}") != route.path.npos);
     // A parameter in braces is itself a valid name.
     const auto found = parse_target(std::string(route.method), std::string(route.path));
     EXPECT_EQ(std::get<Target>(found).route, &route) << "an earlier row hides it";
