@@ -52,16 +52,13 @@ template <class Request>
 }
 
 // Calls `work`, and then `then` on the main loop, with the leader if its term has lasted. The call
-// is refused if it has not, or if `give_up` passes first. With a `strand`, `work` runs on another
-// thread after the earlier work of that name, and so may use only what it owns.
-void compute_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
+// is refused if it has not, or if `give_up` passes first. `work` runs on another thread, so it
+// may use only what it owns; see Executor::compute(). Its failure answers the call with status 500.
+void compute_aside(const Call& call, Leader& leader, Lane lane, Time give_up,
                    std::function<void()> work, std::function<void(Leader&)> then);
 // The same for work that makes the JSON of the response.
-void reply_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
+void reply_aside(const Call& call, Leader& leader, Lane lane, Time give_up,
                  std::function<std::string()> make_json);
-// A reader's work must not delay a change, nor a plan the status.
-inline constexpr const char *status_strand = "planning status", *plan_strand = "planning preview",
-                            *change_strand = "planning change";
 // The time for such work. A forwarded change must begin before its sender gives up. (rule 10)
 inline constexpr Duration planning_limit = std::chrono::seconds(7);
 

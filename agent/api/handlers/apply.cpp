@@ -359,7 +359,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
     const auto parsed = std::make_shared<std::variant<Declarations, JsonError>>();
     is_large_ = call_.request.body.size() > large_body;
     compute_aside(
-        call_, leader, strand(), give_up_,
+        call_, leader, lane(), give_up_,
         [parsed, body = std::move(call_.request.body)] { *parsed = read_declarations(body); },
         [self = shared_from_this(), parsed](Leader& still) {
           if (const auto* error = std::get_if<JsonError>(parsed.get()))
@@ -380,9 +380,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
  private:
   using Step = void (Submission::*)(Leader&);
 
-  [[nodiscard]] const char* strand() const {
-    return !is_large_ ? nullptr : dry_run_ ? plan_strand : change_strand;
-  }
+  [[nodiscard]] Lane lane() const { return dry_run_ ? Lane::preview : Lane::change; }
   std::function<void(Leader&)> then(Step step) { return std::bind_front(step, shared_from_this()); }
   void later(Step step) {
     call_.executor.after(std::chrono::milliseconds(50), [self = shared_from_this(), step] {
@@ -397,8 +395,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
   }
 
   void admit(Leader& leader) {
-    std::function<std::string()> generate = [&host = call_.host] { return host.random_secret(); };
-    if (is_large_) generate = [] { return random_id() + random_id(); };
+    std::function<std::string()> generate = [] { return random_id() + random_id(); };
     admission_ = std::make_shared<Admission>(Admission{
         declarations_, call_.request.identity, operator_allowances(call_.host.config()),
         leader.desired(),
@@ -406,7 +403,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
         leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), std::move(generate),
         leader.upcoming_incarnation(), leader.backups().cluster_id(), source_});
     compute_aside(
-        call_, leader, strand(), give_up_, [admission = admission_] { admission->run(); },
+        call_, leader, lane(), give_up_, [admission = admission_] { admission->run(); },
         then(&Submission::judge));
   }
 
@@ -463,12 +460,12 @@ class Submission : public std::enable_shared_from_this<Submission> {
              cluster_warnings(std::move(*after), admitted.resources, about_backups));
       append(*view->mutable_changes(), admitted.changes);
     };
-    compute_aside(call_, leader, strand(), give_up_, preview,
+    compute_aside(call_, leader, lane(), give_up_, preview,
                   then(dry_run_ ? &Submission::reply : &Submission::store));
   }
 
   void reply(Leader& leader) {
-    reply_aside(call_, leader, strand(), give_up_, [view = view_] { return to_json(*view); });
+    reply_aside(call_, leader, lane(), give_up_, [view = view_] { return to_json(*view); });
   }
 
   // The admission is valid only while the stored resources are the ones that it has seen.

@@ -5,7 +5,6 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
-#include "resources/desired/bounds.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 
 namespace cierzo::api {
@@ -79,8 +78,7 @@ void preview_host_loss(const Call& call, Leader& leader, const LossRequest& requ
     return call.answer(refused("the loss cannot be simulated", std::move(errors)));
   const auto cluster = std::make_shared<const ClusterState>(leader.cluster());
   add_failover_obstacles(call, *cluster, lost, view);
-  reply_aside(call, leader, is_large_cluster(*cluster) ? plan_strand : nullptr,
-              call.executor.now() + planning_limit,
+  reply_aside(call, leader, Lane::preview, call.executor.now() + planning_limit,
               [=] { return to_json(with_loss_effects(view, *cluster, lost)); });
 }
 

@@ -10,7 +10,6 @@
 #include "agent/problems/problems.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "monitor/status/status.hpp"
-#include "resources/desired/bounds.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -62,12 +61,11 @@ void keep_scope(const Identity& identity, StatusView& view) {
   for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
 }
 
-// Makes the leader's view. `then` also gets the leader, and the strand and time for further work.
+// Makes the leader's view. `then` also gets the leader, and the time for further work.
 template <class Then>
 void complete_status(const Call& call, Leader& leader, Then then) {
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
   const auto now = std::make_shared<ClusterState>(leader.cluster());
-  const char* strand = is_large_cluster(*now) ? status_strand : nullptr;
   const Time give_up = call.executor.now() + planning_limit;
   const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
     const Plan planned = cierzo::plan(*now);
@@ -78,10 +76,10 @@ void complete_status(const Call& call, Leader& leader, Then then) {
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));
   };
-  compute_aside(call, leader, strand, give_up, add_plan, [=](Leader& still) {
+  compute_aside(call, leader, Lane::status, give_up, add_plan, [=](Leader& still) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
     add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
-    then(view, still, strand, give_up);
+    then(view, still, give_up);
   });
 }
 
@@ -105,14 +103,13 @@ void get_status(const Call& call) {
     keep_scope(call.request.identity, view);
     return call.reply(view);
   }
-  complete_status(call, *leader,
-                  [call](const auto& view, Leader& still, const char* strand, Time give_up) {
-                    keep_scope(call.request.identity, *view);
-                    reply_aside(call, still, strand, give_up, [view] {
-                      problems::add_problem_rows(*view);
-                      return to_json(*view);
-                    });
-                  });
+  complete_status(call, *leader, [call](const auto& view, Leader& still, Time give_up) {
+    keep_scope(call.request.identity, *view);
+    reply_aside(call, still, Lane::status, give_up, [view] {
+      problems::add_problem_rows(*view);
+      return to_json(*view);
+    });
+  });
 }
 
 }  // namespace cierzo::api

@@ -91,7 +91,7 @@ void upgrade_hosts(const Call& call, Leader& leader, const UpgradeRequest& reque
   upgrades.send_orders();
   if (request.dry_run()) {
     const Time give_up = facts.cluster.now + planning_limit;
-    return reply_aside(call, leader, plan_strand, give_up, [known = std::move(facts), wanted] {
+    return reply_aside(call, leader, Lane::preview, give_up, [known = std::move(facts), wanted] {
       return to_json(preview_upgrade(known, wanted));
     });
   }

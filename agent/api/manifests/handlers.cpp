@@ -7,7 +7,6 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "manifests/number.hpp"
-#include "resources/desired/bounds.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -82,7 +81,7 @@ void submit_manifest(Call call, Leader& leader, bool dry_run) {
     source.manifest.author = author_of(call.request);
     admit_manifest(call, still, std::move(declarations), std::move(source), dry_run, give_up);
   };
-  compute_aside(call, leader, dry_run ? plan_strand : change_strand, give_up, std::move(parse),
+  compute_aside(call, leader, dry_run ? Lane::preview : Lane::change, give_up, std::move(parse),
                 admit);
 }
 
@@ -136,16 +135,12 @@ void list_manifests(const Call& call, Leader& leader) {
 }
 
 void get_manifest(const Call& call, Leader& leader) {
-  constexpr std::size_t large_record = 128 * 1024;
   const ResourceName name{call.target.name};
   const DesiredResource* found = leader.desired().find(name);
   if (found == nullptr || !has_manifest(*found->resource))
     return call.answer(no_manifest(name.value));
   std::string record = value_or(call.cluster.committed().entries, manifest_key(name));
-  ExpansionSize size;
-  size.add(*found->resource);
-  const char* strand = size.is_large() || record.size() > large_record ? change_strand : nullptr;
-  reply_aside(call, leader, strand, call.executor.now() + planning_limit,
+  reply_aside(call, leader, Lane::status, call.executor.now() + planning_limit,
               [resource = found->resource, type = found->type, record = std::move(record),
                identity = call.request.identity, author = author_of(call.request)] {
                 return to_json(manifest_view(*resource, *type, record, identity, author));

@@ -106,7 +106,7 @@ std::string openapi_document() {
 
 // Either document takes tens of milliseconds. A host without a leader serves them too.
 void reply_with_document(const Call& call, std::function<std::string()> make) {
-  offload<std::string>(call.executor, {Pool::planning, plan_strand}, planning_limit,
+  offload<std::string>(call.executor, {Pool::planning, "documents"}, planning_limit,
                        std::move(make), [answer = call.answer](std::optional<std::string> text) {
                          answer(text ? ApiResponse{200, std::move(*text)}
                                      : failure(429, "the agent is busy with plans", "try again"));

@@ -61,7 +61,7 @@ TEST_F(AccessTest, AnOperatorScalesWhatAnAdminHasStored) {
 }
 
 TEST_F(AccessTest, ALargeManifestIsPlannedOnAnotherThreadAndAHugeOneIsRefused) {
-  executor_.hanging = {api::change_strand};
+  executor_.hanging = {"planning " + std::to_string(static_cast<int>(Lane::change))};
   EXPECT_EQ(apply_as(root_, with_image("a.qcow2", 300)), 429);
   EXPECT_TRUE(leader_->desired().resources().empty());
   executor_.hanging.clear();
