@@ -268,7 +268,7 @@ class Checks {
                               std::to_string(self.value) + " in hosts[] is named " + host.name);
     }
     if (draft_.config.secret_key.empty() || key_error(host.key)) return;
-    if (const std::string public_key = public_key_of(draft_.config.secret_key);
+    if (const std::string public_key = public_key_of(draft_.config.secret_key.reveal());
         public_key != host.key) {
       // `hosts` only seeds the first start, and need not follow a rotation.
       const std::string retired = retired_keys_file(draft_.config.secret_key_file);

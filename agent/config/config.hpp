@@ -15,6 +15,7 @@
 #include "election/membership/members.hpp"
 #include "manifests/diagnostic.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 #include "resources/model/capacity.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/model/storage/replication.hpp"
@@ -55,7 +56,7 @@ struct Config {
   std::vector<std::string> listen;  // Not empty. Each is valid for endpoint_of().
   std::vector<HostConfig> hosts;    // Sorted by ID; includes this host.
   std::string secret_key_file;
-  std::string secret_key;  // The key in that file. Never log it.
+  Secret secret_key;       // The key in that file.
   std::string hypervisor;  // The libvirt URI.
   std::string images;      // A directory.
   std::vector<NetworkConfig> networks;

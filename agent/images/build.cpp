@@ -60,9 +60,10 @@ void perform_build(RunningTask& running, const std::string& socket) {
   const api::LocalHostView& host = directory.host();
   Resource& resource = declared.resources.front();
   resource.pool = {host.name()};  // The disk is read from this host's files.
-  const std::string origin = sha256_of(
-      {await_base_checksum(agent, input.base(), host.name(), timeout, running),
-       input.steps_digest(), std::to_string(resource.disk_bytes), resource.cloud_init.user_data});
+  const std::string origin =
+      sha256_of({await_base_checksum(agent, input.base(), host.name(), timeout, running),
+                 input.steps_digest(), std::to_string(resource.disk_bytes),
+                 resource.cloud_init.user_data.reveal()});
   if (const auto existing = directory.find(image, origin))
     return set_image_result(running, *existing, "built");
 

@@ -51,7 +51,7 @@ CurlList prepare_mail(CURL* curl, const Target& target, std::string_view& unread
 CurlList prepare_webhook(CURL* curl, const Target& target, const Delivery& delivery) {
   std::vector<std::string> lines{"Content-Type: application/json", "Expect:"};
   if (target.user.empty() && !target.password.empty())
-    lines.push_back("Authorization: Bearer " + target.password);
+    lines.push_back("Authorization: Bearer " + target.password.reveal());
   CurlList headers = curl_list(lines);
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers.get());
   curl_easy_setopt(curl, CURLOPT_USERAGENT, "Cierzo/" CIERZO_VERSION);
@@ -92,7 +92,7 @@ Outcome send_with_curl(const Target& target, const Delivery& delivery,
                                          : prepare_webhook(curl, target, delivery);
   if (!target.user.empty()) {
     curl_easy_setopt(curl, CURLOPT_USERNAME, target.user.c_str());
-    curl_easy_setopt(curl, CURLOPT_PASSWORD, target.password.c_str());
+    curl_easy_setopt(curl, CURLOPT_PASSWORD, target.password.reveal().c_str());
   }
   curl_easy_setopt(curl, CURLOPT_URL, target.url.c_str());
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard_response);

@@ -199,7 +199,11 @@ std::string encode(const PeerMessage& message, std::uint64_t copy_id) {
   wire::Envelope envelope;
   envelope.set_version(wire_version);
   envelope.set_copy_id(copy_id);
-  codec::write_oneof(message, envelope, kinds(), codec::Purpose::message);
+  const bool needs_secrets = std::holds_alternative<Command>(message) ||
+                             std::holds_alternative<ExpectVm>(message) ||
+                             std::holds_alternative<VmExpected>(message);
+  codec::write_oneof(message, envelope, kinds(),
+                     needs_secrets ? codec::Purpose::with_secrets : codec::Purpose::message);
   return envelope.SerializeAsString();
 }
 

@@ -37,6 +37,9 @@ inline constexpr std::size_t message_parts_max = 500'000;
 // time alone never changes it. Only the reporting host computes it (Report::digest).
 [[nodiscard]] std::string report_digest(const Report& report);
 
+// Returns what a report carries of the action: no Secret, script or template.
+[[nodiscard]] Action as_reported(const Action& action);
+
 // ---- Records in the catalog, which treats them as opaque bytes, and in the state database
 
 // codec_records.cpp instantiates this for each kind of record.

@@ -86,7 +86,7 @@ void describe(Table<Member>& table) {
 }
 
 void describe(Table<ScriptInput>& table) {
-  table.add("environment", &ScriptInput::environment);
+  table.add("environment", &ScriptInput::environment, payload);
   table.add("json", &ScriptInput::json);
   table.add("digest", &ScriptInput::digest);
 }
@@ -203,7 +203,7 @@ void describe(Table<RunScript>& table) {
   table.add("incarnation", &RunScript::incarnation, required);
   table.add("role", &RunScript::role, required);
   table.add("kind", &RunScript::kind);
-  table.add("text", &RunScript::text);
+  table.add("text", &RunScript::text, payload);
   table.add("input", &RunScript::input, required);
   table.add("timeout", &RunScript::timeout, duration);
   table.add("member", &RunScript::member);
@@ -234,9 +234,9 @@ void describe(Table<RoleCheck>& table) {
 
 void describe(Table<SetHealthChecks>& table) {
   table.add("incarnation", &SetHealthChecks::incarnation, required);
-  table.add("checks", &SetHealthChecks::checks);
+  table.add("checks", &SetHealthChecks::checks, payload);
   table.add("digest", &SetHealthChecks::digest);
-  table.add("metrics", &SetHealthChecks::metrics);
+  table.add("metrics", &SetHealthChecks::metrics, payload);
 }
 
 void describe(Table<ForgetFailures>& table) {

@@ -204,7 +204,7 @@ void describe(Table<Replica>& table) {
   table.add("complete", &Replica::complete);
   table.add("bytes", &Replica::bytes);
   table.add("port", &Replica::port);
-  table.add("key", &Replica::key);
+  table.add("key", &Replica::key, disclosed);  // The leader passes it on to the primary.
   table.add("samples", &Replica::samples);
   table.add("method", &Replica::method);
   table.add("base", &Replica::base);
@@ -334,6 +334,16 @@ namespace cierzo {
 
 std::string report_digest(const Report& report) {
   return sha256(codec::encode_as<wire::Report>(report, codec::Purpose::digest));
+}
+
+Action as_reported(const Action& action) {
+  wire::Action message;
+  codec::write_message(action, message, codec::Purpose::message);
+  std::string ignored;  // The action's validity is a matter for whoever performs it.
+  codec::Checker check(ignored);
+  Action reported;
+  codec::read_message(message, reported, check);
+  return reported;
 }
 
 }  // namespace cierzo

@@ -17,7 +17,7 @@ static_assert(has_same_order(PolicyKind::program, wire::PolicyKind_MAX));
 
 void describe(Table<CloudInit>& table) {
   table.add("user_data", &CloudInit::user_data);
-  table.add("ssh_keys", &CloudInit::ssh_keys);
+  table.add("ssh_keys", &CloudInit::ssh_keys, payload);
 }
 
 void describe(Table<Ssh>& table) {
@@ -50,7 +50,7 @@ void describe(Table<ReplicationPolicy>& table) {
 void describe(Table<VmSettings>& table) {
   table.add("memory_kib", &VmSettings::memory_kib, required);
   table.add("vcpus", &VmSettings::vcpus, at_least(1));
-  table.add("domain_template", &VmSettings::domain_template);
+  table.add("domain_template", &VmSettings::domain_template, payload);
   table.add("pool", &VmSettings::pool);
   table.add("disk", &VmSettings::disk);
   table.add("on_isolation", &VmSettings::on_isolation);

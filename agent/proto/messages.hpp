@@ -134,7 +134,7 @@ struct ExpectVm {
 // What the source of a live migration needs to connect to the target (agent/tunnel).
 struct TunnelTicket {
   std::uint16_t port = 0;  // The target's TCP port.
-  std::string key{};       // A secret, which is valid for this migration only.
+  Secret key{};            // It is valid for this migration only.
 };
 // The response to ExpectVm. `there` comes from Migration::expect() and goes to migrate().
 struct VmExpected {

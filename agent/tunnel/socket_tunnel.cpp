@@ -99,7 +99,8 @@ void SocketTunnel::address_failed(const InstanceName& instance, const TunnelTick
 
 void SocketTunnel::start_source(const InstanceName& instance, const std::string& address,
                                 const TunnelTicket& ticket) {
-  tunnel::RelayConfig relay{.key = ticket.key, .destination = socket_address(address, ticket.port)};
+  tunnel::RelayConfig relay{.key = ticket.key.reveal(),
+                            .destination = socket_address(address, ticket.port)};
   // QEMU runs as another user and must traverse the directory.
   if (std::filesystem::create_directories(config_.directory))
     std::filesystem::permissions(config_.directory, std::filesystem::perms(0711));
@@ -126,7 +127,7 @@ Outcome SocketTunnel::admit(HostId from, const InstanceName& instance, TunnelTic
     MigrationSockets sockets = migration_sockets(config_.directory, instance);
     sockets.hypervisor = config_.hypervisor();
     ticket.key = random_id() + random_id();
-    tunnel::RelayConfig relay{.key = ticket.key, .endpoints = paths_of(sockets)};
+    tunnel::RelayConfig relay{.key = ticket.key.reveal(), .endpoints = paths_of(sockets)};
     relay.source_addresses = config_.addresses_of(from);
     ticket.port = unreached_port_.value_or(0);
     relay.listeners.push_back(listen_for_source(config_, ticket.port));

@@ -477,7 +477,7 @@ void ActionRunner::begin(const RunScript& run) {
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
   GuestCommand command;
   command.script = role_script(run, context_.disks.volumes);
-  command.environment = run.input.environment;
+  command.environment = reveal(run.input.environment);
   command.log = run.role.value + "-" + std::string(to_string(run.kind));
   command.timeout = run.timeout;
   watch->run(std::move(command), [self = shared_from_this(), run](const GuestProgress& progress) {

@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "agent/proto/codec.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/providers/snapshots.hpp"
@@ -23,34 +24,6 @@ constexpr Duration coalesce_per_vm = 500us;
 constexpr Duration link_poll_every = 20ms;
 // How long to report that a VM with a shared disk ran here, which reserves its capacity.
 constexpr Duration shared_disk_report_time = 24h;
-
-// Returns the action without scripts, inputs and secrets, which must not appear in a report.
-Action without_secrets(Action action) {
-  if (auto* run = std::get_if<RunScript>(&action.work)) {
-    run->text.clear();
-    run->input = ScriptInput{};
-  } else if (auto* health = std::get_if<SetHealthChecks>(&action.work)) {
-    health->checks.clear();
-    health->metrics.clear();
-  } else if (auto* start = std::get_if<StartVm>(&action.work)) {
-    start->instance.domain_template.clear();
-    start->instance.cloud_init = {};
-    start->instance.ssh = {};
-  } else if (auto* standby = std::get_if<StartStandby>(&action.work)) {
-    standby->instance.domain_template.clear();
-    standby->instance.cloud_init = {};
-    standby->instance.ssh = {};
-  } else if (auto* migrate = std::get_if<MigrateVm>(&action.work)) {
-    migrate->instance.domain_template.clear();
-    migrate->instance.cloud_init = {};
-  } else if (auto* replicate = std::get_if<Replicate>(&action.work)) {
-    replicate->key.clear();
-  } else if (auto* gateway = std::get_if<SetGateway>(&action.work)) {
-    gateway->private_key.clear();
-    for (GatewayPeer& peer : gateway->peers) peer.ssh = {};
-  }
-  return action;
-}
 
 HostCapacity reported_capacity(const HostPoll& poll) {
   const auto rounded = [](std::uint64_t kib) { return kib - kib % free_memory_step_kib; };
@@ -126,7 +99,7 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
   failovers_ = value_or(deps_.store.loaded().notes, failovers_note);
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
-    unfinished_.emplace(command.id, without_secrets(command.action));
+    unfinished_.emplace(command.id, as_reported(command.action));
     ended_.push_back({command.id, 0});
   }
 }
@@ -196,7 +169,7 @@ void Worker::command(const Command& command) {
     return;
   }
   high_water_ = command.id;
-  unfinished_.emplace(command.id, without_secrets(command.action));
+  unfinished_.emplace(command.id, as_reported(command.action));
   locals_[command.action.instance].queue_of(command.action).push_back({command});
   Batch batch;
   batch.received.push_back(command);

@@ -50,7 +50,7 @@ GuestProgress no_answer(const std::string& text) { return failed({FailureKind::t
 GuestCommand command_of(const RoleCheck& check, std::string script, const char* log_suffix) {
   GuestCommand command;
   command.script = std::move(script);
-  command.environment = check.input.environment;
+  command.environment = reveal(check.input.environment);
   command.log = check.role.value + log_suffix;
   command.timeout = check.timeout;
   return command;

@@ -98,7 +98,7 @@ std::vector<std::string> find_target_errors(const Target& target) {
     errors.emplace_back("the password would be sent unencrypted; use https://, or add --no-tls");
   if (!target.user.empty() && target.password.empty())
     errors.emplace_back("the user needs a password (--password-file)");
-  if (!is_credential(target.user) || !is_credential(target.password))
+  if (!is_credential(target.user) || !is_credential(target.password.reveal()))
     errors.emplace_back("the user and the password must each be one line of at most 2048 bytes");
   if (!target.ca.empty() && (target.ca.size() > ca_bytes_max ||
                              target.ca.find("-----BEGIN CERTIFICATE-----") == target.ca.npos)) {
@@ -116,7 +116,7 @@ std::string public_url(const Target& target) {
 
 std::string without_secrets(std::string text, const Target& target) {
   const std::string rest = split_url(target.url).rest;
-  return redact(redact(std::move(text), rest.size() > 1 ? rest : ""), target.password);
+  return redact(redact(std::move(text), rest.size() > 1 ? rest : ""), target.password.reveal());
 }
 
 }  // namespace cierzo::notify

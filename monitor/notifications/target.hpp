@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 
 namespace cierzo::notify {
 
@@ -18,7 +19,8 @@ struct Target {
   // smtp://, smtps://, http:// or https://. Its path may be a secret; show public_url() instead.
   std::string url{};
   // With both, the client logs in. A webhook with only a password gets it as a bearer token.
-  std::string user{}, password{};
+  std::string user{};
+  Secret password{};
   std::string ca{};     // Certificates in PEM that sign the server's. Empty means the system's.
   bool no_tls = false;  // Allows smtp:// without STARTTLS, and http:// with a password.
   std::string from{};   // This and `to` are for mail only.

@@ -62,7 +62,7 @@ struct CloudProvider {
   return values && !values->empty() ? values->front() : "";
 }
 [[nodiscard]] inline std::string credential(const Cloud& cloud, const std::string& key) {
-  return value_or(cloud.credentials, key);
+  return value_or(cloud.credentials, key).reveal();
 }
 
 // True for text that can be part of a URL or of an HTTP header.

@@ -95,7 +95,7 @@ std::string boot_hook(const GuestSettings& guest) {
       "(umask 077 && cat >/etc/cierzo/tunnel.conf) <<'END'\n"
       "[Interface]\nPrivateKey = {}\nListenPort = {}\nFwMark = 51\n"
       "[Peer]\nPublicKey = {}\nAllowedIPs = 0.0.0.0/0\nEND\n",
-      guest.tunnel_key, tunnel_port, guest.gateway_key);
+      guest.tunnel_key.reveal(), tunnel_port, guest.gateway_key);
   if (guest.is_bound_to_id) text += bind_to_id_script;
   text += fmt::format("cat >/etc/cierzo/tunnel <<'END'\naddress={} networks={} timeout={}{}END\n",
                       shell_quote(guest.address), shell_quote(manifests::join(guest.networks, " ")),
@@ -122,7 +122,7 @@ std::string cloud_config(const GuestSettings& guest) {
 }  // namespace
 
 std::string cloud_user_data(const GuestSettings& guest) {
-  const std::string& own = guest.own.user_data;
+  const std::string& own = guest.own.user_data.reveal();
   const std::string boundary = "cierzo-" + sha256(own).substr(0, 16);  // Cannot occur in `own`.
   const auto part = [&](const std::string& type, const std::string& body) {
     return "--" + boundary + "\nContent-Type: " + type + "; charset=utf-8\n\n" + body + "\n";
@@ -144,7 +144,7 @@ std::string cloud_user_data(const GuestSettings& guest) {
 }
 
 std::size_t own_user_data_bytes(const CloudInit& own) {
-  const std::string& text = own.user_data;
+  const std::string& text = own.user_data.reveal();
   return (is_ascii(text) ? text : encode_base64(text)).size() + key_list(own.ssh_keys).size();
 }
 

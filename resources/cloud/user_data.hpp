@@ -24,7 +24,7 @@ struct GuestSettings {
   InstanceName name;
   std::string launch_id, address;
   std::vector<std::string> networks;  // The CIDRs that the guest reaches through the tunnel.
-  std::string tunnel_key;             // The guest's private key.
+  Secret tunnel_key;                  // The guest's private key.
   std::string gateway_key;            // Public.
   std::string ssh_user, ssh_key;      // The key is public.
   Duration timeout{};                 // Cloud::timeout

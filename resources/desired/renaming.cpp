@@ -21,9 +21,9 @@ RoleName find_vacated_role(const Resource& stored, const Resource& declared, con
 }
 
 // The attributes of a role are named ROLE.ATTRIBUTE.
-std::map<std::string, std::string> with_renamed_roles(const std::map<std::string, std::string>& all,
-                                                      const Rename& rename) {
-  std::map<std::string, std::string> renamed;
+template <class Attributes>
+Attributes with_renamed_roles(const Attributes& all, const Rename& rename) {
+  Attributes renamed;
   for (const auto& [key, text] : all) {
     const std::size_t dot = key.find('.');
     const RoleName* role =

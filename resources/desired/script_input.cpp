@@ -63,7 +63,7 @@ std::string json_object(const std::map<std::string, std::string>& values) {
 
 std::map<std::string, std::string> attributes_of(const Resource& resource) {
   std::map<std::string, std::string> all = resource.attributes;
-  all.insert(resource.secrets.begin(), resource.secrets.end());
+  all.merge(reveal(resource.secrets));
   return all;
 }
 
@@ -124,9 +124,10 @@ void add_member(ScriptInput& input, const Member& member, std::string digest) {
   input.environment["CIERZO_MEMBER_ROLE"] = member.role.value;
   input.environment["CIERZO_MEMBER_ADDRESS"] = member.address;
   input.environment["CIERZO_MEMBER_INDEX"] = index;
-  input.json.insert(1, "\n  \"member\": {\"name\": " + json_string(member.name.value) +
-                           ", \"role\": " + json_string(member.role.value) + ", \"address\": " +
-                           json_string(member.address) + ", \"index\": " + index + "},");
+  input.json = "{\n  \"member\": {\"name\": " + json_string(member.name.value) +
+               ", \"role\": " + json_string(member.role.value) +
+               ", \"address\": " + json_string(member.address) + ", \"index\": " + index + "}," +
+               input.json.reveal().substr(1);
   input.digest = std::move(digest);
 }
 
@@ -199,7 +200,8 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     }
     environment["CIERZO_ADDRESSES_" + variable(other.name.value)] = addresses;
     environment["CIERZO_NAMES_" + variable(other.name.value)] = names;
-    environment.merge(autoscale_variables(resource, other.name));
+    for (const auto& [name, text] : autoscale_variables(resource, other.name))
+      environment.emplace(name, text);
   }
   for (const auto& [name, text] : attributes_of(resource)) {
     environment["CIERZO_ATTRIBUTE_" + variable(name)] = text;

@@ -1,27 +1,35 @@
 #include "resources/desired/secrets.hpp"
 
 #include <map>
+#include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
 namespace {
 
 // A text of a resource that is a secret or, as a domain template, can contain one.
 struct SecretText {
-  std::string* text;
+  Secret text;
   bool is_template;
+  std::function<void(const std::string&)> replace;
 };
 
 std::map<std::string, SecretText> secret_settings(VmSettings& vm) {
-  return {{"user_data", {&vm.cloud_init.user_data, false}},
-          {"ssh_key", {&vm.ssh.key, false}},
-          {"vm_domain", {&vm.domain_template, true}}};
+  std::map<std::string, SecretText> all;
+  for (const BuiltInAttribute& row : built_in_attributes()) {
+    const bool is_template = row.name == "vm_domain";
+    if (!row.secret && !is_template) continue;
+    all[std::string(row.name)] = {row.vm.print(vm), is_template,
+                                  [&row, &vm](const std::string& text) { row.vm.parse(vm, text); }};
+  }
+  return all;
 }
 
 // The keys are the paths of the attributes in a manifest.
 std::map<std::string, SecretText> secret_texts(Resource& resource) {
   std::map<std::string, SecretText> all = secret_settings(resource);
-  std::erase_if(all, [](const auto& one) { return one.second.text->empty(); });
-  for (auto& [key, text] : resource.secrets) all[key] = {&text, false};
+  std::erase_if(all, [](const auto& one) { return one.second.text.empty(); });
+  for (auto& [key, text] : resource.secrets)
+    all[key] = {text, false, [to = &text](const std::string& other) { *to = other; }};
   for (auto& [name, role] : resource.roles) {
     for (const auto& [key, secret] : secret_settings(role.overrides.values)) {
       if (role.overrides.names.contains(key)) all[name.value + "." + key] = secret;
@@ -32,7 +40,7 @@ std::map<std::string, SecretText> secret_texts(Resource& resource) {
 
 // In domain XML, the password of a console is the attribute `passwd` of <graphics>.
 std::string hidden_text(const SecretText& secret) {
-  std::string text = *secret.text;
+  std::string text = secret.text.reveal();
   if (!secret.is_template) return text.empty() ? text : stored_secret;
   constexpr std::string_view name = "passwd";
   for (std::size_t at = 0; (at = text.find(name, at)) != text.npos;) {
@@ -65,7 +73,7 @@ void fill_secrets(Resource& declared, const Type& type, const Resource* before,
 }
 
 Resource hide_secrets(Resource resource) {
-  for (const auto& [key, secret] : secret_texts(resource)) *secret.text = hidden_text(secret);
+  for (const auto& [key, secret] : secret_texts(resource)) secret.replace(hidden_text(secret));
   return resource;
 }
 
@@ -74,10 +82,10 @@ std::vector<std::string> restore_hidden_secrets(Resource& declared, const Resour
   const auto known = secret_texts(stored);
   std::vector<std::string> errors;
   for (const auto& [key, secret] : secret_texts(declared)) {
-    if (secret.text->find(stored_secret) == std::string::npos) continue;
+    if (secret.text.reveal().find(stored_secret) == std::string::npos) continue;
     const auto found = known.find(key);
-    if (found != known.end() && hidden_text(found->second) == *secret.text) {
-      *secret.text = *found->second.text;
+    if (found != known.end() && hidden_text(found->second) == secret.text) {
+      secret.replace(found->second.text.reveal());
       continue;
     }
     const bool has_changed = secret.is_template && found != known.end();

@@ -137,7 +137,7 @@ std::map<std::string, std::string> seed_files(const Instance& instance,
                                               const std::vector<GuestInterface>& interfaces,
                                               const std::string& disk_id,
                                               const std::string& ssh_key) {
-  const std::string& user_data = instance.cloud_init.user_data;
+  const std::string& user_data = instance.cloud_init.user_data.reveal();
   return {{"meta-data", meta_data(instance, disk_id, ssh_key)},
           {"network-config", network_config(interfaces)},
           {"user-data", user_data.empty() ? no_user_data : user_data},

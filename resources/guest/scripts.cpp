@@ -372,7 +372,7 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
   text += lock_part;
   // Only root reads it: attributes may be secrets.
   text += "(umask 077; file=/run/cierzo/resource.json new=\n[ ! -e $file ] || new=.new\n";
-  text += "printf %s " + shell_quote(run.input.json) +
+  text += "printf %s " + shell_quote(run.input.json.reveal()) +
           " >$file$new && { [ -z \"$new\" ] || mv -f $file$new $file; }) || exit 1\n";
   if (has_member) {
     const std::string record = run.member.name.value + "." + run.member.role.value;

@@ -48,7 +48,7 @@ std::string seat_password(const Resource& lab, const std::string& user) {
   if (seed == lab.secrets.end()) return {};  // Only the leader generates it.
   constexpr std::string_view consonants = "bdfghjklmnprstvz", vowels = "aiou";
   const ResourceName& name = lab.former_names.empty() ? lab.name : lab.former_names.front();
-  const std::string digest = sha256_of({"seat password", seed->second, name.value, user});
+  const std::string digest = sha256_of({"seat password", seed->second.reveal(), name.value, user});
   std::string password;
   for (std::size_t at = 0; at < 12; at += 4) {
     unsigned bits = 0;

@@ -52,6 +52,19 @@ AttributeAccess<VmSettings> any_text(Member member) {
           [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
 }
 
+// The row of a Secret, which fits no other kind of row. `member` returns a reference to it.
+template <class Member>
+BuiltInAttribute secret_row(BuiltInAttribute row, Member member) {
+  row.vm = {[=](const VmSettings& from) { return member(from).reveal(); },
+            [=](VmSettings& to, const std::string& text) {
+              member(to) = text;
+              return ValueError{};
+            },
+            [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
+  row.secret = true;
+  return row;
+}
+
 // A list, as a text with one element per line. `member` returns a reference to the vector.
 template <class Member>
 AttributeAccess<VmSettings> any_list(Member member) {
@@ -345,9 +358,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
                                               {"cloud-init", NetworkBy::cloud_init},
                                               {"image", NetworkBy::image}}),
        .restart_key = "network"},
-      {.name = "user_data", .summary = "File for cloud-init",
-       .vm = any_text([](auto& vm) -> auto& { return vm.cloud_init.user_data; }),
-       .secret = true},
+      secret_row({.name = "user_data", .summary = "File for cloud-init"},
+                 [](auto& vm) -> auto& { return vm.cloud_init.user_data; }),
       {.name = "ssh_authorized_keys", .summary = "Public keys for cloud-init",
        .vm = any_list([](auto& vm) -> auto& { return vm.cloud_init.ssh_keys; }),
        .shown_as = ShownAs::changed},
@@ -370,10 +382,9 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .default_note = "`root`",
        .vm = any_text([](auto& vm) -> auto& { return vm.ssh.user; }),
        .if_empty = "none", .restart_key = "ssh_user"},
-      {.name = "ssh_key", .summary = "Private key file for `channel: ssh`",
-       .default_note = "the host's key",
-       .vm = any_text([](auto& vm) -> auto& { return vm.ssh.key; }),
-       .secret = true},
+      secret_row({.name = "ssh_key", .summary = "Private key file for `channel: ssh`",
+                  .default_note = "the host's key"},
+                 [](auto& vm) -> auto& { return vm.ssh.key; }),
       {.name = "disk_size", .summary = "Size of the root disk, such as `20G`; it can only grow",
        .default_note = "the image's",
        .vm = {print_root_size, parse_root_size, copy_of(&VmSettings::disk_bytes)},
@@ -509,7 +520,7 @@ void set_override(VmOverrides& overrides, const BuiltInAttribute& attribute,
 }
 
 std::map<std::string, std::string> print_attributes(const Resource& resource, bool secret) {
-  std::map<std::string, std::string> all = secret ? resource.secrets : resource.attributes;
+  std::map<std::string, std::string> all = secret ? reveal(resource.secrets) : resource.attributes;
   for (const auto& [name, role] : resource.roles) {
     if (role.stateful && !secret)
       all[name.value + "." + stateful_field] = *role.stateful ? "true" : "false";

@@ -105,8 +105,8 @@ struct RoleOutputs {
 // variables are CIERZO_RESOURCE, _NAME, _ROLE, _INDEX, _ADDRESS, _ADDRESSES_<ROLE>, _NAMES_<ROLE>,
 // _ATTRIBUTE_<NAME>, and _OUTPUT_<ROLE>_<KEY> from the first instance that has published it.
 struct ScriptInput {
-  std::map<std::string, std::string> environment;
-  std::string json;  // Written to /run/cierzo/resource.json in the guest.
+  Secrets environment;
+  Secret json;  // Written to /run/cierzo/resource.json in the guest.
   // Covers the script, the attributes and the subscribed roles. `start` runs again when it changes.
   std::string digest;
 };

@@ -13,6 +13,7 @@
 #include "manifests/value.hpp"
 #include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 #include "resources/model/cloud/overflow.hpp"
 #include "resources/model/network/interface.hpp"
 #include "resources/model/spec.hpp"
@@ -45,9 +46,7 @@ inline constexpr const char* blank_image = "blank";
 
 // The settings for cloud-init, besides the address and the name. (NetworkBy::cloud_init)
 struct CloudInit {
-  // Passed on unchanged. It may contain secrets, so it never appears in logs, status, events, plans
-  // or process arguments.
-  std::string user_data;
+  Secret user_data;                   // Passed on unchanged.
   std::vector<std::string> ssh_keys;  // Public OpenSSH keys for the image's default user.
   bool operator==(const CloudInit&) const = default;
 };
@@ -56,8 +55,8 @@ struct CloudInit {
 struct Ssh {
   std::string user;  // Root or a user with sudo.
   // A private key. If it is empty, each host uses its own key, which the cloud-init seed
-  // authorizes. It never appears in logs, status, events, plans, process arguments or guests.
-  std::string key;
+  // authorizes. It never reaches a guest.
+  Secret key;
   bool operator==(const Ssh&) const = default;
 };
 
@@ -220,8 +219,7 @@ struct Resource : VmSettings {
   std::uint32_t revision = 0;
   // The type's attributes as text, including defaults. Those of a role are named ROLE.ATTRIBUTE.
   std::map<std::string, std::string> attributes;
-  std::map<std::string, std::string>
-      secrets;  // Never in logs, status, events, plans or process arguments.
+  Secrets secrets;  // The same for the attributes that the type declares as secret.
   // The manifest has no resource-wide `disk`. The leader chooses the kinds and clears this before
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;

@@ -65,7 +65,8 @@ struct ChildResult {
 
 // Calls `compute` in a fork of this process, with a low priority and without its descriptors, and
 // returns the result. Use it for pure work whose cost an untrusted input decides. The fork has only
-// the calling thread, so `compute` must not log, or wait for another thread.
+// the calling thread, so `compute` must not log, or wait for another thread. It has no privileges:
+// a system call that would open a file or a socket, or start a thread or a program, fails.
 [[nodiscard]] ChildResult compute_in_child(const std::function<std::string()>& compute,
                                            const ChildLimits& limits);
 

@@ -186,7 +186,11 @@ class ResourceReader {
   }
 
   void store(const std::string& name, const AttributeType& attribute, std::string text) {
-    (attribute.secret ? resource_.secrets : resource_.attributes)[name] = std::move(text);
+    if (attribute.secret) {
+      resource_.secrets[name] = std::move(text);
+    } else {
+      resource_.attributes[name] = std::move(text);
+    }
   }
 
   void read_attribute(const Entry& entry, const AttributeType& attribute) {

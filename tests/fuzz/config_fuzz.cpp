@@ -37,7 +37,7 @@ void check_config(const Config& config) {
   }
   check(voters > 0, "a voter");
   check(self != nullptr && self->name == config.name, "this host among them");
-  check(self->key == public_key_of(config.secret_key), "its own key");
+  check(self->key == public_key_of(config.secret_key.reveal()), "its own key");
 }
 
 }  // namespace

@@ -915,7 +915,8 @@ std::string Scenario::notify_command(const test::Command& command) {
 Outcome Scenario::receive_notification(HostId from, const notify::Target& target,
                                        const std::string& mail) {
   const std::string state = mail_servers_[target.name];
-  if (state == "down") return {FailureKind::other, "login with " + target.password + " denied"};
+  if (state == "down")
+    return {FailureKind::other, "login with " + target.password.reveal() + " denied"};
   const std::size_t subject = mail.find("Subject: ") + 9;
   std::string body = mail.substr(mail.find("\r\n\r\n"));
   std::erase_if(body, [](char c) { return c == '\r' || c == '\n'; });

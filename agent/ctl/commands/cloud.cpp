@@ -132,7 +132,8 @@ int run_cloud_add(Context& context, const CloudOptions& options) {
   cloud.set_provider(account.provider);
   cloud.set_endpoint(account.endpoint);
   for (const auto& [key, values] : account.settings) api::set_texts(cloud, key, values);
-  for (const auto& [key, value] : account.credentials) api::set_texts(request, key, {value});
+  for (const auto& [key, value] : reveal(account.credentials))
+    api::set_texts(request, key, {value});
   api::append(*cloud.mutable_gateways(), split_lists(options.gateways));
   cloud.set_timeout_s(static_cast<double>(options.timeout.count()));
   context.messages() << "verifying cloud " << options.name << " with a dry run" << std::endl;

@@ -146,7 +146,7 @@ BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& 
     const RoleType& role = *desired.type->role(name);
     const auto command = [&](const Program& program, const std::string& kind) {
       return GuestCommand{backup_script(name, kind, desired.type->scripts.at(program.script)),
-                          script_input(desired, instance, name).environment,
+                          reveal(script_input(desired, instance, name).environment),
                           name.value + "-" + kind, program.timeout};
     };
     if (role.pre_backup) scripts.before.push_back(command(*role.pre_backup, "pre-backup"));

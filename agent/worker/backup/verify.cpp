@@ -146,8 +146,8 @@ class Verifier {
   void run_script(const Instance& instance, const RunScript& script) {
     const std::string kind(to_string(script.kind));
     require(instance.name, "the " + kind + " script of " + script.role.value,
-            {role_script(script, mounted_volumes(instance.volumes)), script.input.environment,
-             script.role.value + "-" + kind, script.timeout});
+            {role_script(script, mounted_volumes(instance.volumes)),
+             reveal(script.input.environment), script.role.value + "-" + kind, script.timeout});
   }
 
   // Starts the role wherever its inputs have changed, and waits until it is healthy.
@@ -194,7 +194,7 @@ class Verifier {
 
   std::string run_check(const Instance& instance, const RoleCheck& one) {
     if (!one.from_host) {
-      return error_of(sandbox_.run(instance.name, {check_script(one), one.input.environment,
+      return error_of(sandbox_.run(instance.name, {check_script(one), reveal(one.input.environment),
                                                    one.role.value + "-check", one.timeout}));
     }
     (void)sandbox_.answers(instance.name);  // It throws if the VM has ended.

@@ -131,9 +131,11 @@ Restic::Restic(RepositoryAccess access, std::string directory, TaskControl& cont
 
 std::unique_ptr<Child> Restic::start(const Words& arguments, Words wrapper) const {
   control_.check();
-  Words environment{"RESTIC_REPOSITORY=" + access_.url, "RESTIC_PASSWORD=" + access_.password,
+  Words environment{"RESTIC_REPOSITORY=" + access_.url,
+                    "RESTIC_PASSWORD=" + access_.password.reveal(),
                     "RESTIC_CACHE_DIR=" + directory_ + "/cache", "TMPDIR=" + directory_, "TZ=UTC"};
-  for (const auto& [name, value] : access_.credentials) environment.push_back(name + "=" + value);
+  for (const auto& [name, value] : access_.credentials)
+    environment.push_back(name + "=" + value.reveal());
   for (const std::string name : {"PATH", "HOME", "SSL_CERT_FILE", "https_proxy", "no_proxy"}) {
     if (const char* value = std::getenv(name.c_str())) environment.push_back(name + "=" + value);
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "resources/backup/inventory.hpp"
+#include "resources/common/secret.hpp"
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
@@ -20,8 +21,8 @@ namespace cierzo {
 struct RepositoryAccess {
   std::string name, url;
   // restic gets these in its environment, never as arguments.
-  std::string password;
-  std::map<std::string, std::string> credentials{};
+  Secret password;
+  Secrets credentials{};
   std::uint64_t rate = 0;     // The limit for storing, in bytes per second; 0 means none.
   bool limits_fetch = false;  // The rate also applies to fetch().
 };

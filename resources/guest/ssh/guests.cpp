@@ -65,7 +65,7 @@ SshKey SshGuests::own_key() {
 }
 
 std::string SshGuests::public_key(const Ssh& ssh) {
-  return ssh.key.empty() ? own_key().public_key : public_ssh_key(ssh.key);
+  return ssh.key.empty() ? own_key().public_key : public_ssh_key(ssh.key.reveal());
 }
 
 void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
@@ -75,7 +75,7 @@ void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
   if (instance.access == GuestAccess::ssh) {
     // A recorded DHCP lease may be another system's by now, so the host must see it first.
     const std::string address = choose_address(interfaces_of(instance));
-    write_whole_file(path, address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key);
+    write_whole_file(path, address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key.reveal());
   } else {
     remove_file(path);
   }

@@ -41,7 +41,7 @@ struct GatewayPeer {
 struct SetGateway {
   static constexpr bool loads_host = false;
   bool open = false;
-  std::string private_key{};
+  Secret private_key{};
   std::vector<GatewayPeer> peers{};  // By name.
 };
 

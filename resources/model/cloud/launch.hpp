@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 #include "resources/model/cloud/gateway.hpp"
 #include "resources/model/resource.hpp"
 
@@ -24,8 +25,7 @@ struct Cloud {
   std::string provider{};  // Selects the driver.
   std::string endpoint{};  // The URL of its API.
   CloudSettings settings{};
-  // By the provider's keys. Never in logs, status, events, plans, process arguments or guests.
-  std::map<std::string, std::string> credentials{};
+  Secrets credentials{};  // By the provider's keys.
   // The provider derives these two from the settings. Instances are found only at their location,
   // so it cannot change while there are any.
   std::string location{};
@@ -39,7 +39,8 @@ struct Cloud {
 
 // A key pair of WireGuard (Base64) or of OpenSSH.
 struct CloudKey {
-  std::string private_key, public_key;
+  Secret private_key;
+  std::string public_key;
   bool operator==(const CloudKey&) const = default;
 };
 
@@ -59,7 +60,7 @@ struct LaunchRequest {
   CloudSettings settings;  // Those of the cloud when the launch was requested.
   bool spot = false;
   // Not encoded. It has the instance's tunnel key, and is dropped once the ID is known.
-  std::string user_data;
+  Secret user_data;
   std::map<std::string, std::string> tags;
   bool operator==(const LaunchRequest&) const = default;
 };

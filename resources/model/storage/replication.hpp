@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 
 namespace cierzo {
 
@@ -187,8 +188,8 @@ struct Replica {
   // ended, which never starts again.
   std::uint16_t port = 0;
   // The TLS pre-shared key of that server, until the replica is complete. It is valid for this
-  // generation only, and never appears in logs, status, events or process arguments.
-  std::string key;
+  // generation only.
+  Secret key;
   DiskSamples samples{};  // Empty unless `inspect` has found it intact, and it is unchanged since.
   SyncMethod method = SyncMethod::full;
   // The generation whose bitmap covers all differences between the disk and this copy, apart from
@@ -241,7 +242,7 @@ struct Replicate {
   // `serve`: the address of the primary's agent, whose host alone may connect.
   std::string address{};
   std::uint16_t port = 0;
-  std::string key{};
+  Secret key{};
   bool with_image = false;  // The hosts' images may differ, so their content is copied too.
   // For `promote`. The disk counts as last used by it, which makes it the newest.
   Incarnation incarnation{};

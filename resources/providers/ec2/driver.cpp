@@ -183,7 +183,7 @@ Parameters launch_parameters(const LaunchRequest& request) {
     parameters.insert(parameters.end(), {{tag + ".Key", key}, {tag + ".Value", value}});
   }
   if (!request.user_data.empty())
-    parameters.emplace_back("UserData", encode_base64(request.user_data));
+    parameters.emplace_back("UserData", encode_base64(request.user_data.reveal()));
   if (request.spot) parameters.emplace_back("InstanceMarketOptions.MarketType", "spot");
   return parameters;
 }

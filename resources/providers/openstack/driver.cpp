@@ -147,7 +147,7 @@ Json prepare_server(Session& session, const LaunchRequest& request,
   server["config_drive"] = true;  // A provider network may have no metadata service.
   server["imageRef"] = id_of(find_image(session, request.image));
   server["flavorRef"] = text_of(find_flavor(session, request.type), "id");
-  if (!request.user_data.empty()) server["user_data"] = encode_base64(request.user_data);
+  if (!request.user_data.empty()) server["user_data"] = encode_base64(request.user_data.reveal());
   if (const auto zone = cloud_setting(request.settings, availability_zone); !zone.empty())
     server["availability_zone"] = zone;
 

@@ -104,7 +104,7 @@ std::optional<AccountError> read_files(const AccountSource& source, std::string 
 
 std::string check_account(const Cloud& cloud) {
   const auto has = [&](const char* key) { return !credential(cloud, key).empty(); };
-  for (const auto& [key, value] : cloud.credentials) {
+  for (const auto& [key, value] : reveal(cloud.credentials)) {
     if (key != ca_certificates && value.size() > credential_bytes_max) return key + " is too long";
   }
   const std::string ca = credential(cloud, ca_certificates);
@@ -154,7 +154,7 @@ std::optional<AccountError> read_account(const AccountSource& source, Cloud& clo
       return AccountError{"the setting '" + key + "' is not supported",
                           "remove it if the cloud works without it"};
   }
-  auto& credentials = cloud.credentials;
+  std::map<std::string, std::string> credentials;
   for (const std::string& key : provider().credentials) credentials[key] = get(key);
   for (const std::string suffix : {"_id", "_name"}) {
     fill(credentials["project" + suffix], "tenant" + suffix);
@@ -171,6 +171,7 @@ std::optional<AccountError> read_account(const AccountSource& source, Cloud& clo
     // The API carries only UTF-8, and PEM needs only ASCII.
     std::erase_if(credentials[ca_certificates], [](char c) { return (c & 0x80) != 0; });
   }
+  cloud.credentials = {credentials.begin(), credentials.end()};
   fill(cloud.endpoint, "auth_url");
   for (const auto& [setting, key] :
        {std::pair{region, "region_name"}, {interface, "interface"}, {interface, "endpoint_type"}}) {

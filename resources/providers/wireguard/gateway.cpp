@@ -124,7 +124,7 @@ class Router {
   }
 
   void connect(const SetGateway& settings, const std::vector<NetworkConfig>& networks) {
-    if (settings.open && !decode_base64(settings.private_key))
+    if (settings.open && !decode_base64(settings.private_key.reveal()))
       refuse("the gateway's key is invalid");
     std::erase_if(ports_, [&](const auto& port) {
       if (std::ranges::count(settings.peers, port.second) > 0) return false;
@@ -135,7 +135,7 @@ class Router {
     std::string configuration =
         "[Interface]\nListenPort = " +
         run_or_refuse({"nsenter", namespace_option(), "wg", "show", tunnel_, "listen-port"}) + "\n";
-    if (settings.open) configuration += "PrivateKey = " + settings.private_key + "\n";
+    if (settings.open) configuration += "PrivateKey = " + settings.private_key.reveal() + "\n";
     std::vector<int> added;
     for (const GatewayPeer& peer : settings.peers) {
       check_peer(peer);

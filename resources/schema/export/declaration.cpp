@@ -57,8 +57,9 @@ Value strings(const Range& range, ToText to_text = {}) {
 // Adds the attributes of a type or a role that differ from their defaults.
 void put_attributes(Hash& to, const std::map<std::string, AttributeType>& attributes,
                     const std::string& prefix, const Resource& resource) {
+  const auto placeholders = reveal(resource.secrets);  // hide_secrets() has replaced the values.
   for (const auto& [name, attribute] : attributes) {
-    const auto& stored = attribute.secret ? resource.secrets : resource.attributes;
+    const auto& stored = attribute.secret ? placeholders : resource.attributes;
     const auto found = stored.find(prefix + name);
     if (attribute.generate || found == stored.end() || found->second == attribute.fallback)
       continue;

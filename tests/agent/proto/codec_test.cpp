@@ -10,6 +10,7 @@
 #include <set>
 #include <sstream>
 
+#include <fmt/format.h>
 #include "agent/proto/peer.pb.h"
 #include "tests/agent/proto/fields.hpp"
 #include "tests/agent/proto/samples.hpp"
@@ -30,6 +31,29 @@ TEST(Codec, every_field_of_every_message_arrives) {
     const auto got = decode(encode(message), error);
     ASSERT_TRUE(got) << error << " in " << Dump::of(message);
     EXPECT_EQ(Dump::of(*got), Dump::of(message));
+  }
+}
+
+template <class T>
+concept Printable = fmt::is_formattable<T>::value || std::is_constructible_v<std::string, T> ||
+    requires(std::ostream& out, T value) {
+  out << value;
+};
+static_assert(Printable<std::string> && !Printable<Secret>);
+
+TEST(Codec, a_report_has_no_secret_of_any_action) {
+  for (const PeerMessage& message : one_of_each()) {
+    const auto* command = std::get_if<Command>(&message);
+    if (!command) continue;
+    Report report;
+    Filler().fill(report);
+    make_consistent(report);
+    report.replicas.clear();  // The leader needs their keys.
+    report.unfinished = {{command->id, command->action}};
+    const std::string bytes = encode(report);
+    EXPECT_EQ(bytes.find("secret-"), bytes.npos) << action_name(command->action.work);
+    std::string error;
+    EXPECT_TRUE(decode(bytes, error)) << error;
   }
 }
 

@@ -115,6 +115,7 @@ class Filler {
   void fill(bool& x) { x = true; }
   void fill(double& x) { x = 0.25; }
   void fill(std::string& x) { x = "text-" + std::to_string(++last_); }
+  void fill(Secret& x) { x = "secret-" + std::to_string(++last_); }
   void fill(Duration& x) { x = Duration(++last_); }
   // The decoder accepts only valid timings.
   void fill(election::Timing& x) {
@@ -194,6 +195,7 @@ class Dump {
 
  private:
   void add(const std::string& x) { out_ << '"' << x << "\" "; }
+  void add(const Secret& x) { add(x.reveal()); }
   void add(const Duration& x) { out_ << x.count() << "ns "; }
   template <class T>
   requires std::is_arithmetic_v<T>

@@ -11,6 +11,7 @@ namespace cierzo::samples {
 // A host may report only its own instances.
 inline void make_consistent(Report& report) {
   for (Observed& observed : report.instances) observed.host = report.host;
+  for (Unfinished& one : report.unfinished) one.action = as_reported(one.action);
 }
 
 // Returns one message of each kind, with all fields set.

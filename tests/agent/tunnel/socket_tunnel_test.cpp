@@ -270,7 +270,7 @@ TEST_F(SocketTunnelTest, a_frozen_process_loses_its_connection_and_an_idle_one_k
 
 TEST_F(SocketTunnelTest, a_host_that_falls_silent_loses_the_tunnel) {
   const UniqueFd listener = replace_destination();
-  const tunnel::TlsKey key(ticket_.key);
+  const tunnel::TlsKey key(ticket_.key.reveal());
   const auto silent = std::async(std::launch::async, [&] {
     UniqueFd socket = accept_from(listener);
     ::fcntl(socket.get(), F_SETFL, O_NONBLOCK);
@@ -304,9 +304,9 @@ TEST_F(SocketTunnelTest, a_stream_that_cannot_connect_ends_the_tunnel) {
 }
 
 TEST_F(SocketTunnelTest, the_key_of_an_earlier_migration_is_refused) {
-  const std::string earlier = ticket_.key;
+  const Secret earlier = ticket_.key;
   ASSERT_TRUE(destination_.admit(source_host, web, ticket_).ok());
-  const std::string current = std::exchange(ticket_.key, earlier);
+  const Secret current = std::exchange(ticket_.key, earlier);
   EXPECT_NE(open(), "");
   ticket_.key = current;
   EXPECT_EQ(open(), "");

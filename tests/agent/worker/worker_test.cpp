@@ -334,6 +334,16 @@ TEST_F(WorkerTest, ReportsNoScriptsOrSecrets) {
   EXPECT_TRUE(reported.input.environment.empty());
 }
 
+TEST_F(WorkerTest, ReportsAMigrationWithoutTheSshKey) {
+  disk_takes_ = 10s;
+  MigrateVm migrate;
+  migrate.instance.ssh.key = "secret";
+  worker_->command(command(1, migrate));
+  executor_.run_for(10ms);
+  const Action reported = worker_->report().unfinished.at(0).action;
+  EXPECT_TRUE(std::get<MigrateVm>(reported.work).instance.ssh.key.empty());
+}
+
 // A booting guest ignores the power button.
 TEST_F(WorkerTest, RepeatsTheShutdownRequest) {
   worker_->command(command(1, start_vm(1)));

@@ -152,7 +152,7 @@ TEST(CloudUserData, TheLargestThatAManifestMayHaveFitsIntoTheLimit) {
                       cloud_timeout_default,
                       {}};
   guest.is_bound_to_id = true;
-  guest.own.user_data.assign(own_user_data_max, '#');
+  guest.own.user_data = std::string(own_user_data_max, '#');
   EXPECT_LE(cloud_user_data(guest).size(), cloud_user_data_max);
 }
 

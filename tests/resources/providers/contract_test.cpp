@@ -293,15 +293,15 @@ TEST_P(Contract, a_guest_runs_scripts_and_reports_their_results) {
   run.role = {"node"};
   run.text = "#!/bin/sh\nset -eu\necho \"working for $CIERZO_NAME\"\n";
   run.input = {{{"CIERZO_NAME", name.value}}, "{\"a\": \"it's $b\"}", "digest-1"};
-  auto progress = run_script(
-      name, {role_script(run), run.input.environment, "node-start", std::chrono::seconds(20)});
+  auto progress = run_script(name, {role_script(run), reveal(run.input.environment), "node-start",
+                                    std::chrono::seconds(20)});
   ASSERT_TRUE(progress.outcome.ok()) << progress.outcome.text;
   EXPECT_EQ(progress.exit_code, 0) << progress.last_lines;
   EXPECT_EQ(probe(name).configured, (std::map<RoleName, std::string>{{{"node"}, "digest-1"}}));
 
   run.kind = ScriptKind::stop;
-  progress = run_script(
-      name, {role_script(run), run.input.environment, "node-stop", std::chrono::seconds(20)});
+  progress = run_script(name, {role_script(run), reveal(run.input.environment), "node-stop",
+                               std::chrono::seconds(20)});
   EXPECT_EQ(probe(name).stopped, (std::map<RoleName, std::string>{{{"node"}, "digest-1"}}));
   EXPECT_TRUE(probe(name).configured.empty());
 

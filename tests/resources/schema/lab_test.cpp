@@ -153,14 +153,14 @@ TEST(Lab, ScriptsSeeOnlyTheirOwnSeat) {
   const RunScript run = make_run_script(lab, desk, {"desk"}, ScriptKind::start, {});
   EXPECT_EQ(run.input.digest, lab.wanted.back().start_digests[0]);
   EXPECT_EQ(run.input.environment.at("CIERZO_ADDRESSES_DB"), "10.0.0.12");
-  const std::string password = run.input.environment.at("CIERZO_ATTRIBUTE_PASSWORD");
+  const std::string password = run.input.environment.at("CIERZO_ATTRIBUTE_PASSWORD").reveal();
   EXPECT_EQ(password, seat_password(*lab.resource, "ben"));
   EXPECT_NE(password, seat_password(*lab.resource, "ana"));
   const Configure configure = make_configure(lab, desk, {});
   EXPECT_EQ(configure.digest, lab.wanted.back().network_digest);
   EXPECT_NE(configure.hosts_file.find("10.0.0.12 c-db-ben db\n"), std::string::npos);
-  std::string seen = run.input.json + configure.hosts_file;
-  for (const auto& [name, value] : run.input.environment) seen += value + "\n";
+  std::string seen = run.input.json.reveal() + configure.hosts_file;
+  for (const auto& [name, value] : run.input.environment) seen += value.reveal() + "\n";
   for (const char* hidden : {"ana", "the seed", "AAAA", "10.0.0.10"}) {
     EXPECT_EQ(seen.find(hidden), seen.npos) << hidden << " in " << seen;
   }

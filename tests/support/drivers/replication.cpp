@@ -131,7 +131,8 @@ void FakeReplication::detach(const InstanceName& name, Vm& vm, const Replicate& 
 Outcome FakeReplication::copy(const InstanceName& name, Vm& vm, const Replicate& step) {
   if (step.method == SyncMethod::comparison && !vm.links.contains(step.generation))
     return {FailureKind::other, "the disk has not been hashed"};
-  Link& link = vm.links[step.generation] = {LinkIs::failed, step.address, step.key, host_.now_()};
+  Link& link =
+      vm.links[step.generation] = {LinkIs::failed, step.address, step.key.reveal(), host_.now_()};
   link.method = step.method;
   Stored* const replica = reach(link).replica;
   FakeDisks::Overlay* const disk = find_value(host_.disks_.overlays, name);

@@ -239,9 +239,9 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
     const auto hashed = hashing ? hashing->outcome() : std::nullopt;
     if (!hashed || !hashed->ok()) refuse("the disk has not been hashed");
   }
-  graph.add_link(generation, step.key);
+  graph.add_link(generation, step.key.reveal());
   connection->store(probe_replica_server(replica_host(step.address), step.port), step.port,
-                    step.key);
+                    step.key.reveal());
   const NbdAddress server = connection->address().value();
   // Without the bitmap, the next attempt is a comparison.
   if (step.method == SyncMethod::bitmap &&

@@ -70,7 +70,7 @@ class ReplicaStoreTest : public testing::Test {
   // Makes replica 2 with one block of sevens on its volume, and closes it.
   void make_closed_replica() {
     store_->serve(name_, serving(2));
-    ASSERT_TRUE(through_server("data", list().at(0).key, "write -P 7 0 64k").ok);
+    ASSERT_TRUE(through_server("data", list().at(0).key.reveal(), "write -P 7 0 64k").ok);
     store_->confirm(name_, 2);
     (void)list();
     store_->stop(name_, 2);
@@ -119,7 +119,7 @@ class ReplicaStoreTest : public testing::Test {
 
 TEST_F(ReplicaStoreTest, a_promoted_replica_has_the_data_and_the_identity_of_the_disk) {
   store_->serve(name_, serving(2));
-  const std::string key = list().at(0).key;
+  const std::string key = list().at(0).key.reveal();
   ASSERT_TRUE(through_server("", key, "write -P 7 0 4k").ok);
   ASSERT_TRUE(through_server("data", key, "write -P 9 0 4k").ok);
   store_->promote(name_, 2, incarnation_);
@@ -138,14 +138,14 @@ TEST_F(ReplicaStoreTest, a_copy_from_before_a_takeover_keeps_only_its_volumes) {
   foreign.layout.id = "db-main-1-bbbbbbbb22222222";
   store_->serve(name_, first);
   for (const char* volume : {"", "data"})
-    ASSERT_TRUE(through_server(volume, list().at(0).key, "write -P 7 0 64k").ok);
+    ASSERT_TRUE(through_server(volume, list().at(0).key.reveal(), "write -P 7 0 64k").ok);
   store_->confirm(name_, 2);
   store_->serve(name_, second);
   const Replica replica = list().back();
   EXPECT_EQ(replica.method, SyncMethod::bitmap);
   EXPECT_EQ(replica.disk_id, second.layout.id);
-  EXPECT_TRUE(through_server("", replica.key, "read -P 0 0 64k").ok);
-  EXPECT_TRUE(through_server("data", replica.key, "read -P 7 0 64k").ok);
+  EXPECT_TRUE(through_server("", replica.key.reveal(), "read -P 0 0 64k").ok);
+  EXPECT_TRUE(through_server("data", replica.key.reveal(), "read -P 7 0 64k").ok);
   store_->confirm(name_, 4);
   store_->serve(name_, foreign);
   EXPECT_EQ(await_server().method, SyncMethod::comparison);
@@ -153,7 +153,7 @@ TEST_F(ReplicaStoreTest, a_copy_from_before_a_takeover_keeps_only_its_volumes) {
 
 TEST_F(ReplicaStoreTest, the_server_refuses_a_client_without_its_key) {
   store_->serve(name_, serving(2));
-  const std::string key = list().at(0).key;
+  const std::string key = list().at(0).key.reveal();
   EXPECT_FALSE(through_server("", "", "read 0 4k").ok);
   EXPECT_FALSE(through_server("", std::string(key.size(), '0'), "read 0 4k").ok);
   EXPECT_TRUE(through_server("", key, "read 0 4k").ok);
@@ -169,14 +169,14 @@ TEST_F(ReplicaStoreTest, a_generation_is_served_only_once) {
   EXPECT_EQ(list().at(0).port, 0);
   store_->serve(name_, serving(4));
   EXPECT_NE(list().at(1).port, 0);
-  EXPECT_NE(list().at(1).key, first.at(0).key);
+  EXPECT_NE(list().at(1).key.reveal(), first.at(0).key.reveal());
 }
 
 TEST_F(ReplicaStoreTest, the_key_is_reported_only_until_the_replica_is_complete) {
   store_->serve(name_, serving(2));
   store_->confirm(name_, 2);
   EXPECT_TRUE(list().at(0).complete);
-  EXPECT_EQ(list().at(0).key, "");
+  EXPECT_EQ(list().at(0).key.reveal(), "");
 }
 
 TEST_F(ReplicaStoreTest, space_is_set_aside_while_the_replica_can_grow) {
@@ -232,7 +232,7 @@ TEST_F(ReplicaStoreTest, a_retained_replica_is_never_evicted_early) {
 
 TEST_F(ReplicaStoreTest, a_replica_that_was_damaged_or_changed_at_rest_has_no_samples) {
   store_->serve(name_, serving(2));
-  ASSERT_TRUE(through_server("data", list().at(0).key, "write -P 9 0 1M").ok);
+  ASSERT_TRUE(through_server("data", list().at(0).key.reveal(), "write -P 9 0 1M").ok);
   store_->inspect(name_, 2);
   EXPECT_EQ(list().at(0).samples.at("data").clusters, 16U);
   const fs::path replica = directory_ / "state/disks/replicas/db-main-1.2";
@@ -256,7 +256,7 @@ TEST_F(ReplicaStoreTest, a_replica_that_a_bitmap_covers_catches_up_in_place) {
   EXPECT_EQ(list()[0].method, SyncMethod::bitmap);
   EXPECT_EQ(list()[0].base, 2U);
   EXPECT_FALSE(list()[0].complete);
-  EXPECT_TRUE(through_server("data", list()[0].key, "read -P 7 0 64k").ok);
+  EXPECT_TRUE(through_server("data", list()[0].key.reveal(), "read -P 7 0 64k").ok);
   store_->confirm(name_, 4);
   store_->stop(name_, 4);
   EXPECT_EQ(list()[0].base, 4U);
@@ -266,7 +266,7 @@ TEST_F(ReplicaStoreTest, a_replica_that_a_bitmap_covers_catches_up_in_place) {
 TEST_F(ReplicaStoreTest, an_unfinished_catch_up_is_undone_and_can_be_repeated) {
   make_closed_replica();
   store_->serve(name_, reusing(2, 4));
-  ASSERT_TRUE(through_server("data", list()[0].key, "write -P 8 0 128k").ok);
+  ASSERT_TRUE(through_server("data", list()[0].key.reveal(), "write -P 8 0 128k").ok);
   store_->revert(name_, 4);
   EXPECT_TRUE(list()[0].complete);
   EXPECT_TRUE(run({"qemu-io", "-r", volume_of(4), "-c", "read -P 7 0 64k"}).ok);
@@ -288,7 +288,7 @@ TEST_F(ReplicaStoreTest, a_replica_without_a_bitmap_is_compared_and_stays_as_it_
   EXPECT_EQ(differences_from(disk), (Extents{{1 << 20, 64 << 10}}));
   ASSERT_TRUE(run({"qemu-io", disk, "-c", "write -z -u 0 64k"}).ok);
   EXPECT_EQ(differences_from(disk).size(), 2U) << "a block that only the replica has";
-  ASSERT_TRUE(through_server("data", list().back().key, "write -P 8 0 64k").ok);
+  ASSERT_TRUE(through_server("data", list().back().key.reveal(), "write -P 8 0 64k").ok);
   EXPECT_TRUE(list().at(0).complete);
   EXPECT_TRUE(run({"qemu-io", "-r", volume_of(2), "-c", "read -P 7 0 64k"}).ok);
 }
@@ -303,7 +303,7 @@ TEST_F(ReplicaStoreTest, a_replica_that_was_changed_or_damaged_at_rest_is_not_tr
 
 TEST_F(ReplicaStoreTest, a_replica_that_was_rolled_back_after_a_crash_is_not_trusted) {
   store_->serve(name_, serving(2));
-  const std::string key = list().at(0).key;
+  const std::string key = list().at(0).key.reveal();
   store_->confirm(name_, 2);
   ASSERT_TRUE(through_server("data", key, "write -P 7 0 64k").ok);
   (void)list();
@@ -343,7 +343,7 @@ TEST_F(ReplicaStoreTest, the_disk_of_a_crashed_primary_is_used_up_only_for_lack_
   step.generation = 6;
   step.lacks_space = true;
   store_->serve(name_, step);
-  EXPECT_TRUE(through_server("data", await_server().key, "read -P 7 0 64k").ok);
+  EXPECT_TRUE(through_server("data", await_server().key.reveal(), "read -P 7 0 64k").ok);
   EXPECT_TRUE(disks_->overlays().empty());
 }
 
