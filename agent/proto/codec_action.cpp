@@ -70,6 +70,7 @@ void describe(Table<Instance>& table) {
   table.add("seat", &Instance::seat);
   table.add("isolation", &Instance::isolation);
   table.add("interfaces", &Instance::interfaces);
+  table.add("grants", &Instance::grants);
   table.require("a role has no position",
                 [](const Instance& it) { return it.roles.size() == it.positions.size(); });
 }

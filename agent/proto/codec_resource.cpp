@@ -205,6 +205,7 @@ void describe(Table<Resource>& table) {
   table.add("renamed_from", &Resource::renamed_from);
   table.add("former_names", &Resource::former_names);
   table.add("leases", &Resource::leases);
+  table.add("grants", &Resource::grants);
 }
 
 }  // namespace cierzo::codec

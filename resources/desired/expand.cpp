@@ -158,6 +158,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
       instance.positions.push_back(is_declared ? declared->second : ++last_position[role.name]);
     }
     instance.resource = resource.name;
+    instance.grants = resource.grants;
     instance.name = vm.name;
     instance.since = vm.first->since;
     instance.seat = vm.seat;

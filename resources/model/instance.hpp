@@ -44,6 +44,7 @@ struct Instance : VmSettings {
   Incarnation since{};  // Slot::since
   // Slot::interfaces, each with its MAC address. interfaces_of() also covers the short form.
   std::vector<Interface> interfaces{};
+  Grants grants{};  // Resource::grants
   bool operator==(const Instance&) const = default;
 };
 

@@ -204,6 +204,10 @@ struct LeavingSlot {
   bool operator==(const LeavingSlot&) const = default;
 };
 
+// What the domain templates of a resource may take from a host, as the leader has admitted it. A
+// host refuses a VM that would get more. (resources/domain_xml/templates/grants.hpp)
+using Grants = std::set<std::string>;
+
 struct Resource : VmSettings {
   ResourceName name;
   std::string type, type_digest;
@@ -241,6 +245,7 @@ struct Resource : VmSettings {
   std::vector<ResourceName> former_names{};  // The original one is first.
   // The last known DHCP leases of its VMs. Only the leader writes them. (NETWORKS.md)
   Leases leases{};
+  Grants grants{};  // Only the leader writes them, when it admits the resource.
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

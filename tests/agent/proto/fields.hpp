@@ -52,18 +52,18 @@ auto all(T& x) {
     static_assert(n == 8);
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
   } else if constexpr (std::is_same_v<Plain, Instance>) {
-    static_assert(n == 16);
+    static_assert(n == 17);
     return std::tie(base_of<VmSettings>(x), x.name, x.resource, x.roles, x.positions, x.address,
                     x.mac, x.image, x.spec, x.stateful, x.external_disks, x.requirements,
                     x.seat, x.isolation, x.since,
-                    x.interfaces);
+                    x.interfaces, x.grants);
   } else if constexpr (std::is_same_v<Plain, Resource>) {
-    static_assert(n == 22);
+    static_assert(n == 23);
     return std::tie(base_of<VmSettings>(x), x.name, x.type, x.type_digest, x.ensure, x.leaving,
                     x.roles, x.first_mac, x.update, x.priority, x.revision, x.attributes, x.secrets,
                     x.default_disk, x.in_cloud, x.backup, x.temporary, x.imported_from,
                     x.removed, x.renamed_from, x.former_names,
-                    x.leases);
+                    x.leases, x.grants);
   } else if constexpr (std::is_same_v<Plain, Report>) {
     static_assert(n == 18);
     return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
