@@ -399,12 +399,12 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
         (has_remedy ? plan.remedy + ", and then run `" + command + "`. Or, " : "") + elsewhere));
   }
   job.set_resource(name);
-  job.set_source(request.resource());
-  job.set_backup(listed.id());
+  job.mutable_backup()->set_source(request.resource());
+  job.mutable_backup()->set_id(listed.id());
   const bool is_partial = !only.empty() || !listed.only_instance().empty();
   if (is_new && is_partial) answer.add_warnings(describe_partial_restore(name));
-  job.set_start(is_new && !is_partial &&
-                describe_expiry(*target.resource, leader.wall_seconds()).empty());
+  job.mutable_backup()->set_start(is_new && !is_partial &&
+                                  describe_expiry(*target.resource, leader.wall_seconds()).empty());
   for (const std::string& one : listed.instances()) {
     const std::string instance = value_or(names, {one}, {one}).value;
     if (!includes_instance(job, instance)) continue;
@@ -453,7 +453,7 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
     return call.reply(answer);
   }
   for (const auto& [id, job] : leader.jobs().records()) {
-    if (job.repository() != name || has_ended(job.state()) || job.state() == jobs::WAITING)
+    if (job.backup().repository() != name || has_ended(job.state()) || job.state() == jobs::WAITING)
       continue;
     return call.answer(refused("job " + id + " is using repository " + name, {},
                                "wait for it, or run: agentctl backup cancel " + id));
@@ -509,7 +509,7 @@ void create_backup(const Call& call, Leader& leader, const BackupRequest& reques
     return is_backed_up(one, roles) == (one.name.value == only);
   };
   if (std::ranges::all_of(desired->instances, is_as_usual)) job.clear_only_instance();
-  if (request.full()) job.set_full_reason("that was requested");
+  if (request.full()) job.mutable_backup()->set_full_reason("that was requested");
   submit_backup_job(call, leader, job);
 }
 
@@ -520,7 +520,7 @@ void request_verification(const Call& call, Leader& leader, const BackupRequest&
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   jobs::Job job = job_of(call, leader, jobs::VERIFY, request, repository->name());
-  job.set_backup(request.id());
+  job.mutable_backup()->set_id(request.id());
   submit_backup_job(call, leader, job);
 }
 
@@ -616,9 +616,9 @@ void begin_extraction(const Call& call, Leader& leader, const BackupRequest& req
                                {}, "run the command on a host that runs VMs"));
   }
   jobs::Job job = job_of(call, leader, jobs::EXTRACT, request, repository->name());
-  job.set_backup(request.id());
+  job.mutable_backup()->set_id(request.id());
   job.add_parts()->set_host(host->id.value);
-  backup::Extraction& extraction = *job.mutable_extraction();
+  backup::Extraction& extraction = *job.mutable_backup()->mutable_extraction();
   extraction.set_instance(request.instance());
   extraction.set_path(path);
   extraction.set_volume(request.volume());
@@ -644,9 +644,9 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   if (repository == nullptr) return;
   if (!request.dry_run()) {
     jobs::Job job = job_of(call, leader, jobs::PRUNE, request, repository->name());
-    job.set_backup(request.id());
-    job.set_all_clusters(request.all_clusters());
-    *job.mutable_confirmed() = request.confirmed();
+    job.mutable_backup()->set_id(request.id());
+    job.mutable_backup()->set_all_clusters(request.all_clusters());
+    *job.mutable_backup()->mutable_confirmed() = request.confirmed();
     return submit_backup_job(call, leader, job);
   }
   if (!has_request_id(call, request.request_id())) return;

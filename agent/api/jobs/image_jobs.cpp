@@ -30,7 +30,7 @@ void submit_image_job(const Call& call, const Leader& leader, const ImageJobRequ
     return call.answer(refused(request.host() + " is a witness or no member, and has no images", {},
                                "run the command on a host that runs VMs"));
   }
-  job.set_image(request.image());
+  job.mutable_image()->set_name(request.image());
   job.set_resource(vm);
   job.add_parts()->set_host(host->id.value);
   submit_job(call, leader, job, [](const JobRow& row) { return to_json(row); });

@@ -98,6 +98,7 @@ void begin_request(const Call& call, Leader& leader, jobs::Kind kind,
   const ClusterState cluster = leader.cluster();
   std::optional<jobs::Job> job = make_request_job(call, leader, cluster, kind, body);
   if (!job) return;
+  job->mutable_request()->set_resource(desired->resource->name.value);
   if (const jobs::Job* equal = find_equal_job(leader.jobs().records(), *job))
     return call.reply(job_row(leader, *equal));
   // A new leader would refuse for lack of reports, which are about to arrive.

@@ -35,7 +35,7 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   JobRow row;
   row.set_id(job.id());
   row.set_kind(kind_name(job.kind()));
-  row.set_subject(job.image().empty() ? job.resource() : job.image());
+  row.set_subject(job.image().name().empty() ? job.resource() : job.image().name());
   if (!job.only_instance().empty()) row.set_subject(job.only_instance());
   if (job.has_scrub()) row.set_subject(job.scrub().instance());
   if (job.has_request()) row.set_subject(job.request().instance());
@@ -48,8 +48,8 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
     row.mutable_scrub()->set_unresolved_blocks(to_number(found.unresolved_blocks()));
   }
   row.set_resource(job.resource());
-  row.set_repository(job.repository());
-  row.set_backup(job.backup());
+  row.set_repository(job.backup().repository());
+  row.set_backup(job.backup().id());
   if (job.parts_size() == 1 && job.parts(0).host() != 0)
     row.set_host(leader.host_name({job.parts(0).host()}));
   row.set_state(job.state() == jobs::WAITING     ? JobState::waiting
@@ -60,8 +60,8 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_hint(job.hint());
   row.set_progress(current.progress());
   set_progress(row, current.done_bytes(), current.bytes());
-  row.set_added_bytes(to_number(job.added_bytes()));
-  row.set_read_bytes(to_number(job.read_bytes()));
+  row.set_added_bytes(to_number(job.backup().added_bytes()));
+  row.set_read_bytes(to_number(job.backup().read_bytes()));
   *row.mutable_warnings() = job.warnings();
   row.set_created_at(format_wall_time(job.created_at()));
   row.set_user(job.user());
@@ -110,7 +110,7 @@ void get_job(const Call& call, Leader& leader) {
   const jobs::Output output = output_after(leader.jobs().output(*job), call.target.after);
   *row.mutable_output() = output.lines();
   *row.mutable_errors() = job->errors();
-  if (!job->result().empty()) row.mutable_image()->ParseFromString(job->result());
+  if (!job->image().result().empty()) row.mutable_image()->ParseFromString(job->image().result());
   // A new leader may not have fetched the lines that the client has.
   row.set_output_end(to_number(std::max(output.end(), call.target.after)));
   call.reply(row);

@@ -136,13 +136,12 @@ std::optional<jobs::Job> make_snapshot_job(const Call& call, const Leader& leade
   jobs::Job job = make_user_job(call, leader, kind);
   job.set_only_instance(instance);
   job.set_resource(call.target.name);
-  job.set_cluster(leader.jobs().snapshots().cluster_id());
   return job;
 }
 
 SnapshotAnswer aim_at(const SnapshotRows& rows, const jobs::Snapshot& target, jobs::Job& job) {
-  job.mutable_target()->set_id(target.id());
-  job.mutable_target()->set_name(target.name());
+  job.mutable_snapshot()->mutable_target()->set_id(target.id());
+  job.mutable_snapshot()->mutable_target()->set_name(target.name());
   SnapshotAnswer answer;
   *answer.mutable_snapshot() = rows.describe(target);
   return answer;
@@ -185,8 +184,8 @@ void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
                                "delete one first: agentctl snapshot delete " + job->resource() +
                                    " NAME; see: agentctl snapshot list " + job->resource()));
   }
-  job->mutable_snapshot()->set_name(name);
-  job->mutable_snapshot()->set_description(description);
+  job->mutable_snapshot()->mutable_taken()->set_name(name);
+  job->mutable_snapshot()->mutable_taken()->set_description(description);
   submit_snapshot_job(call, leader, *job);
 }
 
@@ -206,7 +205,8 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
   }
   SnapshotAnswer answer = aim_at(rows, *target, *job);
   if (!request.no_undo())
-    job->mutable_snapshot()->set_description("before the rollback to " + target->name());
+    job->mutable_snapshot()->mutable_taken()->set_description("before the rollback to " +
+                                                              target->name());
   if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
   const std::string& only = job->only_instance();
   const bool runs =

@@ -96,7 +96,6 @@ void upgrade_hosts(const Call& call, Leader& leader, const UpgradeRequest& reque
     });
   }
   jobs::Job job = make_user_job(call, leader, jobs::UPGRADE);
-  job.set_cluster(upgrades.cluster_id());
   *job.mutable_upgrade() = std::move(wanted);
   submit_job(call, leader, job, upgrade_response);
 }

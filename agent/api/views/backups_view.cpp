@@ -81,7 +81,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
                     "the backups were made");
   }
   for (const auto& [id, job] : leader.jobs().records()) {
-    if (!uses_repository(job) || job.resource() != name || has_ended(job.state())) continue;
+    if (!job.has_backup() || job.resource() != name || has_ended(job.state())) continue;
     if (summary.activity().empty() || job.state() != jobs::WAITING) {
       summary.set_activity(kind_name(job.kind()) + " job " + id +
                            (job.state() == jobs::WAITING ? " is waiting" : " is running"));

@@ -307,7 +307,7 @@ Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
   const DesiredResource* desired = find_declared(cluster, job.resource());
   if (job.kind() == jobs::VERIFY) return assign_verification(cluster, index, desired);
   if (job.kind() == jobs::EXTRACT) return assign_extraction(index, job);
-  if (job.kind() == jobs::PRUNE && !job.backup().empty()) {
+  if (job.kind() == jobs::PRUNE && !job.backup().id().empty()) {
     return desired ? give_up(job.resource() + " was declared again")
                    : assign_pruning(cluster, index, nullptr, job);
   }
@@ -380,7 +380,7 @@ bool jobs_conflict(const jobs::Job& one, const jobs::Job& other) {
     return one.kind() == kind || other.kind() == kind;
   };
   // Pruning locks the repository. Two verifications would count on the same free memory.
-  if (either_is(jobs::PRUNE)) return one.repository() == other.repository();
+  if (either_is(jobs::PRUNE)) return one.backup().repository() == other.backup().repository();
   if (either_is(jobs::EXTRACT)) return false;
   if (either_is(jobs::VERIFY)) return one.kind() == other.kind();
   return one.resource() == other.resource();

@@ -44,14 +44,14 @@ bool is_in_progress(const jobs::Job& job) {
 
 // "backup 3fa9c1d2 of shop", "verification of backup 3fa9c1d2 of shop"
 std::string describe_job(const jobs::Job& job) {
-  const std::string which = job.backup().empty() ? "" : "backup " + job.backup() + " of ";
+  const std::string which = job.backup().id().empty() ? "" : "backup " + job.backup().id() + " of ";
   switch (job.kind()) {
     case jobs::BACKUP:
       return which + subject_of(job);
     case jobs::VERIFY:
       return "verification of " + which + subject_of(job);
     case jobs::RESTORE:
-      return "restore of " + subject_of(job) + " from backup " + job.backup();
+      return "restore of " + subject_of(job) + " from backup " + job.backup().id();
     case jobs::EXTRACT:
       return "extraction from " + which + job.resource();
     default:
@@ -62,8 +62,9 @@ std::string describe_job(const jobs::Job& job) {
 std::string describe_success(const jobs::Job& job, const jobs::Status& result) {
   switch (job.kind()) {
     case jobs::BACKUP:
-      return describe_job(job) + " is complete in " + job.repository() + "; it read " +
-             format_bytes(job.read_bytes()) + " and added " + format_bytes(job.added_bytes());
+      return describe_job(job) + " is complete in " + job.backup().repository() + "; it read " +
+             format_bytes(job.backup().read_bytes()) + " and added " +
+             format_bytes(job.backup().added_bytes());
     case jobs::EXTRACT:
       return result.message();
     case jobs::VERIFY:
@@ -71,11 +72,11 @@ std::string describe_success(const jobs::Job& job, const jobs::Status& result) {
     case jobs::RESTORE:
       return describe_job(job) + " is complete";
     default:
-      if (!job.backup().empty() && !result.backups().empty())
-        return "removed backup " + job.backup() + " of " + job.resource() + " from " +
-               job.repository();
+      if (!job.backup().id().empty() && !result.backups().empty())
+        return "removed backup " + job.backup().id() + " of " + job.resource() + " from " +
+               job.backup().repository();
       return "removed " + counted(result.backups_size(), "expired backup") + " of " +
-             job.resource() + " from " + job.repository();
+             job.resource() + " from " + job.backup().repository();
   }
 }
 
@@ -95,7 +96,7 @@ bool renew_lineage(const ClusterState& cluster, const jobs::Job& job, backup::Hi
 // A job in another repository says nothing about the schedule. True if there is no policy.
 bool uses_policy_repository(const DesiredResource& desired, const jobs::Job& job) {
   const auto& policy = desired.resource->backup;
-  return !policy || policy->repository == job.repository();
+  return !policy || policy->repository == job.backup().repository();
 }
 
 // The failure of a manual job does not change the schedule.
@@ -113,18 +114,20 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
     history.set_backup_error(error);
     if (ok || scheduled) history.set_backup_failures(ok ? 0 : history.backup_failures() + 1);
     if (!ok) return history.set_backup_failed_at(now);
-    history.set_last_id(job.backup());
+    history.set_last_id(job.backup().id());
     history.set_last_at(job.started_at());
     history.set_latest_time(std::max(history.latest_time(), job.started_at()));
-    history.set_repository(job.repository());
-    history.set_unfrozen(job.unfrozen());
-    if (!job.full_reason().empty()) history.clear_distrusted();
+    history.set_repository(job.backup().repository());
+    history.set_unfrozen(job.backup().unfrozen());
+    if (!job.backup().full_reason().empty()) history.clear_distrusted();
     if (scheduled) history.set_prune_due(true);
   } else if (job.kind() == jobs::VERIFY) {
     // The result of an older backup says nothing about the current ones. A failure of the one that
     // the status shows as verified still counts.
-    const bool is_old = !scheduled && !job.backup().empty() && job.backup() != history.last_id();
-    const bool refutes = !ok && !job.backup().empty() && job.backup() == history.verified_id();
+    const bool is_old =
+        !scheduled && !job.backup().id().empty() && job.backup().id() != history.last_id();
+    const bool refutes =
+        !ok && !job.backup().id().empty() && job.backup().id() == history.verified_id();
     if (!is_old || refutes) history.set_verify_error(error);
     if (refutes && is_bad) {
       history.clear_verified_at();
@@ -140,7 +143,7 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
     if (sequence < history.verified_sequence()) return;
     history.set_verified_sequence(sequence);
     history.set_verified_at(result.backups(0).time());
-    history.set_verified_id(job.backup());
+    history.set_verified_id(job.backup().id());
   } else if (job.kind() == jobs::PRUNE) {
     history.set_prune_error(error);
     if (ok) history.set_latest_time(result.latest_time());
@@ -225,22 +228,22 @@ jobs::Task BackupCoordinator::task_of(Round& round, const jobs::Job& job, int pa
   jobs::Task task;
   task.set_id(task_id(job, part));
   task.set_kind(job.kind());
-  *task.mutable_repository() = round.records.repositories[job.repository()];
+  *task.mutable_repository() = round.records.repositories[job.backup().repository()];
   task.set_cluster(deps_.cluster_id);
-  task.set_resource(job.kind() == jobs::RESTORE ? job.source() : job.resource());
+  task.set_resource(job.kind() == jobs::RESTORE ? job.backup().source() : job.resource());
   set_former_names(task, round.records);
   task.set_only_instance(job.only_instance());
-  task.set_backup(job.backup());
+  task.set_backup(job.backup().id());
   task.set_time(job.started_at());
   task.set_sequence(job.sequence());
-  task.set_clock_epoch(job.clock_epoch());
+  task.set_clock_epoch(job.backup().clock_epoch());
   task.set_origin(StateIndex(round.cluster()).host_name({job.parts(0).host()}));
   task.set_scheduled(job.user().empty());
-  task.set_all_clusters(job.all_clusters());
-  task.set_lineage(job.lineage());
-  task.set_full_reason(job.full_reason());
-  *task.mutable_extraction() = job.extraction();
-  *task.mutable_confirmed() = job.confirmed();
+  task.set_all_clusters(job.backup().all_clusters());
+  task.set_lineage(job.backup().lineage());
+  task.set_full_reason(job.backup().full_reason());
+  *task.mutable_extraction() = job.backup().extraction();
+  *task.mutable_confirmed() = job.backup().confirmed();
   *task.mutable_part() = job.parts(part);
   task.set_part_index(static_cast<std::uint32_t>(part));
   task.set_part_count(static_cast<std::uint32_t>(job.parts_size()));
@@ -256,8 +259,8 @@ jobs::Job BackupCoordinator::make_job(const std::string& id, jobs::Kind kind,
                                       const std::string& repository) const {
   jobs::Job job = jobs_.make_job(id, kind);
   job.set_resource(resource);
-  job.set_repository(repository);
-  if (kind == jobs::BACKUP) job.set_backup(job.id());
+  job.mutable_backup()->set_repository(repository);
+  if (kind == jobs::BACKUP) job.mutable_backup()->set_id(job.id());
   return job;
 }
 
@@ -268,7 +271,7 @@ void BackupCoordinator::advance(JobRound& all) {
   follow_clock(round);
   for (const std::string& id : jobs_.ordered_ids()) {
     const jobs::Job& job = jobs_.records().at(id);
-    if (!uses_repository(job)) continue;
+    if (!job.has_backup()) continue;
     if (job.state() == jobs::WAITING) assign_hosts(round, job);
     if (job.state() == jobs::RUNNING) follow_tasks(round, job);
     if (job.state() == jobs::SWITCHING) await_switch(round, job);
@@ -370,15 +373,15 @@ void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
   JobCoordinator::Live& live = jobs_.live(job);
   if (const std::string reason = jobs_.cancel_reason(job); !reason.empty())
     return finish(round, job, reason);
-  if (!round.records.repositories.contains(job.repository()))
-    return finish(round, job, "repository " + job.repository() + " was removed");
+  if (!round.records.repositories.contains(job.backup().repository()))
+    return finish(round, job, "repository " + job.backup().repository() + " was removed");
   std::ptrdiff_t backups = 0;
   for (const auto& [id, other] : round.all.jobs) {
     if (excludes_each_other(job, other) && is_in_progress(other)) {
       live = {"waiting for job " + id};
       return;
     }
-    if (!uses_repository(other)) continue;
+    if (!other.has_backup()) continue;
     // Pruning must not remove the backup that a waiting job is about to read.
     const bool reads_later = other.state() == jobs::WAITING && job.kind() == jobs::PRUNE &&
                              other.kind() == jobs::RESTORE;
@@ -403,10 +406,10 @@ void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
     round.put(job.resource(), history);
     emptied_.erase(job.resource());
   }
-  if (job.kind() == jobs::BACKUP && history.distrusted() && job.full_reason().empty())
-    job.set_full_reason("an earlier backup has failed its verification");
-  job.set_lineage(history.lineage());
-  job.set_clock_epoch(history.clock_epoch());
+  if (job.kind() == jobs::BACKUP && history.distrusted() && job.backup().full_reason().empty())
+    job.mutable_backup()->set_full_reason("an earlier backup has failed its verification");
+  job.mutable_backup()->set_lineage(history.lineage());
+  job.mutable_backup()->set_clock_epoch(history.clock_epoch());
   job.set_state(jobs::RUNNING);
   job.set_started_at(deps_.wall_seconds());
   round.put(job);
@@ -427,10 +430,10 @@ void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
     result = jobs_.track(task_id(job, i), host, make_task,
                          job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
     if (may_start && !has_ended(result.state())) running_seats.insert(seat);
-    job.set_unfrozen(job.unfrozen() || result.unfrozen());
+    job.mutable_backup()->set_unfrozen(job.backup().unfrozen() || result.unfrozen());
     all_done = all_done && result.state() == jobs::SUCCEEDED;
-    job.set_added_bytes(job.added_bytes() + result.added_bytes());
-    job.set_read_bytes(job.read_bytes() + result.read_bytes());
+    job.mutable_backup()->set_added_bytes(job.backup().added_bytes() + result.added_bytes());
+    job.mutable_backup()->set_read_bytes(job.backup().read_bytes() + result.read_bytes());
     job.mutable_warnings()->MergeFrom(result.warnings());
     for (const std::string& note : result.notes()) {
       if (job.output().end() < job_notes_max) append_line(*job.mutable_output(), note);
@@ -440,7 +443,7 @@ void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
   }
   if (error.empty() && !all_done) return;
   if ((job.kind() == jobs::VERIFY || job.kind() == jobs::EXTRACT) && !result.backups().empty())
-    job.set_backup(result.backups(0).id());
+    job.mutable_backup()->set_id(result.backups(0).id());
   if (error.empty() && job.kind() == jobs::RESTORE) return switch_disks(round, std::move(job));
   if (!error.empty()) jobs_.cancel_tasks(job);
   if (!error.empty() && job.kind() == jobs::RESTORE) error += ". No disk was replaced";
@@ -463,8 +466,8 @@ void BackupCoordinator::switch_disks(Round& round, jobs::Job job) {
   const Ensure ensure = find_declared(round.cluster(), job.resource())->resource->ensure;
   if (job.parts_size() > 1 && ensure == Ensure::running) {
     set_ensure(round, job, Ensure::stopped);
-    job.set_start(true);
-    job.set_was_running(true);
+    job.mutable_backup()->set_start(true);
+    job.mutable_backup()->set_was_running(true);
   }
   job.set_state(jobs::SWITCHING);
   round.put(job);
@@ -473,9 +476,9 @@ void BackupCoordinator::switch_disks(Round& round, jobs::Job job) {
 void BackupCoordinator::await_switch(Round& round, jobs::Job job) {
   const Assignment open = check_switchover(round.cluster(), job);
   jobs_.live(job).note = open.wait_reason;
-  if (open.permanent && !job.was_running()) {
+  if (open.permanent && !job.backup().was_running()) {
     return finish(round, job,
-                  open.wait_reason + (job.start() ? ". The resource stays stopped" : ""));
+                  open.wait_reason + (job.backup().start() ? ". The resource stays stopped" : ""));
   }
   if (round.has_revision) return;
   if (open.permanent) {  // A failed restore must not leave a service down that it found running.
@@ -488,7 +491,7 @@ void BackupCoordinator::await_switch(Round& round, jobs::Job job) {
                       "restored data. Run the restore again");
   }
   if (!open.wait_reason.empty()) return;
-  if (job.start()) set_ensure(round, job, Ensure::running);
+  if (job.backup().start()) set_ensure(round, job, Ensure::running);
   finish(round, std::move(job), "");
 }
 
@@ -500,7 +503,7 @@ void BackupCoordinator::set_ensure(Round& round, const jobs::Job& job, Ensure en
                           wall_clock(),
                           job.user(),
                           starts ? "started" : "stopped",
-                          {"for the restore from backup " + job.backup()},
+                          {"for the restore from backup " + job.backup().id()},
                           std::move(resource)};
   for (const auto& change : revise(catalog_, {revision}))
     round.all.changes[change.key] = change.value;

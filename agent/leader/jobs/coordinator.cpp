@@ -24,7 +24,7 @@ constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
 void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& observer) {
   const bool failed = job.state() == jobs::FAILED;
   // A mistyped path of an extraction is no reason for an alarm.
-  if (job.kind() == jobs::EXTRACT || is_snapshot_job(job))
+  if (job.kind() == jobs::EXTRACT || job.has_snapshot())
     return events.add("job", job.resource(), job.message());
   if (job.has_request()) return events.add("job", job.request().instance(), job.message());
   if (job.kind() == jobs::SCRUB) {
@@ -32,9 +32,9 @@ void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& obser
     const char* outcome = job.scrub().has_result() ? ": scrub: " : ": scrub did not finish: ";
     return events.add("disk", name, name + outcome + job.message());
   }
-  if (!uses_repository(job)) {
+  if (!job.has_backup()) {
     const std::string kind = kind_name(job.kind());
-    const std::string what = job.image().empty() ? kind : kind + " of " + job.image();
+    const std::string what = job.image().name().empty() ? kind : kind + " of " + job.image().name();
     return events.add("job", kind, what + (failed ? " failed: " : ": ") + job.message());
   }
   events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
@@ -217,6 +217,7 @@ jobs::Job JobCoordinator::make_job(const std::string& id, jobs::Kind kind) const
   jobs::Job job;
   job.set_id(id.substr(0, 8));
   job.set_kind(kind);
+  job.set_cluster(deps_.cluster_id);
   job.set_state(jobs::WAITING);
   job.set_created_at(deps_.wall_seconds());
   // A plain counter would repeat if the hosts' state were restored from a copy.

@@ -29,7 +29,7 @@ void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
     job.add_warnings(job.resource() + " still exists; the cluster will delete it" +
                      (is_lost ? " when its host is back" : ""));
   }
-  round.finish(job, job.task_failed() ? jobs::FAILED : jobs::SUCCEEDED, job.message());
+  round.finish(job, job.image().task_failed() ? jobs::FAILED : jobs::SUCCEEDED, job.message());
 }
 
 }  // namespace
@@ -41,7 +41,7 @@ void advance_image_job(JobRound& round, jobs::Job job) {
   // The task has the job's only input, so it is never started again once it was seen to run.
   const bool may_start = job.state() == jobs::WAITING && canceled.empty();
   for (const auto& [other_id, other] : round.jobs) {
-    if (may_start && other.image() == job.image() && other.number() < job.number() &&
+    if (may_start && other.image().name() == job.image().name() && other.number() < job.number() &&
         !has_ended(other.state())) {
       coordinator.live(job).note = "waiting for the earlier job " + other_id + " to end";
       return;
@@ -54,7 +54,7 @@ void advance_image_job(JobRound& round, jobs::Job job) {
     jobs::Task task;
     task.set_id(id);
     task.set_kind(job.kind());
-    task.set_image(job.image());
+    task.set_image(job.image().name());
     task.set_resource(job.resource());
     return task;
   };
@@ -70,12 +70,13 @@ void advance_image_job(JobRound& round, jobs::Job job) {
     round.put(job);
   }
   if (!has_ended(status.state())) return;
-  job.set_task_failed(status.state() == jobs::FAILED);
-  if (job.task_failed()) coordinator.cancel_tasks(job);  // Its host may only have been silent.
-  job.set_message(job.task_failed() && !canceled.empty() ? canceled : status.message());
+  job.mutable_image()->set_task_failed(status.state() == jobs::FAILED);
+  if (job.image().task_failed())
+    coordinator.cancel_tasks(job);  // Its host may only have been silent.
+  job.set_message(job.image().task_failed() && !canceled.empty() ? canceled : status.message());
   job.set_hint(status.hint());
   *job.mutable_errors() = status.errors();
-  job.set_result(status.result());
+  job.mutable_image()->set_result(status.result());
   finish_once_vm_is_deleted(round, std::move(job));
 }
 

@@ -26,17 +26,17 @@ bool has_begun(const jobs::Job& job) {
 }
 
 bool works_on_disks(const jobs::Job& job) {
-  return is_snapshot_job(job) || job.kind() == jobs::BACKUP || job.kind() == jobs::RESTORE;
+  return job.has_snapshot() || job.kind() == jobs::BACKUP || job.kind() == jobs::RESTORE;
 }
 
 // "snapshot a of shop", "rollback of shop to snapshot a"
 std::string describe_snapshot_job(const jobs::Job& job) {
-  const std::string& name = job.snapshot().name();
+  const std::string& name = job.snapshot().taken().name();
   if (job.kind() == jobs::SNAPSHOT)
     return "snapshot " + (name.empty() ? "" : name + " ") + "of " + subject_of(job);
   if (job.kind() == jobs::SNAPSHOT_DELETE)
-    return "deletion of snapshot " + job.target().name() + " of " + job.resource();
-  return "rollback of " + subject_of(job) + " to snapshot " + job.target().name();
+    return "deletion of snapshot " + job.snapshot().target().name() + " of " + job.resource();
+  return "rollback of " + subject_of(job) + " to snapshot " + job.snapshot().target().name();
 }
 
 std::string rollback_command(const jobs::Job& job, const jobs::Snapshot& to) {
@@ -54,7 +54,11 @@ std::set<InstanceName> instances_of_parts(const jobs::Job& job) {
 }
 
 Rollback rollback_of(const jobs::Job& job) {
-  Rollback rollback{job.id(), job.target().id(), job.target().name(), {}, {job.only_instance()}};
+  Rollback rollback{job.id(),
+                    job.snapshot().target().id(),
+                    job.snapshot().target().name(),
+                    {},
+                    {job.only_instance()}};
   if (job.state() == jobs::SWITCHING) rollback.instances = instances_of_parts(job);
   return rollback;
 }
@@ -82,7 +86,7 @@ void finish_snapshot_job(JobRound& round, jobs::Job job, jobs::State end, const 
 }  // namespace
 
 bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
-  return (is_snapshot_job(one) || is_snapshot_job(other)) && works_on_disks(one) &&
+  return (one.has_snapshot() || other.has_snapshot()) && works_on_disks(one) &&
          works_on_disks(other) && one.resource() == other.resource();
 }
 
@@ -121,7 +125,7 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
   for (const auto& [id, job] : jobs_.records()) {
     if (!has_begun(job) || !works_on_disks(job) || job.kind() == jobs::SNAPSHOT_DELETE) continue;
     known.busy.insert({job.resource()});
-    if (job.has_snapshot()) known.names[id] = job.snapshot().name();
+    if (job.snapshot().has_taken()) known.names[id] = job.snapshot().taken().name();
     if (job.kind() == jobs::SNAPSHOT_ROLLBACK && job.cluster() == deps_.cluster_id)
       known.rollbacks[{job.resource()}] = rollback_of(job);
   }
@@ -168,7 +172,7 @@ std::string SnapshotCoordinator::unused_name(const std::string& resource, const 
 void SnapshotCoordinator::advance(JobRound& round) {
   for (const std::string& id : jobs_.ordered_ids()) {
     const jobs::Job& job = jobs_.records().at(id);
-    if (is_snapshot_job(job) && !has_ended(job.state())) advance_job(round, job);
+    if (job.has_snapshot() && !has_ended(job.state())) advance_job(round, job);
   }
   for (const auto& [id, record] : records_) {
     const DesiredResource* desired = deps_.desired.find({record.resource()});
@@ -194,7 +198,8 @@ void SnapshotCoordinator::advance_job(JobRound& round, jobs::Job job) {
   if (step.job.state() == jobs::SWITCHING) return await_rollback(step);
   if (step.job.kind() == jobs::SNAPSHOT_ROLLBACK) return prepare_rollback(step);
   if (is_deleting) {
-    const Assignment left = check_deletion(round.cluster(), *desired, step.job.target().id());
+    const Assignment left =
+        check_deletion(round.cluster(), *desired, step.job.snapshot().target().id());
     if (!left.wait_reason.empty() && canceled.empty() &&
         !jobs_.record_wait(step.job, left.wait_reason, snapshot_deletion_limit)) {
       return;
@@ -213,7 +218,7 @@ void SnapshotCoordinator::advance_job(JobRound& round, jobs::Job job) {
 bool SnapshotCoordinator::awaits_turn(const Step& step) {
   for (const auto& [id, other] : step.round.jobs) {
     if (id == step.job.id() || !excludes_each_other(step.job, other)) continue;
-    const bool is_earlier = other.state() == jobs::WAITING && is_snapshot_job(other) &&
+    const bool is_earlier = other.state() == jobs::WAITING && other.has_snapshot() &&
                             other.number() < step.job.number();
     if (!has_begun(other) && !is_earlier && !step.round.changes.contains(job_key(id))) continue;
     jobs_.live(step.job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
@@ -235,7 +240,7 @@ void SnapshotCoordinator::begin_job(Step& step) {
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
   if (job.kind() == jobs::SNAPSHOT) {
-    const std::string problem = check_new(job.resource(), job.snapshot().name());
+    const std::string problem = check_new(job.resource(), job.snapshot().taken().name());
     if (!problem.empty()) return fail(step.round, job, problem);
     std::set<InstanceName> all;
     for (const Instance& instance : step.desired.instances) {
@@ -252,13 +257,13 @@ void SnapshotCoordinator::begin_job(Step& step) {
       return fail(step.round, job,
                   has_cause ? assignment.warnings.front() : "no instance has a disk for it");
     }
-  } else if (!records_.contains(job.target().id())) {
+  } else if (!records_.contains(job.snapshot().target().id())) {
     return fail(step.round, job, "the snapshot was deleted");
   } else if (job.kind() == jobs::SNAPSHOT_DELETE) {
-    step.round.changes[snapshot_key(job.target().id())] = std::nullopt;
+    step.round.changes[snapshot_key(job.snapshot().target().id())] = std::nullopt;
   } else if (const RollbackPlan planned =
                  plan_rollback_to(cluster, StateIndex(cluster), step.desired,
-                                  records_.at(job.target().id()), job.only_instance());
+                                  records_.at(job.snapshot().target().id()), job.only_instance());
              !planned.problem.empty()) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
@@ -273,7 +278,7 @@ void SnapshotCoordinator::begin_tasks(Step& step, const Assignment& assignment) 
   jobs::Job& job = step.job;
   job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
   add_job_warnings(job, assignment.warnings);
-  jobs::Snapshot& snapshot = *job.mutable_snapshot();
+  jobs::Snapshot& snapshot = *job.mutable_snapshot()->mutable_taken();
   snapshot.set_created_at(deps_.wall_seconds());
   snapshot.set_revision(step.desired.resource->revision);
   if (!snapshot.name().empty()) return;
@@ -328,13 +333,13 @@ bool SnapshotCoordinator::follow_tasks(Step& step) {
   if (waits(step, checked, snapshot_report_limit)) return false;
   add_job_warnings(job, warnings);
   if (job.kind() == jobs::SNAPSHOT) add_job_warnings(job, checked.warnings);
-  job.mutable_snapshot()->set_unfrozen(unfrozen);
+  job.mutable_snapshot()->mutable_taken()->set_unfrozen(unfrozen);
   return true;
 }
 
 void SnapshotCoordinator::store_snapshot(Step& step) const {
   const jobs::Job& job = step.job;
-  jobs::Snapshot snapshot = job.snapshot();
+  jobs::Snapshot snapshot = job.snapshot().taken();
   snapshot.set_id(job.id());
   snapshot.set_resource(job.resource());
   snapshot.set_user(job.user());
@@ -356,16 +361,17 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
                 rollback_stop_limit);
     return;
   }
-  if (!records_.contains(job.target().id())) return fail(step.round, job, "the snapshot is gone");
+  if (!records_.contains(job.snapshot().target().id()))
+    return fail(step.round, job, "the snapshot is gone");
   const RollbackPlan planned =
-      plan_rollback_to(cluster, StateIndex(cluster), step.desired, records_.at(job.target().id()),
-                       job.only_instance());
+      plan_rollback_to(cluster, StateIndex(cluster), step.desired,
+                       records_.at(job.snapshot().target().id()), job.only_instance());
   if (!planned.problem.empty()) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
   }
   if (waits(step, {.wait_reason = planned.wait_reason}, rollback_stop_limit)) return;
-  if (job.has_snapshot() && job.parts().empty()) {
+  if (job.snapshot().has_taken() && job.parts().empty()) {
     const Assignment undo = assign_snapshot(cluster, step.desired, planned.instances, true);
     job.set_hint(
         "repeat the command; if the present disks cannot get a snapshot, --no-undo gives them up");
@@ -373,9 +379,9 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
     begin_tasks(step, undo);
     jobs_.live(job) = {};
     if (!job.parts().empty()) return step.round.put(job);
-    job.clear_snapshot();
+    job.mutable_snapshot()->clear_taken();
   }
-  if (job.has_snapshot()) store_snapshot(step);
+  if (job.snapshot().has_taken()) store_snapshot(step);
   for (const DiskRecord& record : planned.records) {
     const election::CatalogChange change = store_disk_record(record);
     step.round.changes[change.key] = change.value;
@@ -420,7 +426,9 @@ void SnapshotCoordinator::await_rollback(Step& step) {
     return stop_and_fail(step.round, job, manifests::join(abridge_warnings(failures), "; "));
   add_job_warnings(job, failures);
   const std::string undo =
-      job.has_snapshot() ? "; to undo it, run: " + rollback_command(job, job.snapshot()) : "";
+      job.snapshot().has_taken()
+          ? "; to undo it, run: " + rollback_command(job, job.snapshot().taken())
+          : "";
   finish_snapshot_job(step.round, job, jobs::SUCCEEDED,
                       describe_snapshot_job(job) + " is complete" + undo);
 }
@@ -453,10 +461,11 @@ void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const st
     for (const auto& change : revise(catalog_, {revision}))
       round.changes[change.key] = change.value;
   }
-  job.set_hint(
-      "repeat the rollback" +
-      (job.has_snapshot() ? ", or undo it: " + rollback_command(job, job.snapshot()) : "") +
-      "; then run: agentctl start " + subject_of(job));
+  job.set_hint("repeat the rollback" +
+               (job.snapshot().has_taken()
+                    ? ", or undo it: " + rollback_command(job, job.snapshot().taken())
+                    : "") +
+               "; then run: agentctl start " + subject_of(job));
   fail(round, job,
        error + ". " + subject_of(job) + " is stopped, because its disks may be partly rolled back");
 }

@@ -39,7 +39,6 @@ class SnapshotCoordinator {
   void advance(JobRound& round);
 
   [[nodiscard]] std::shared_ptr<const SnapshotCatalog> for_planner() const { return for_planner_; }
-  [[nodiscard]] const std::string& cluster_id() const { return deps_.cluster_id; }
   // Returns the snapshots of a resource, or all for an empty name. The oldest is first.
   [[nodiscard]] std::vector<const jobs::Snapshot*> list(const std::string& resource) const;
   // Returns null if there is no such snapshot.

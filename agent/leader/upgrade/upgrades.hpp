@@ -23,8 +23,6 @@ class Upgrades {
   [[nodiscard]] upgrade::Facts collect_facts(const JobRecords& records) const;
   // Returns a reason for the status if a failed upgrade has left the host drained; usually empty.
   [[nodiscard]] std::string describe_unfinished(const JobRecords& records, HostId host) const;
-  // Returns the value for Job.cluster.
-  [[nodiscard]] const std::string& cluster_id() const { return deps_.cluster_id; }
 
  private:
   void follow(JobRound& round, const jobs::Job& job);

@@ -26,15 +26,6 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
 [[nodiscard]] inline bool has_ended(jobs::State state) {
   return state == jobs::SUCCEEDED || state == jobs::FAILED;
 }
-// True for a backup, a verification, a restore, an extraction and a pruning.
-[[nodiscard]] inline bool uses_repository(const jobs::Job& job) {
-  return !job.repository().empty();
-}
-// True for a job that takes, rolls back to or deletes a snapshot.
-[[nodiscard]] inline bool is_snapshot_job(const jobs::Job& job) {
-  return job.kind() == jobs::SNAPSHOT || job.kind() == jobs::SNAPSHOT_ROLLBACK ||
-         job.kind() == jobs::SNAPSHOT_DELETE;
-}
 
 // True for a job of `agentctl start`, `stop`, `restart`, `reset` or `migrate` that has not ended.
 [[nodiscard]] inline bool is_open_request(const jobs::Job& job) {

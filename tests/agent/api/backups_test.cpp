@@ -108,7 +108,7 @@ TEST_F(BackupRequests, OnlyTheBackupOfADeletedResourceIsPrunedByItsId) {
   ASSERT_EQ(query("prune", request).status, 200);
   jobs::Job job;
   job.ParseFromString(written_.at(0).at(0).value.value());
-  EXPECT_EQ(job.backup(), "05016a91");
+  EXPECT_EQ(job.backup().id(), "05016a91");
   store(plain("shop", "10.0.0.11"));
   EXPECT_NE(query("prune", request).body.find("shop exists"), std::string::npos);
 }

@@ -94,7 +94,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     jobs::Job job =
         leader_->backups().make_job("hand" + std::to_string(++ids_), kind, "shop", repository);
     job.set_user("alice");
-    if (!id.empty()) job.set_backup(id);
+    if (!id.empty()) job.mutable_backup()->set_id(id);
     commit({{job_key(job.id()), job.SerializeAsString()}});
     run_for(task_takes_ + 2s);
   }

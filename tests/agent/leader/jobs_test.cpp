@@ -67,7 +67,7 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
   }
   void begin_build(const std::string& id) {
     jobs::Job build = leader_->make_job(id, jobs::BUILD);
-    build.set_image("new.qcow2");
+    build.mutable_image()->set_name("new.qcow2");
     build.set_resource("build-" + id);
     build.add_parts()->set_host(1);
     store(build);

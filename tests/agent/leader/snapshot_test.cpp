@@ -139,10 +139,10 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
     job.set_resource("shop");
     job.set_only_instance(only_instance_);
     job.set_user("alice");
-    job.set_cluster("cluster");
-    if (kind != jobs::SNAPSHOT) *job.mutable_target() = *leader_->snapshots().find("shop", name);
+    if (kind != jobs::SNAPSHOT)
+      *job.mutable_snapshot()->mutable_target() = *leader_->snapshots().find("shop", name);
     if (kind != jobs::SNAPSHOT_DELETE)
-      job.mutable_snapshot()->set_name(kind == jobs::SNAPSHOT ? name : "");
+      job.mutable_snapshot()->mutable_taken()->set_name(kind == jobs::SNAPSHOT ? name : "");
     commit({{job_key(job.id()), job.SerializeAsString()}});
     return job.id();
   }
