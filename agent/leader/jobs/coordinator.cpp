@@ -1,7 +1,7 @@
 #include "agent/leader/jobs/coordinator.hpp"
 
 #include <algorithm>
-#include <set>
+#include <cstdlib>
 
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/instance.hpp"
@@ -19,6 +19,9 @@ constexpr Duration task_silence_limit = std::chrono::seconds(20);
 constexpr Duration task_kept_for = std::chrono::minutes(1);
 constexpr std::ptrdiff_t running_queries_max = 8;
 constexpr std::size_t ended_jobs_max = 32;
+// All open jobs may end at once, and their clients need some time to fetch the results.
+constexpr std::size_t just_ended_jobs_max = 256;
+constexpr std::int64_t just_ended_seconds = 60;
 constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
 
 void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& observer) {
@@ -52,7 +55,12 @@ const InstanceStatus* JobRound::status_of(const InstanceName& name) {
   return nullptr;
 }
 
-void JobRound::put(const jobs::Job& job) {
+void JobRound::put(jobs::Job job) {
+  if (has_ended(job.state())) {
+    job.set_ended_at(deps.wall_seconds());
+    for (const auto& [id, other] : jobs)
+      job.set_end_number(std::max(job.end_number(), other.end_number() + 1));
+  }
   changes[job_key(job.id())] = job.SerializeAsString();
   jobs[job.id()] = job;
 }
@@ -305,13 +313,22 @@ void JobCoordinator::advance() {
 
 // Scheduled jobs do not push out the others, whose clients may not have seen the result yet.
 void JobCoordinator::expire_jobs(JobRound& round) const {
-  std::map<bool, std::set<std::pair<std::uint64_t, std::string>>> ended;
+  std::map<bool, std::vector<const jobs::Job*>> ended;
+  std::uint64_t newest = 0;  // That job stays, because make_job() counts on from it.
   for (const auto& [id, job] : records_) {
-    if (has_ended(job.state())) ended[job.user().empty()].emplace(job.number(), id);
+    if (has_ended(job.state())) ended[job.user().empty()].push_back(&job);
+    newest = std::max(newest, job.number());
   }
-  for (auto& [scheduled, kept] : ended) {
-    for (; kept.size() > ended_jobs_max; kept.erase(kept.begin()))
-      round.changes[job_key(kept.begin()->second)] = std::nullopt;
+  for (auto& [scheduled, list] : ended) {
+    std::ranges::stable_sort(list, std::greater{}, &jobs::Job::end_number);
+    for (std::size_t i = ended_jobs_max; i < list.size(); ++i) {
+      const jobs::Job& job = *list[i];
+      const bool may_be_awaited =
+          !scheduled && i < just_ended_jobs_max &&
+          std::abs(deps_.wall_seconds() - job.ended_at()) < just_ended_seconds;
+      if (!may_be_awaited && job.number() != newest)
+        round.changes[job_key(job.id())] = std::nullopt;
+    }
   }
 }
 

@@ -60,7 +60,7 @@ struct JobRound {
   const Plan& plan() { return planned ? *planned : planned.emplace(cierzo::plan(cluster())); }
   // Returns null unless the instance is declared.
   const InstanceStatus* status_of(const InstanceName& name);
-  void put(const jobs::Job& job);
+  void put(jobs::Job job);
   // Copies the last lines of the task's output to the record, which outlasts the task.
   void keep_output(jobs::Job& job) const;
   // Ends the job with the state SUCCEEDED or FAILED, and with its result or its error.

@@ -68,10 +68,18 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
   void begin_build(const std::string& id) {
     jobs::Job build = leader_->make_job(id, jobs::BUILD);
     build.mutable_image()->set_name("new.qcow2");
+    build.set_user("alice");
     build.set_resource("build-" + id);
     build.add_parts()->set_host(1);
     store(build);
     if (tasks_.contains(id + ".0")) declare("build-" + id, true);
+  }
+  // Stores a user's job that ends as soon as it may go on, which is when the hosts have reported.
+  void begin_rebalance(const std::string& id) {
+    jobs::Job moves = leader_->make_job(id, jobs::REBALANCE);
+    moves.set_user("alice");
+    moves.mutable_rebalance();
+    store(moves);
   }
   jobs::Job job(const std::string& id) const { return leader_->records().at(id); }
   Ensure ensure(const std::string& name) const {
@@ -187,6 +195,26 @@ TEST_F(Jobs, TwoJobsOfOneImageRunInTurn) {
   complete_deletion("build-b");
   run_for(1s);
   EXPECT_EQ(job("a").state(), jobs::RUNNING);
+}
+
+TEST_F(Jobs, TheResultOfALongJobOutlastsThoseThatEndedEarlier) {
+  begin_build("long");
+  for (int i = 0; i < 40; ++i) begin_rebalance(std::to_string(i));
+  tasks_["long.0"].set_state(jobs::SUCCEEDED);
+  complete_deletion("build-long");
+  run_for(5min);
+  EXPECT_TRUE(leader_->records().contains("long"));
+  EXPECT_EQ(leader_->records().size(), 32U);
+}
+
+TEST_F(Jobs, ManyJobsThatEndAtOnceKeepTheirResultsForAMinute) {
+  has_reports_ = false;
+  for (int i = 10; i < 50; ++i) begin_rebalance(std::to_string(i));
+  has_reports_ = true;
+  run_for(50s);
+  EXPECT_EQ(leader_->records().size(), 40U);
+  run_for(20s);
+  EXPECT_EQ(leader_->records().size(), 32U);
 }
 
 TEST_F(Jobs, OnlyATemporaryResourceIsDeletedWithoutAJob) {
