@@ -4,6 +4,7 @@
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/cluster/backup_records.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/common/digest.hpp"
 
@@ -35,21 +36,8 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   JobRow row;
   row.set_id(job.id());
   row.set_kind(kind_name(job.kind()));
-  row.set_subject(job.image().name().empty() ? job.resource() : job.image().name());
-  if (!job.only_instance().empty()) row.set_subject(job.only_instance());
-  if (job.has_scrub()) row.set_subject(job.scrub().instance());
-  if (job.has_request()) row.set_subject(job.request().instance());
-  if (const jobs::Upgrade& state = job.upgrade(); state.done() < state.hosts_size())
-    row.set_subject(leader.host_name({state.hosts(state.done())}));
-  if (job.scrub().has_result()) {
-    const jobs::ScrubResult& found = job.scrub().result();
-    row.mutable_scrub()->set_result(found.result());
-    row.mutable_scrub()->set_repaired_blocks(to_number(found.repaired_blocks()));
-    row.mutable_scrub()->set_unresolved_blocks(to_number(found.unresolved_blocks()));
-  }
+  row.set_subject(subject_of(job));
   row.set_resource(job.resource());
-  row.set_repository(job.backup().repository());
-  row.set_backup(job.backup().id());
   if (job.parts_size() == 1 && job.parts(0).host() != 0)
     row.set_host(leader.host_name({job.parts(0).host()}));
   row.set_state(job.state() == jobs::WAITING     ? JobState::waiting
@@ -60,11 +48,10 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_hint(job.hint());
   row.set_progress(current.progress());
   set_progress(row, current.done_bytes(), current.bytes());
-  row.set_added_bytes(to_number(job.backup().added_bytes()));
-  row.set_read_bytes(to_number(job.backup().read_bytes()));
   *row.mutable_warnings() = job.warnings();
   row.set_created_at(format_wall_time(job.created_at()));
   row.set_user(job.user());
+  leader.jobs().kind_of(job).describe(job, row);
   return row;
 }
 

@@ -8,6 +8,8 @@
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/local_time.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
 #include "agent/runtime/clock.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
 #include "resources/backup/policy.hpp"
@@ -44,14 +46,15 @@ bool is_in_progress(const jobs::Job& job) {
 
 // "backup 3fa9c1d2 of shop", "verification of backup 3fa9c1d2 of shop"
 std::string describe_job(const jobs::Job& job) {
-  const std::string which = job.backup().id().empty() ? "" : "backup " + job.backup().id() + " of ";
+  const std::string& id = job.backup().id();
+  const std::string which = id.empty() ? "" : "backup " + id + " of ";
   switch (job.kind()) {
     case jobs::BACKUP:
       return which + subject_of(job);
     case jobs::VERIFY:
       return "verification of " + which + subject_of(job);
     case jobs::RESTORE:
-      return "restore of " + subject_of(job) + " from backup " + job.backup().id();
+      return "restore of " + subject_of(job) + " from backup " + id;
     case jobs::EXTRACT:
       return "extraction from " + which + job.resource();
     default:
@@ -163,27 +166,39 @@ void note_clock_jump(std::int64_t seconds, backup::History& history) {
   history.set_clock_epoch(history.clock_epoch() + 1);
 }
 
+bool has_open_job(const JobRound& round, const std::string& resource, jobs::Kind kind) {
+  return std::ranges::any_of(round.jobs, [&](const auto& entry) {
+    const jobs::Job& job = entry.second;
+    return !has_ended(job.state()) && job.resource() == resource && job.kind() == kind;
+  });
+}
+
 }  // namespace
 
-// The round of all jobs, with what the backups add to it.
-struct BackupCoordinator::Round {
-  JobRound& all;
-  BackupRecords records;      // With this round's changes.
-  bool has_revision = false;  // revise() can run only once on the committed catalog.
+void BackupCoordinator::announce_end(const jobs::Job& job) const {
+  // A mistyped path of an extraction is no reason for an alarm.
+  if (job.kind() == jobs::EXTRACT) return deps_.events.add("job", job.resource(), job.message());
+  const bool failed = job.state() == jobs::FAILED;
+  deps_.events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
+  for (const std::string& warning : job.warnings())
+    deps_.events.add("backup", job.resource(), warning);
+  if (failed) deps_.observer.backup_failed(job.resource(), job.message());
+}
 
-  const ClusterState& cluster() { return all.cluster(); }
-  void put(const jobs::Job& job) { all.put(job); }
-  void put(const std::string& resource, const backup::History& history) {
-    all.changes[backup_history_key(resource)] = history.SerializeAsString();
-    records.histories[resource] = history;
+void BackupCoordinator::describe(const jobs::Job& job, api::JobRow& row) const {
+  row.set_repository(job.backup().repository());
+  row.set_backup(job.backup().id());
+  row.set_added_bytes(api::to_number(job.backup().added_bytes()));
+  row.set_read_bytes(api::to_number(job.backup().read_bytes()));
+}
+
+void BackupCoordinator::observe(ClusterState& cluster) const {
+  cluster.backing_up.clear();
+  for (const auto& [id, job] : jobs_.records()) {
+    if (job.kind() == jobs::BACKUP && job.state() == jobs::RUNNING)
+      cluster.backing_up.insert({job.resource()});
   }
-  [[nodiscard]] bool has_open_job(const std::string& resource, jobs::Kind kind) const {
-    return std::ranges::any_of(all.jobs, [&](const auto& entry) {
-      const jobs::Job& job = entry.second;
-      return !has_ended(job.state()) && job.resource() == resource && job.kind() == kind;
-    });
-  }
-};
+}
 
 void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
   records_ = read_backup_records(catalog);
@@ -191,9 +206,6 @@ void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
     return entry.second.kind() == jobs::RESTORE && !has_ended(entry.second.state());
   });
   catalog_ = restores ? catalog : election::Catalog{};
-  has_policies_ = std::ranges::any_of(deps_.desired.resources(), [](const auto& entry) {
-    return entry.second.resource->backup.has_value();
-  });
   for (const auto& [instance, record] : deps_.desired.disk_records()) {
     if (record.abandoned && records_.histories.contains(record.resource.value))
       emptied_.insert(record.resource.value);
@@ -224,14 +236,14 @@ void BackupCoordinator::after_plan(const ClusterState& cluster, const Plan& plan
   }
 }
 
-jobs::Task BackupCoordinator::task_of(Round& round, const jobs::Job& job, int part) const {
+jobs::Task BackupCoordinator::task_of(JobRound& round, const jobs::Job& job, int part) const {
   jobs::Task task;
   task.set_id(task_id(job, part));
   task.set_kind(job.kind());
-  *task.mutable_repository() = round.records.repositories[job.backup().repository()];
+  *task.mutable_repository() = value_or(records_.repositories, job.backup().repository());
   task.set_cluster(deps_.cluster_id);
   task.set_resource(job.kind() == jobs::RESTORE ? job.backup().source() : job.resource());
-  set_former_names(task, round.records);
+  set_former_names(task, edited_);
   task.set_only_instance(job.only_instance());
   task.set_backup(job.backup().id());
   task.set_time(job.started_at());
@@ -264,51 +276,58 @@ jobs::Job BackupCoordinator::make_job(const std::string& id, jobs::Kind kind,
   return job;
 }
 
-void BackupCoordinator::advance(JobRound& all) {
-  if (!has_policies_ && jobs_.records().empty() && records_.histories.empty()) return;
-  Round round{all, records_};
+void BackupCoordinator::put_history(JobRound& round, const std::string& resource,
+                                    const backup::History& history) {
+  round.changes[backup_history_key(resource)] = history.SerializeAsString();
+  edited_.histories[resource] = history;
+}
+
+void BackupCoordinator::begin_round(JobRound& round) {
+  edited_ = records_;
   end_lineages(round);
   follow_clock(round);
-  for (const std::string& id : jobs_.ordered_ids()) {
-    const jobs::Job& job = jobs_.records().at(id);
-    if (!job.has_backup()) continue;
-    if (job.state() == jobs::WAITING) assign_hosts(round, job);
-    if (job.state() == jobs::RUNNING) follow_tasks(round, job);
-    if (job.state() == jobs::SWITCHING) await_switch(round, job);
-  }
+}
+
+void BackupCoordinator::advance(JobRound& round, jobs::Job job) {
+  if (job.state() == jobs::WAITING) return assign_hosts(round, std::move(job));
+  if (job.state() == jobs::RUNNING) return follow_tasks(round, std::move(job));
+  await_switch(round, std::move(job));
+}
+
+void BackupCoordinator::end_round(JobRound& round) {
   schedule(round);
   for (const auto& [name, history] : records_.histories) {
     if (!deps_.desired.resources().contains({name}) && !deps_.desired.unreadable().contains({name}))
-      all.changes[backup_history_key(name)] = std::nullopt;
+      round.changes[backup_history_key(name)] = std::nullopt;
   }
 }
 
 // The backups of empty disks must not displace the earlier ones.
-void BackupCoordinator::end_lineages(Round& round) {
+void BackupCoordinator::end_lineages(JobRound& round) {
   for (const std::string& name : std::exchange(emptied_, {})) {
     const auto found = records_.histories.find(name);
     if (found == records_.histories.end() || found->second.lineage().empty()) continue;
     backup::History history = found->second;
     history.clear_lineage();
-    round.put(name, history);
+    put_history(round, name, history);
     emptied_.insert(name);  // Until the write is committed.
   }
 }
 
 // A jump of the clock must neither start a backup, which would displace an older one, nor delay
 // one.
-void BackupCoordinator::follow_clock(Round& round) {
+void BackupCoordinator::follow_clock(JobRound& round) {
   const std::int64_t offset = deps_.wall_seconds() - deps_.executor.now() / std::chrono::seconds(1);
   const std::int64_t jump = offset - std::exchange(clock_offset_, offset).value_or(offset);
   if (std::abs(jump) <= clock_tolerance) return;
   for (const auto& entry : records_.histories) {
-    backup::History history = round.records.histories[entry.first];
+    backup::History history = edited_.histories[entry.first];
     note_clock_jump(jump, history);
-    round.put(entry.first, history);
+    put_history(round, entry.first, history);
   }
 }
 
-bool BackupCoordinator::is_backup_due(Round& round, const DesiredResource& desired,
+bool BackupCoordinator::is_backup_due(JobRound& round, const DesiredResource& desired,
                                       const backup::History& history, std::int64_t now) const {
   const BackupPolicy& policy = *desired.resource->backup;
   const ScheduleState state{history.backup_scheduled_at(), history.backup_failed_at(),
@@ -322,32 +341,32 @@ bool BackupCoordinator::is_backup_due(Round& round, const DesiredResource& desir
                               state, now);
   }
   return is_due && desired.resource->ensure == Ensure::running &&
-         !round.has_open_job(desired.resource->name.value, jobs::BACKUP) &&
+         !has_open_job(round, desired.resource->name.value, jobs::BACKUP) &&
          (state.scheduled_at != 0 || is_provisioned(round.cluster(), desired));
 }
 
 // A job and the time of its run are stored in one write, so that no leader skips or repeats it.
-void BackupCoordinator::schedule(Round& round) {
+void BackupCoordinator::schedule(JobRound& round) {
   const std::int64_t now = deps_.wall_seconds();
   for (const auto& entry : deps_.desired.resources()) {
     const std::string& name = entry.first.value;
     const DesiredResource& desired = entry.second;
     const auto& policy = desired.resource->backup;
     if (!policy || desired.resource->ensure == Ensure::absent) continue;
-    backup::History history = round.records.histories[name];
+    backup::History history = edited_.histories[name];
     const auto add = [&](jobs::Kind kind) {
       round.put(make_job(deps_.random_id(), kind, name, policy->repository));
-      round.put(name, history);
+      put_history(round, name, history);
     };
-    const auto has = [&](jobs::Kind kind) { return round.has_open_job(name, kind); };
+    const auto has = [&](jobs::Kind kind) { return has_open_job(round, name, kind); };
     // A time in the future was written by a leader with a wrong clock.
     if (const std::string times = print_backup_times(*policy);
         times != history.times() || history.times_since() > now + clock_tolerance) {
       history.set_times(times);
       history.set_times_since(now);
-      round.put(name, history);
+      put_history(round, name, history);
     }
-    if (has(jobs::RESTORE) || !round.records.repositories.contains(policy->repository)) continue;
+    if (has(jobs::RESTORE) || !edited_.repositories.contains(policy->repository)) continue;
     const ScheduleState verifications{history.verify_scheduled_at(), history.verify_failed_at(),
                                       history.verify_failures()};
     if (history.prune_due() && !has(jobs::PRUNE)) {
@@ -369,14 +388,14 @@ void BackupCoordinator::schedule(Round& round) {
   }
 }
 
-void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
+void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   JobCoordinator::Live& live = jobs_.live(job);
   if (const std::string reason = jobs_.cancel_reason(job); !reason.empty())
     return finish(round, job, reason);
-  if (!round.records.repositories.contains(job.backup().repository()))
+  if (!edited_.repositories.contains(job.backup().repository()))
     return finish(round, job, "repository " + job.backup().repository() + " was removed");
   std::ptrdiff_t backups = 0;
-  for (const auto& [id, other] : round.all.jobs) {
+  for (const auto& [id, other] : round.jobs) {
     if (excludes_each_other(job, other) && is_in_progress(other)) {
       live = {"waiting for job " + id};
       return;
@@ -401,9 +420,9 @@ void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
   live = {};
   job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
   job.mutable_warnings()->Assign(assignment.warnings.begin(), assignment.warnings.end());
-  backup::History history = round.records.histories[job.resource()];
+  backup::History history = edited_.histories[job.resource()];
   if (job.kind() == jobs::BACKUP && renew_lineage(round.cluster(), job, history)) {
-    round.put(job.resource(), history);
+    put_history(round, job.resource(), history);
     emptied_.erase(job.resource());
   }
   if (job.kind() == jobs::BACKUP && history.distrusted() && job.backup().full_reason().empty())
@@ -415,7 +434,8 @@ void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
   round.put(job);
 }
 
-void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
+void BackupCoordinator::follow_tasks(JobRound& round, jobs::Job job) {
+  jobs::BackupJob& details = *job.mutable_backup();
   std::string error = jobs_.cancel_reason(job);
   bool all_done = true;
   jobs::Status result;
@@ -430,10 +450,10 @@ void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
     result = jobs_.track(task_id(job, i), host, make_task,
                          job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
     if (may_start && !has_ended(result.state())) running_seats.insert(seat);
-    job.mutable_backup()->set_unfrozen(job.backup().unfrozen() || result.unfrozen());
+    details.set_unfrozen(details.unfrozen() || result.unfrozen());
     all_done = all_done && result.state() == jobs::SUCCEEDED;
-    job.mutable_backup()->set_added_bytes(job.backup().added_bytes() + result.added_bytes());
-    job.mutable_backup()->set_read_bytes(job.backup().read_bytes() + result.read_bytes());
+    details.set_added_bytes(details.added_bytes() + result.added_bytes());
+    details.set_read_bytes(details.read_bytes() + result.read_bytes());
     job.mutable_warnings()->MergeFrom(result.warnings());
     for (const std::string& note : result.notes()) {
       if (job.output().end() < job_notes_max) append_line(*job.mutable_output(), note);
@@ -443,7 +463,7 @@ void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
   }
   if (error.empty() && !all_done) return;
   if ((job.kind() == jobs::VERIFY || job.kind() == jobs::EXTRACT) && !result.backups().empty())
-    job.mutable_backup()->set_id(result.backups(0).id());
+    details.set_id(result.backups(0).id());
   if (error.empty() && job.kind() == jobs::RESTORE) return switch_disks(round, std::move(job));
   if (!error.empty()) jobs_.cancel_tasks(job);
   if (!error.empty() && job.kind() == jobs::RESTORE) error += ". No disk was replaced";
@@ -451,17 +471,17 @@ void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
 }
 
 // Several instances are switched while all are stopped, so that none sees another's newer data.
-void BackupCoordinator::switch_disks(Round& round, jobs::Job job) {
+void BackupCoordinator::switch_disks(JobRound& round, jobs::Job job) {
   const Switchover switchover = plan_switchover(round.cluster(), job);
   if (!switchover.wait_reason.empty()) {
     if (jobs_.record_wait(job, switchover.wait_reason, switchover_begin_limit))
       finish(round, job, switchover.wait_reason + ". No disk was replaced");
     return;
   }
-  if (round.has_revision) return;
+  if (round.has_revision()) return;
   for (const DiskRecord& record : switchover.records) {
     const election::CatalogChange change = store_disk_record(record);
-    round.all.changes[change.key] = change.value;
+    round.changes[change.key] = change.value;
   }
   const Ensure ensure = find_declared(round.cluster(), job.resource())->resource->ensure;
   if (job.parts_size() > 1 && ensure == Ensure::running) {
@@ -473,14 +493,14 @@ void BackupCoordinator::switch_disks(Round& round, jobs::Job job) {
   round.put(job);
 }
 
-void BackupCoordinator::await_switch(Round& round, jobs::Job job) {
+void BackupCoordinator::await_switch(JobRound& round, jobs::Job job) {
   const Assignment open = check_switchover(round.cluster(), job);
   jobs_.live(job).note = open.wait_reason;
   if (open.permanent && !job.backup().was_running()) {
     return finish(round, job,
                   open.wait_reason + (job.backup().start() ? ". The resource stays stopped" : ""));
   }
-  if (round.has_revision) return;
+  if (round.has_revision()) return;
   if (open.permanent) {  // A failed restore must not leave a service down that it found running.
     const DesiredResource* desired = find_declared(round.cluster(), job.resource());
     if (desired == nullptr) return finish(round, job, open.wait_reason);
@@ -495,7 +515,7 @@ void BackupCoordinator::await_switch(Round& round, jobs::Job job) {
   finish(round, std::move(job), "");
 }
 
-void BackupCoordinator::set_ensure(Round& round, const jobs::Job& job, Ensure ensure) const {
+void BackupCoordinator::set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const {
   Resource resource = *find_declared(round.cluster(), job.resource())->resource;
   if (std::exchange(resource.ensure, ensure) == ensure) return;
   const bool starts = ensure == Ensure::running;
@@ -505,12 +525,10 @@ void BackupCoordinator::set_ensure(Round& round, const jobs::Job& job, Ensure en
                           starts ? "started" : "stopped",
                           {"for the restore from backup " + job.backup().id()},
                           std::move(resource)};
-  for (const auto& change : revise(catalog_, {revision}))
-    round.all.changes[change.key] = change.value;
-  round.has_revision = true;
+  for (const auto& change : revise(catalog_, {revision})) round.changes[change.key] = change.value;
 }
 
-void BackupCoordinator::finish(Round& round, jobs::Job job, const std::string& error,
+void BackupCoordinator::finish(JobRound& round, jobs::Job job, const std::string& error,
                                const jobs::Status& result) {
   job.set_state(error.empty() ? jobs::SUCCEEDED : jobs::FAILED);
   job.set_message(error.empty() ? describe_success(job, result)
@@ -529,15 +547,15 @@ void BackupCoordinator::finish(Round& round, jobs::Job job, const std::string& e
   }
   job.clear_parts();
   if (desired != nullptr && uses_policy_repository(*desired, job)) {
-    backup::History history = round.records.histories[job.resource()];
+    backup::History history = edited_.histories[job.resource()];
     note_result(job, result, deps_.wall_seconds(), deps_.cluster_id, history);
-    round.put(job.resource(), history);
+    put_history(round, job.resource(), history);
   }
   // Routine pruning would push the other jobs out of the list.
   const bool is_routine = job.kind() == jobs::PRUNE && job.user().empty() && error.empty();
-  if (!is_routine || !result.backups().empty()) round.all.ended.push_back(job);
+  if (!is_routine || !result.backups().empty()) round.ended.push_back(job);
   round.put(job);
-  if (is_routine) round.all.changes[job_key(job.id())] = std::nullopt;
+  if (is_routine) round.changes[job_key(job.id())] = std::nullopt;
 }
 
 }  // namespace cierzo

@@ -11,16 +11,18 @@
 
 namespace cierzo {
 
-class BackupCoordinator {
+class BackupCoordinator final : public JobKind {
  public:
-  BackupCoordinator(JobCoordinator& coordinator, const JobDependencies& dependencies)
-      : jobs_(coordinator), deps_(dependencies) {}
+  using JobKind::JobKind;
 
-  // These two are as in Controller.
-  void catalog_changed(const election::Catalog& catalog);
-  void after_plan(const ClusterState& cluster, const Plan& plan);
-  // Takes the next step of each job that uses a repository, and creates the jobs that are due.
-  void advance(JobRound& all);
+  void catalog_changed(const election::Catalog& catalog) override;
+  void observe(ClusterState& cluster) const override;
+  void after_plan(const ClusterState& cluster, const Plan& plan) override;
+  void begin_round(JobRound& round) override;
+  void advance(JobRound& round, jobs::Job job) override;
+  void end_round(JobRound& round) override;
+  void announce_end(const jobs::Job& job) const override;
+  void describe(const jobs::Job& job, api::JobRow& row) const override;
 
   [[nodiscard]] const BackupRecords& records() const { return records_; }
   [[nodiscard]] const std::string& cluster_id() const { return deps_.cluster_id; }
@@ -30,30 +32,27 @@ class BackupCoordinator {
                                    const std::string& repository) const;
 
  private:
-  struct Round;
-
-  void end_lineages(Round& round);
-  void follow_clock(Round& round);
-  void schedule(Round& round);
-  [[nodiscard]] bool is_backup_due(Round& round, const DesiredResource& desired,
+  void put_history(JobRound& round, const std::string& resource, const backup::History& history);
+  void end_lineages(JobRound& round);
+  void follow_clock(JobRound& round);
+  void schedule(JobRound& round);
+  [[nodiscard]] bool is_backup_due(JobRound& round, const DesiredResource& desired,
                                    const backup::History& history, std::int64_t now) const;
-  void assign_hosts(Round& round, jobs::Job job);
-  void follow_tasks(Round& round, jobs::Job job);
-  void switch_disks(Round& round, jobs::Job job);
-  void await_switch(Round& round, jobs::Job job);
-  void finish(Round& round, jobs::Job job, const std::string& error,
+  void assign_hosts(JobRound& round, jobs::Job job);
+  void follow_tasks(JobRound& round, jobs::Job job);
+  void switch_disks(JobRound& round, jobs::Job job);
+  void await_switch(JobRound& round, jobs::Job job);
+  void finish(JobRound& round, jobs::Job job, const std::string& error,
               const jobs::Status& result = {});
-  void set_ensure(Round& round, const jobs::Job& job, Ensure ensure) const;
-  [[nodiscard]] jobs::Task task_of(Round& round, const jobs::Job& job, int part) const;
+  void set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const;
+  [[nodiscard]] jobs::Task task_of(JobRound& round, const jobs::Job& job, int part) const;
 
-  JobCoordinator& jobs_;
-  const JobDependencies& deps_;
   BackupRecords records_;
+  BackupRecords edited_;       // The same, with the changes of the current round.
   election::Catalog catalog_;  // For the revisions of a restore. It is empty without one.
   std::set<InstanceName> without_capacity_;  // The instances that lacked capacity in the last plan.
   std::set<std::string> emptied_;  // The resources whose next backup begins a new lineage.
   std::optional<std::int64_t> clock_offset_;  // The wall clock minus the monotonic one, in seconds.
-  bool has_policies_ = false;
 };
 
 }  // namespace cierzo

@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/coordinator.hpp"
-#include "agent/leader/jobs/instance.hpp"
-#include "agent/leader/jobs/kinds.hpp"
 #include "agent/leader/jobs/scrubs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/leader/upgrade/upgrades.hpp"
@@ -24,27 +23,6 @@ constexpr std::size_t just_ended_jobs_max = 256;
 constexpr std::int64_t just_ended_seconds = 60;
 constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
 
-void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& observer) {
-  const bool failed = job.state() == jobs::FAILED;
-  // A mistyped path of an extraction is no reason for an alarm.
-  if (job.kind() == jobs::EXTRACT || job.has_snapshot())
-    return events.add("job", job.resource(), job.message());
-  if (job.has_request()) return events.add("job", job.request().instance(), job.message());
-  if (job.kind() == jobs::SCRUB) {
-    const std::string& name = job.scrub().instance();
-    const char* outcome = job.scrub().has_result() ? ": scrub: " : ": scrub did not finish: ";
-    return events.add("disk", name, name + outcome + job.message());
-  }
-  if (!job.has_backup()) {
-    const std::string kind = kind_name(job.kind());
-    const std::string what = job.image().name().empty() ? kind : kind + " of " + job.image().name();
-    return events.add("job", kind, what + (failed ? " failed: " : ": ") + job.message());
-  }
-  events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
-  for (const std::string& warning : job.warnings()) events.add("backup", job.resource(), warning);
-  if (failed) observer.backup_failed(job.resource(), job.message());
-}
-
 }  // namespace
 
 const InstanceStatus* JobRound::status_of(const InstanceName& name) {
@@ -53,6 +31,11 @@ const InstanceStatus* JobRound::status_of(const InstanceName& name) {
     if (const auto* found = find_by(resource.instances, &InstanceStatus::name, name)) return found;
   }
   return nullptr;
+}
+
+bool JobRound::has_revision() const {
+  return std::ranges::any_of(
+      changes, [](const auto& change) { return change.first.starts_with(history_prefix); });
 }
 
 void JobRound::put(jobs::Job job) {
@@ -79,43 +62,29 @@ void JobRound::finish(jobs::Job job, jobs::State end, const std::string& message
 }
 
 JobCoordinator::JobCoordinator(JobDependencies dependencies)
-    : deps_(std::move(dependencies)),
-      backups_(std::make_unique<BackupCoordinator>(*this, deps_)),
-      scrubs_(std::make_unique<Scrubs>()),
-      snapshots_(std::make_unique<SnapshotCoordinator>(*this, deps_)),
-      upgrades_(std::make_unique<Upgrades>(deps_)) {}
+    : deps_(std::move(dependencies)), kinds_(make_job_kinds(*this, deps_)) {}
 
 JobCoordinator::~JobCoordinator() = default;
 
 void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
   records_ = records_under<jobs::Job>(catalog, job_key(""));
+  std::erase_if(records_,
+                [&](const auto& job) { return !kinds_.contains(job.second.details_case()); });
   std::erase_if(live_, [&](const auto& entry) {
     const auto job = records_.find(entry.first);
     return job == records_.end() || has_ended(job->second.state());
   });
-  backups_->catalog_changed(catalog);
-  scrubs_->catalog_changed(catalog);
-  snapshots_->catalog_changed(catalog);
-  upgrades_->catalog_changed(catalog);
+  for (const auto& [details, kind] : kinds_) kind->catalog_changed(catalog);
   if (!records_.empty()) advance_soon();
 }
 
 void JobCoordinator::observe(ClusterState& cluster) const {
-  cluster.snapshots = snapshots_->for_planner();
-  cluster.scrubs = scrubs_->records();
-  cluster.requests = open_requests(records_);
-  cluster.backing_up.clear();
-  for (const auto& [id, job] : records_) {
-    if (job.kind() == jobs::BACKUP && job.state() == jobs::RUNNING)
-      cluster.backing_up.insert({job.resource()});
-  }
+  for (const auto& [details, kind] : kinds_) kind->observe(cluster);
 }
 
 void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   operations_ = find_operations(cluster, plan);
-  backups_->after_plan(cluster, plan);
-  scrubs_->after_plan(cluster, plan);
-  if (!plan.requests.empty()) advance_soon();  // A VM may be down until its job has gone on.
+  for (const auto& [details, kind] : kinds_) kind->after_plan(cluster, plan);
   for (const auto& [id, job] : records_) {
     for (int i = 0; job.state() == jobs::RUNNING && i < job.parts_size(); ++i) {
       const HostView* host = find_by(cluster.hosts, &HostView::id, HostId{job.parts(i).host()});
@@ -145,8 +114,10 @@ void JobCoordinator::advance_soon() {
 void JobCoordinator::received(HostId from, const JobMessage& bytes) {
   jobs::Message message;
   if (!message.ParseFromString(bytes.bytes)) return;
-  if (message.has_upgrade_report()) upgrades_->received(from, message.upgrade_report());
-  if (!message.has_status()) return;
+  if (!message.has_status()) {
+    for (const auto& [details, kind] : kinds_) kind->received(from, message);
+    return;
+  }
   const jobs::Status& status = message.status();
   const auto found = tasks_.find(status.id());
   if (found == tasks_.end() || found->second.host != from) return;
@@ -290,25 +261,22 @@ void JobCoordinator::advance() {
   // Each decision rests on the committed catalog. A commit calls this function again.
   if (!deps_.may_act() || deps_.catalog.is_writing()) return;
   JobRound round{*this, deps_, records_};
-  backups_->advance(round);
-  snapshots_->advance(round);
+  for (const auto& [details, kind] : kinds_) kind->begin_round(round);
   for (const std::string& id : ordered_ids()) {
     const jobs::Job& job = records_.at(id);
-    const auto* row = std::ranges::find(job_kinds, job.kind(), &JobKind::kind);
-    if (row != std::end(job_kinds) && !has_ended(job.state())) row->advance(round, job);
+    if (!has_ended(job.state())) kind_of(job).advance(round, job);
   }
-  scrubs_->advance(round);
-  upgrades_->advance(round);
-  delete_unused_build_vms(round);
+  for (const auto& [details, kind] : kinds_) kind->end_round(round);
   expire_jobs(round);
   if (round.changes.empty()) return;
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : round.changes) changes.push_back({key, std::move(value)});
-  deps_.catalog.write(std::move(changes), [&events = deps_.events, &observer = deps_.observer,
-                                           ended = round.ended](WriteOutcome outcome, auto&) {
-    if (outcome != WriteOutcome::committed) return;
-    for (const jobs::Job& job : ended) announce_end(job, events, observer);
-  });
+  deps_.catalog.write(
+      std::move(changes),
+      lifetime_.bind([this, ended = round.ended](WriteOutcome outcome, const std::string&) {
+        if (outcome != WriteOutcome::committed) return;
+        for (const jobs::Job& job : ended) kind_of(job).announce_end(job);
+      }));
 }
 
 // Scheduled jobs do not push out the others, whose clients may not have seen the result yet.
@@ -330,6 +298,22 @@ void JobCoordinator::expire_jobs(JobRound& round) const {
         round.changes[job_key(job.id())] = std::nullopt;
     }
   }
+}
+
+BackupCoordinator& JobCoordinator::backups() const {
+  return static_cast<BackupCoordinator&>(*kinds_.at(jobs::Job::kBackup));
+}
+
+const SnapshotCoordinator& JobCoordinator::snapshots() const {
+  return static_cast<SnapshotCoordinator&>(*kinds_.at(jobs::Job::kSnapshot));
+}
+
+const Scrubs& JobCoordinator::scrubs() const {
+  return static_cast<Scrubs&>(*kinds_.at(jobs::Job::kScrub));
+}
+
+Upgrades& JobCoordinator::upgrades() const {
+  return static_cast<Upgrades&>(*kinds_.at(jobs::Job::kUpgrade));
 }
 
 }  // namespace cierzo

@@ -15,6 +15,7 @@
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/leader/controller.hpp"
 #include "agent/leader/dependencies.hpp"
+#include "agent/leader/jobs/kinds.hpp"
 #include "agent/leader/jobs/operations.hpp"
 #include "agent/proto/jobs/records.hpp"
 #include "agent/runtime/lifetime.hpp"
@@ -23,7 +24,6 @@
 namespace cierzo {
 
 class BackupCoordinator;
-class JobCoordinator;
 class Scrubs;
 class SnapshotCoordinator;
 class Upgrades;
@@ -60,6 +60,8 @@ struct JobRound {
   const Plan& plan() { return planned ? *planned : planned.emplace(cierzo::plan(cluster())); }
   // Returns null unless the instance is declared.
   const InstanceStatus* status_of(const InstanceName& name);
+  // True if `changes` revise a resource. revise() can run only once on the committed catalog.
+  [[nodiscard]] bool has_revision() const;
   void put(jobs::Job job);
   // Copies the last lines of the task's output to the record, which outlasts the task.
   void keep_output(jobs::Job& job) const;
@@ -94,11 +96,15 @@ class JobCoordinator final : public Controller {
   [[nodiscard]] std::vector<std::string> ordered_ids() const;
   // Returns the long operations of the reconciler, as of the last plan.
   [[nodiscard]] const std::vector<Operation>& operations() const { return operations_; }
-  [[nodiscard]] BackupCoordinator& backups() const { return *backups_; }
-  [[nodiscard]] const SnapshotCoordinator& snapshots() const { return *snapshots_; }
-  [[nodiscard]] const Scrubs& scrubs() const { return *scrubs_; }
-  [[nodiscard]] Upgrades& upgrades() const { return *upgrades_; }
-  // Returns a job that waits to begin. The caller stores it under job_key().
+  // Returns the code that runs the job, which must have its `details`.
+  [[nodiscard]] JobKind& kind_of(const jobs::Job& job) const {
+    return *kinds_.at(job.details_case());
+  }
+  [[nodiscard]] BackupCoordinator& backups() const;
+  [[nodiscard]] const SnapshotCoordinator& snapshots() const;
+  [[nodiscard]] const Scrubs& scrubs() const;
+  [[nodiscard]] Upgrades& upgrades() const;
+  // Returns a job that waits to begin. The caller sets its details, and stores it under job_key().
   [[nodiscard]] jobs::Job make_job(const std::string& id, jobs::Kind kind) const;
   // Returns the current step and the progress of a job that has not ended.
   [[nodiscard]] jobs::Status progress(const jobs::Job& job) const;
@@ -110,6 +116,8 @@ class JobCoordinator final : public Controller {
 
   // ---- For the kinds of jobs
 
+  // Begins a round without waiting for the next tick.
+  void advance_soon();
   [[nodiscard]] Live& live(const jobs::Job& job) { return live_[job.id()]; }
   // Makes cancel_reason() return the reason, unless it has one.
   void cancel(const jobs::Job& job, const std::string& reason);
@@ -136,15 +144,11 @@ class JobCoordinator final : public Controller {
     bool has_answered = false;  // It is not started before its host has said that it lacks it.
   };
 
-  void advance_soon();
   void advance();
   void expire_jobs(JobRound& round) const;
 
   const JobDependencies deps_;
-  const std::unique_ptr<BackupCoordinator> backups_;
-  const std::unique_ptr<Scrubs> scrubs_;
-  const std::unique_ptr<SnapshotCoordinator> snapshots_;
-  const std::unique_ptr<Upgrades> upgrades_;
+  const JobKinds kinds_;
   JobRecords records_;
   std::map<std::string, Tracked> tasks_;
   std::map<std::string, Live> live_;

@@ -2,7 +2,8 @@
 // leader follows it, and deletes the VM of a build however the task ends.
 #include <algorithm>
 
-#include "agent/leader/jobs/kinds.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/codec.hpp"
 
 namespace cierzo {
@@ -32,24 +33,31 @@ void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
   round.finish(job, job.image().task_failed() ? jobs::FAILED : jobs::SUCCEEDED, job.message());
 }
 
-}  // namespace
+class ImageJobs final : public JobKind {
+ public:
+  using JobKind::JobKind;
 
-void advance_image_job(JobRound& round, jobs::Job job) {
+  void advance(JobRound& round, jobs::Job job) override;
+  void end_round(JobRound& round) override;
+  void announce_end(const jobs::Job& job) const override;
+  void describe(const jobs::Job& job, api::JobRow& row) const override;
+};
+
+void ImageJobs::advance(JobRound& round, jobs::Job job) {
   if (job.state() == jobs::DELETING) return finish_once_vm_is_deleted(round, std::move(job));
-  JobCoordinator& coordinator = round.coordinator;
-  const std::string canceled = coordinator.cancel_reason(job), id = task_id(job, 0);
+  const std::string canceled = jobs_.cancel_reason(job), id = task_id(job, 0);
   // The task has the job's only input, so it is never started again once it was seen to run.
   const bool may_start = job.state() == jobs::WAITING && canceled.empty();
   for (const auto& [other_id, other] : round.jobs) {
     if (may_start && other.image().name() == job.image().name() && other.number() < job.number() &&
         !has_ended(other.state())) {
-      coordinator.live(job).note = "waiting for the earlier job " + other_id + " to end";
+      jobs_.live(job).note = "waiting for the earlier job " + other_id + " to end";
       return;
     }
   }
-  coordinator.live(job).note.clear();
+  jobs_.live(job).note.clear();
   // A canceled task is followed to its end, because it may have installed the image.
-  if (!canceled.empty()) coordinator.cancel_tasks(job);
+  if (!canceled.empty()) jobs_.cancel_tasks(job);
   const std::function<jobs::Task()> make_task = [&] {
     jobs::Task task;
     task.set_id(id);
@@ -58,9 +66,8 @@ void advance_image_job(JobRound& round, jobs::Job job) {
     task.set_resource(job.resource());
     return task;
   };
-  jobs::Status status =
-      coordinator.track(id, {job.parts(0).host()}, may_start ? make_task : nullptr);
-  if (!may_start && coordinator.is_unknown_to_host(id)) {
+  jobs::Status status = jobs_.track(id, {job.parts(0).host()}, may_start ? make_task : nullptr);
+  if (!may_start && jobs_.is_unknown_to_host(id)) {
     status.set_state(jobs::FAILED);
     status.set_message("the agent was restarted");
   }
@@ -71,8 +78,7 @@ void advance_image_job(JobRound& round, jobs::Job job) {
   }
   if (!has_ended(status.state())) return;
   job.mutable_image()->set_task_failed(status.state() == jobs::FAILED);
-  if (job.image().task_failed())
-    coordinator.cancel_tasks(job);  // Its host may only have been silent.
+  if (job.image().task_failed()) jobs_.cancel_tasks(job);  // Its host may only have been silent.
   job.set_message(job.image().task_failed() && !canceled.empty() ? canceled : status.message());
   job.set_hint(status.hint());
   *job.mutable_errors() = status.errors();
@@ -80,7 +86,8 @@ void advance_image_job(JobRound& round, jobs::Job job) {
   finish_once_vm_is_deleted(round, std::move(job));
 }
 
-void delete_unused_build_vms(JobRound& round) {
+// Deletes each temporary resource that no running build uses.
+void ImageJobs::end_round(JobRound& round) {
   for (const auto& [name, desired] : round.deps.desired.resources()) {
     const Resource& resource = *desired.resource;
     const auto uses_it = [&resource](const auto& entry) {
@@ -95,6 +102,22 @@ void delete_unused_build_vms(JobRound& round) {
     deleted.ensure = Ensure::absent;
     round.changes[resource_key(name)] = encode_record(deleted);
   }
+}
+
+void ImageJobs::announce_end(const jobs::Job& job) const {
+  const std::string kind = kind_name(job.kind());
+  const char* outcome = job.state() == jobs::FAILED ? " failed: " : ": ";
+  deps_.events.add("job", kind, kind + " of " + job.image().name() + outcome + job.message());
+}
+
+void ImageJobs::describe(const jobs::Job& job, api::JobRow& row) const {
+  row.set_subject(job.image().name());
+}
+
+}  // namespace
+
+std::unique_ptr<JobKind> make_image_jobs(JobCoordinator& coordinator, const JobDependencies& deps) {
+  return std::make_unique<ImageJobs>(coordinator, deps);
 }
 
 }  // namespace cierzo

@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/leader/jobs/kinds.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
+#include "agent/proto/api.pb.h"
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/state_index.hpp"
@@ -180,6 +181,32 @@ class RequestJob {
   const InstanceName name_;
 };
 
+class InstanceJobs final : public JobKind {
+ public:
+  using JobKind::JobKind;
+
+  void observe(ClusterState& cluster) const override {
+    cluster.requests = open_requests(jobs_.records());
+  }
+
+  void after_plan(const ClusterState& /*cluster*/, const Plan& plan) override {
+    if (!plan.requests.empty())
+      jobs_.advance_soon();  // A VM may be down until its job has gone on.
+  }
+
+  void advance(JobRound& round, jobs::Job job) override {
+    RequestJob(round, std::move(job)).advance();
+  }
+
+  void announce_end(const jobs::Job& job) const override {
+    deps_.events.add("job", job.request().instance(), job.message());
+  }
+
+  void describe(const jobs::Job& job, api::JobRow& row) const override {
+    row.set_subject(job.request().instance());
+  }
+};
+
 }  // namespace
 
 const jobs::Job* find_open_request(const JobRecords& records, const std::string& instance) {
@@ -215,8 +242,9 @@ std::map<InstanceName, InstanceRequest> open_requests(const JobRecords& records)
   return requests;
 }
 
-void advance_request(JobRound& round, jobs::Job job) {
-  RequestJob(round, std::move(job)).advance();
+std::unique_ptr<JobKind> make_instance_jobs(JobCoordinator& coordinator,
+                                            const JobDependencies& deps) {
+  return std::make_unique<InstanceJobs>(coordinator, deps);
 }
 
 }  // namespace cierzo

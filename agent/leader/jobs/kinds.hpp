@@ -1,28 +1,53 @@
-// The kinds of jobs that have no coordinator of their own. To add one, add its name to job.proto,
-// write its step in a file of this directory, and declare the step and add its row here.
+// The kinds of jobs. Each member of the oneof Job.details has one class with all its behavior and
+// its texts, and one row in kinds.cpp. Main loop only. (docs/design/JOBS.md)
 #pragma once
-#include "agent/leader/jobs/coordinator.hpp"
+#include <map>
+#include <memory>
+#include <string>
+
+#include "agent/leader/controller.hpp"
+#include "agent/proto/jobs/records.hpp"
 
 namespace cierzo {
 
-void advance_rebalance(JobRound& round, jobs::Job job);  // rebalance.cpp
-void advance_image_job(JobRound& round, jobs::Job job);  // image.cpp
-void advance_request(JobRound& round, jobs::Job job);    // instance.cpp
-// Deletes each temporary resource that no running build uses.
-void delete_unused_build_vms(JobRound& round);
+class JobCoordinator;
+struct JobDependencies;
+struct JobRound;
+namespace api {
+class JobRow;
+}
 
-struct JobKind {
-  jobs::Kind kind;
+// The coordinator passes on catalog_changed(), observe() and the calls that follow a plan.
+class JobKind : public Controller {
+ public:
+  JobKind(JobCoordinator& coordinator, const JobDependencies& dependencies)
+      : jobs_(coordinator), deps_(dependencies) {}
+
   // Takes the next step of an open job, twice a second and after each commit. It stores its changes
   // with JobRound::put(), and must finish() the job soon after it has a cancel_reason().
-  void (*advance)(JobRound& round, jobs::Job job);
+  virtual void advance(JobRound& round, jobs::Job job) = 0;
+  // These two are called before and after the steps of all jobs, for schedules and cleanup.
+  virtual void begin_round(JobRound& /*round*/) {}
+  virtual void end_round(JobRound& /*round*/) {}
+  // Takes a message that is not about a task.
+  virtual void received(HostId /*from*/, const jobs::Message& /*message*/) {}
+
+  // Emits the events for a job whose end is committed.
+  virtual void announce_end(const jobs::Job& job) const;
+  // Adds the job's details to a row that has the common fields.
+  virtual void describe(const jobs::Job& /*job*/, api::JobRow& /*row*/) const {}
+
+ protected:
+  JobCoordinator& jobs_;
+  const JobDependencies& deps_;
 };
 
-inline constexpr JobKind job_kinds[] = {
-    {jobs::REBALANCE, advance_rebalance}, {jobs::IMPORT, advance_image_job},
-    {jobs::BUILD, advance_image_job},     {jobs::START, advance_request},
-    {jobs::STOP, advance_request},        {jobs::RESTART, advance_request},
-    {jobs::RESET, advance_request},       {jobs::MIGRATE, advance_request},
-};
+using JobKinds = std::map<jobs::Job::DetailsCase, std::unique_ptr<JobKind>>;
+[[nodiscard]] JobKinds make_job_kinds(JobCoordinator& coordinator,
+                                      const JobDependencies& dependencies);
+
+// The factories of the kinds whose class needs no header.
+using JobKindFactory = std::unique_ptr<JobKind>(JobCoordinator&, const JobDependencies&);
+JobKindFactory make_image_jobs, make_instance_jobs, make_rebalance_jobs;
 
 }  // namespace cierzo

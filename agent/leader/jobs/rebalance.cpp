@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "agent/leader/jobs/kinds.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/codec.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/common/text.hpp"
@@ -77,9 +77,14 @@ void begin_move(JobRound& round, jobs::Job& job, const Move& move) {
   round.put(job);
 }
 
-}  // namespace
+class RebalanceJobs final : public JobKind {
+ public:
+  using JobKind::JobKind;
 
-void advance_rebalance(JobRound& round, jobs::Job job) {
+  void advance(JobRound& round, jobs::Job job) override;
+};
+
+void RebalanceJobs::advance(JobRound& round, jobs::Job job) {
   const jobs::Rebalance& state = *job.mutable_rebalance();
   if (const std::string reason = round.coordinator.cancel_reason(job); !reason.empty()) {
     // The planner then cancels the live migration. A move by a restart must be completed.
@@ -124,6 +129,13 @@ void advance_rebalance(JobRound& round, jobs::Job job) {
                           state.approved(0) + " was not moved, because the cluster has changed");
   }
   begin_move(round, job, better[0].move);
+}
+
+}  // namespace
+
+std::unique_ptr<JobKind> make_rebalance_jobs(JobCoordinator& coordinator,
+                                             const JobDependencies& deps) {
+  return std::make_unique<RebalanceJobs>(coordinator, deps);
 }
 
 }  // namespace cierzo

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/scrubber.hpp"
 
@@ -66,6 +68,8 @@ void Scrubs::catalog_changed(const election::Catalog& catalog) {
                         one.error()};
   }
 }
+
+void Scrubs::observe(ClusterState& cluster) const { cluster.scrubs = records_; }
 
 void Scrubs::after_plan(const ClusterState& cluster, const Plan& plan) {
   candidates_.clear();
@@ -133,21 +137,18 @@ bool Scrubs::is_busy(const jobs::Scrub& scrub) const {
   });
 }
 
-void Scrubs::advance(JobRound& round) {
-  bool has_waiting = false;
-  for (const std::string& id : round.coordinator.ordered_ids()) {
-    const jobs::Job& job = round.coordinator.records().at(id);
-    if (!is_open_scrub(job)) continue;
-    has_waiting = has_waiting || job.state() == jobs::WAITING;
-    if (const std::string why = round.coordinator.cancel_reason(job); !why.empty()) {
-      finish(round, job, why);
-    } else if (job.state() == jobs::WAITING) {
-      begin(round, job);
-    } else {
-      follow(round, job);
-    }
-  }
-  if (!has_waiting) schedule(round);
+void Scrubs::advance(JobRound& round, jobs::Job job) {
+  if (const std::string why = jobs_.cancel_reason(job); !why.empty())
+    return finish(round, job, why);
+  if (job.state() == jobs::WAITING) return begin(round, std::move(job));
+  follow(round, std::move(job));
+}
+
+void Scrubs::end_round(JobRound& round) {
+  const auto is_waiting = [](const auto& job) {
+    return job.second.has_scrub() && job.second.state() == jobs::WAITING;
+  };
+  if (std::ranges::none_of(round.jobs, is_waiting)) schedule(round);
   for (const auto& [name, last] : records_) {
     const DiskRecord* disk = find_value(round.deps.desired.disk_records(), name);
     if (!disk || disk->replication.state == ReplicationState::none)
@@ -176,7 +177,7 @@ void Scrubs::schedule(JobRound& round) const {
     oldest = last.attempted_at;
   }
   if (!next) return;
-  jobs::Job job = round.coordinator.make_job(round.deps.random_id(), jobs::SCRUB);
+  jobs::Job job = jobs_.make_job(round.deps.random_id(), jobs::SCRUB);
   job.mutable_scrub()->set_instance(next->scrub.instance());
   round.put(job);
 }
@@ -186,11 +187,11 @@ void Scrubs::begin(JobRound& round, jobs::Job job) const {
   const std::string why = obstacle(name, job.scrub().keep());
   if (!why.empty() || !candidates_.at(name).is_ready) {
     const std::string reason = why.empty() ? "its replica is not ready" : why;
-    if (round.coordinator.record_wait(job, reason, scrub_wait_limit)) finish(round, job, reason);
+    if (jobs_.record_wait(job, reason, scrub_wait_limit)) finish(round, job, reason);
     return;
   }
   const jobs::Scrub& found = candidates_.at(name).scrub;
-  JobCoordinator::Live& live = round.coordinator.live(job);
+  JobCoordinator::Live& live = jobs_.live(job);
   live = {};
   if (const jobs::Job* rival = find_rival_scrub(round.jobs, found, job.id())) {
     live.note = "waiting for the scrub of " + rival->scrub().instance() + ", job " + rival->id();
@@ -209,7 +210,7 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
   jobs::Scrub& scrub = *job.mutable_scrub();
   if (!has_recorded_copies(round, scrub))
     return finish(round, job, "it gave way to a change of the disk's copies");
-  JobCoordinator::Live& live = round.coordinator.live(job);
+  JobCoordinator::Live& live = jobs_.live(job);
   live.yields = is_busy(scrub);
   live.note = live.yields ? scrub_yield_note : "";
   const jobs::Status* last = nullptr;
@@ -225,7 +226,7 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
       *task.mutable_scrub() = scrub;
       return task;
     };
-    last = &round.coordinator.track(task_id(job, part), {copy->host()}, make_task, 0, live.yields);
+    last = &jobs_.track(task_id(job, part), {copy->host()}, make_task, 0, live.yields);
     if (last->state() == jobs::FAILED)
       return finish(round, job, copy->name() + ": " + last->message());
     has_all = has_all && last->state() == jobs::SUCCEEDED;
@@ -248,7 +249,7 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
 void Scrubs::finish(JobRound& round, jobs::Job job, const std::string& error) const {
   const jobs::Scrub scrub = job.scrub();
   const ScrubRecord last = value_or(records_, InstanceName{scrub.instance()});
-  if (!error.empty()) round.coordinator.cancel_tasks(job);
+  if (!error.empty()) jobs_.cancel_tasks(job);
   jobs::ScrubResult record = scrub.result();
   record.set_attempted_at(round.deps.wall_seconds());
   if (scrub.has_result()) {
@@ -272,6 +273,21 @@ void Scrubs::finish(JobRound& round, jobs::Job job, const std::string& error) co
   }
   round.finish(std::move(job), record.unresolved_blocks() > 0 ? jobs::FAILED : jobs::SUCCEEDED,
                record.result());
+}
+
+void Scrubs::announce_end(const jobs::Job& job) const {
+  const std::string& name = job.scrub().instance();
+  const char* outcome = job.scrub().has_result() ? ": scrub: " : ": scrub did not finish: ";
+  deps_.events.add("disk", name, name + outcome + job.message());
+}
+
+void Scrubs::describe(const jobs::Job& job, api::JobRow& row) const {
+  row.set_subject(job.scrub().instance());
+  if (!job.scrub().has_result()) return;
+  const jobs::ScrubResult& found = job.scrub().result();
+  row.mutable_scrub()->set_result(found.result());
+  row.mutable_scrub()->set_repaired_blocks(api::to_number(found.repaired_blocks()));
+  row.mutable_scrub()->set_unresolved_blocks(api::to_number(found.unresolved_blocks()));
 }
 
 }  // namespace cierzo

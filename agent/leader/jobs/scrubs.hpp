@@ -9,13 +9,18 @@
 
 namespace cierzo {
 
-class Scrubs {
+class Scrubs final : public JobKind {
  public:
-  void catalog_changed(const election::Catalog& catalog);
-  void after_plan(const ClusterState& cluster, const Plan& plan);
-  void advance(JobRound& round);
+  using JobKind::JobKind;
 
-  [[nodiscard]] const std::map<InstanceName, ScrubRecord>& records() const { return records_; }
+  void catalog_changed(const election::Catalog& catalog) override;
+  void observe(ClusterState& cluster) const override;
+  void after_plan(const ClusterState& cluster, const Plan& plan) override;
+  void advance(JobRound& round, jobs::Job job) override;
+  void end_round(JobRound& round) override;
+  void announce_end(const jobs::Job& job) const override;
+  void describe(const jobs::Job& job, api::JobRow& row) const override;
+
   // Returns why the disk cannot be scrubbed, as of the last plan; empty if it can, or soon can.
   // `keep` is as in ScrubOrder.
   [[nodiscard]] std::string obstacle(const InstanceName& name, const std::string& keep) const;

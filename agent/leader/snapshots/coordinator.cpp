@@ -133,6 +133,8 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
   for_planner_ = std::make_shared<const SnapshotCatalog>(std::move(known));
 }
 
+void SnapshotCoordinator::observe(ClusterState& cluster) const { cluster.snapshots = for_planner_; }
+
 std::vector<const jobs::Snapshot*> SnapshotCoordinator::list(const std::string& resource) const {
   std::vector<const jobs::Snapshot*> found;
   for (const auto& [id, record] : records_) {
@@ -169,11 +171,12 @@ std::string SnapshotCoordinator::unused_name(const std::string& resource, const 
 
 // ---- Jobs
 
-void SnapshotCoordinator::advance(JobRound& round) {
-  for (const std::string& id : jobs_.ordered_ids()) {
-    const jobs::Job& job = jobs_.records().at(id);
-    if (job.has_snapshot() && !has_ended(job.state())) advance_job(round, job);
-  }
+void SnapshotCoordinator::announce_end(const jobs::Job& job) const {
+  deps_.events.add("job", job.resource(), job.message());
+}
+
+// Deletes the records of deleted resources.
+void SnapshotCoordinator::end_round(JobRound& round) {
   for (const auto& [id, record] : records_) {
     const DesiredResource* desired = deps_.desired.find({record.resource()});
     const bool is_deleted = desired ? desired->resource->ensure == Ensure::absent
@@ -182,7 +185,7 @@ void SnapshotCoordinator::advance(JobRound& round) {
   }
 }
 
-void SnapshotCoordinator::advance_job(JobRound& round, jobs::Job job) {
+void SnapshotCoordinator::advance(JobRound& round, jobs::Job job) {
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
   if (desired == nullptr) return fail(round, job, job.resource() + " was deleted");
   // The catalog of a recovered cluster may be old, and the disks may have been used since.
@@ -443,11 +446,7 @@ void SnapshotCoordinator::fail(JobRound& round, jobs::Job job, const std::string
 
 // VMs with data from different times must not start by themselves.
 void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const std::string& error) {
-  // revise() can run only once on the committed catalog, so the next round does it.
-  const auto is_revision = [](const auto& change) {
-    return change.first.starts_with(history_prefix);
-  };
-  if (std::ranges::any_of(round.changes, is_revision)) return;
+  if (round.has_revision()) return;  // The next round does it.
   Resource resource = *find_declared(round.cluster(), job.resource())->resource;
   if (!job.only_instance().empty()) {
     round.changes[instance_stop_key({job.only_instance()})] = job.user();

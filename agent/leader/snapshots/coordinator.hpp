@@ -28,17 +28,16 @@ inline constexpr std::size_t snapshots_max = 32;
 // Returns the first few warnings, and counts the rest. A lab has one for each seat.
 [[nodiscard]] std::vector<std::string> abridge_warnings(std::vector<std::string> warnings);
 
-class SnapshotCoordinator {
+class SnapshotCoordinator final : public JobKind {
  public:
-  SnapshotCoordinator(JobCoordinator& coordinator, const JobDependencies& dependencies)
-      : jobs_(coordinator), deps_(dependencies) {}
+  using JobKind::JobKind;
 
-  // The JobCoordinator must have read its records.
-  void catalog_changed(const election::Catalog& catalog);
-  // Takes the next step of each job, and deletes the records of deleted resources.
-  void advance(JobRound& round);
+  void catalog_changed(const election::Catalog& catalog) override;
+  void observe(ClusterState& cluster) const override;
+  void advance(JobRound& round, jobs::Job job) override;
+  void end_round(JobRound& round) override;
+  void announce_end(const jobs::Job& job) const override;
 
-  [[nodiscard]] std::shared_ptr<const SnapshotCatalog> for_planner() const { return for_planner_; }
   // Returns the snapshots of a resource, or all for an empty name. The oldest is first.
   [[nodiscard]] std::vector<const jobs::Snapshot*> list(const std::string& resource) const;
   // Returns null if there is no such snapshot.
@@ -55,7 +54,6 @@ class SnapshotCoordinator {
     const DesiredResource& desired;
   };
 
-  void advance_job(JobRound& round, jobs::Job job);
   [[nodiscard]] bool awaits_turn(const Step& step);
   [[nodiscard]] bool waits(Step& step, const Assignment& state, Duration limit);
   void begin_job(Step& step);
@@ -70,8 +68,6 @@ class SnapshotCoordinator {
   [[nodiscard]] std::string unused_name(const std::string& resource, const std::string& stem,
                                         bool is_numbered) const;
 
-  JobCoordinator& jobs_;
-  const JobDependencies& deps_;
   std::map<std::string, jobs::Snapshot> records_;  // By ID.
   std::shared_ptr<const SnapshotCatalog> for_planner_;
   election::Catalog catalog_;  // For the revision of a failed rollback. It is empty without one.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/proto/api.pb.h"
 #include "agent/proto/codec.hpp"
 
 namespace cierzo {
@@ -60,7 +61,9 @@ std::string Upgrades::describe_unfinished(const JobRecords& records, HostId host
   return "its upgrade has stopped" + (job ? ": " + job->message() : "");
 }
 
-void Upgrades::received(HostId from, const jobs::UpgradeReport& report) {
+void Upgrades::received(HostId from, const jobs::Message& message) {
+  if (!message.has_upgrade_report()) return;
+  const jobs::UpgradeReport& report = message.upgrade_report();
   const bool is_plausible = report.sent_at() <= deps_.executor.now() / std::chrono::milliseconds(1);
   const jobs::UpgradeReport* known = find_value(reports_, from);
   if (is_plausible && report.sent_at() >= (known ? known->sent_at() : 0)) reports_[from] = report;
@@ -96,25 +99,23 @@ void Upgrades::send_orders(const jobs::Job& job, const upgrade::Decision& decisi
   }
 }
 
-void Upgrades::advance(JobRound& round) {
+void Upgrades::begin_round(JobRound& round) {
   auto obsolete = marks_;
   for (const auto& [host, drain] : deps_.desired.maintenance().drained)
     obsolete.erase(upgrade_mark_key(host));
   for (const auto& [key, id] : obsolete) round.changes[key] = std::nullopt;
-  if (const jobs::Job* job = find_open_upgrade(round.coordinator.records())) follow(round, *job);
 }
 
-void Upgrades::follow(JobRound& round, const jobs::Job& job) {
+void Upgrades::advance(JobRound& round, jobs::Job job) {
   if (deps_.executor.now() < next_round_) return;
   next_round_ = deps_.executor.now() + upgrade_round_interval;
   if (std::exchange(timed_job_, job.id()) != job.id()) timers_ = {};
-  const std::string canceled = job.cluster() == deps_.cluster_id
-                                   ? round.coordinator.cancel_reason(job)
-                                   : "the cluster was recovered";
+  const std::string canceled =
+      job.cluster() == deps_.cluster_id ? jobs_.cancel_reason(job) : "the cluster was recovered";
   const upgrade::Facts facts = collect_facts(round.jobs);
   upgrade::Decision decision = upgrade::decide(facts, job, canceled, timers_);
-  round.coordinator.live(job).note = decision.note;
-  round.coordinator.live(job).progress = decision.progress;
+  jobs_.live(job).note = decision.note;
+  jobs_.live(job).progress = decision.progress;
   if (deps_.may_act()) send_orders(job, decision);  // The plans may have outlasted the lease.
   if (decision.drain == HostDrain::no) {
     round.changes[drain_key(decision.host)] = std::nullopt;
@@ -129,6 +130,11 @@ void Upgrades::follow(JobRound& round, const jobs::Job& job) {
     deps_.events.add("job", facts.members.name(decision.host), "upgrade of " + decision.note);
   if (!has_ended(next.state())) return round.put(next);
   round.finish(next, next.state(), next.message());
+}
+
+void Upgrades::describe(const jobs::Job& job, api::JobRow& row) const {
+  if (const jobs::Upgrade& state = job.upgrade(); state.done() < state.hosts_size())
+    row.set_subject(deps_.election->members().name({state.hosts(state.done())}));
 }
 
 }  // namespace cierzo

@@ -9,13 +9,15 @@
 
 namespace cierzo {
 
-class Upgrades {
+class Upgrades final : public JobKind {
  public:
-  explicit Upgrades(const JobDependencies& dependencies) : deps_(dependencies) {}
+  using JobKind::JobKind;
 
-  void catalog_changed(const election::Catalog& catalog);
-  void received(HostId from, const jobs::UpgradeReport& report);
-  void advance(JobRound& round);
+  void catalog_changed(const election::Catalog& catalog) override;
+  void received(HostId from, const jobs::Message& message) override;
+  void begin_round(JobRound& round) override;
+  void advance(JobRound& round, jobs::Job job) override;
+  void describe(const jobs::Job& job, api::JobRow& row) const override;
 
   // Asks every host for a report. `job` and `decision` are empty for a dry run.
   void send_orders(const jobs::Job& job = {}, const upgrade::Decision& decision = {}) const;
@@ -25,9 +27,6 @@ class Upgrades {
   [[nodiscard]] std::string describe_unfinished(const JobRecords& records, HostId host) const;
 
  private:
-  void follow(JobRound& round, const jobs::Job& job);
-
-  const JobDependencies& deps_;
   std::map<std::string, std::string> marks_;  // The ID of a job, by upgrade_mark_key().
   Time next_round_{};  // A round costs plans, so a burst of commits must not cause one each.
   std::map<HostId, jobs::UpgradeReport> reports_;

@@ -161,6 +161,7 @@ TEST_F(ChangeTest, ARenameIsRefusedIfItCouldMergeResourcesOrStrandAJob) {
   job.set_kind(jobs::BACKUP);
   job.set_state(jobs::WAITING);
   job.set_resource("shop");
+  job.mutable_backup()->set_repository("nas");
   catalog_.entries[job_key(job.id())] = job.SerializeAsString();
   leader_->catalog_changed(catalog_);
   EXPECT_NE(apply(request).body.find("agentctl job wait 0000000a"), std::string::npos);

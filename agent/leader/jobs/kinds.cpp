@@ -1,0 +1,40 @@
+#include "agent/leader/jobs/kinds.hpp"
+
+#include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/scrubs.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
+#include "agent/leader/upgrade/upgrades.hpp"
+
+namespace cierzo {
+namespace {
+
+template <class Kind>
+std::unique_ptr<JobKind> make_kind(JobCoordinator& coordinator, const JobDependencies& deps) {
+  return std::make_unique<Kind>(coordinator, deps);
+}
+
+constexpr std::pair<jobs::Job::DetailsCase, JobKindFactory*> job_kinds[] = {
+    {jobs::Job::kBackup, make_kind<BackupCoordinator>},
+    {jobs::Job::kSnapshot, make_kind<SnapshotCoordinator>},
+    {jobs::Job::kImage, make_image_jobs},
+    {jobs::Job::kRebalance, make_rebalance_jobs},
+    {jobs::Job::kRequest, make_instance_jobs},
+    {jobs::Job::kScrub, make_kind<Scrubs>},
+    {jobs::Job::kUpgrade, make_kind<Upgrades>},
+};
+
+}  // namespace
+
+JobKinds make_job_kinds(JobCoordinator& coordinator, const JobDependencies& dependencies) {
+  JobKinds kinds;
+  for (const auto& [details, make] : job_kinds) kinds[details] = make(coordinator, dependencies);
+  return kinds;
+}
+
+void JobKind::announce_end(const jobs::Job& job) const {
+  const std::string kind = kind_name(job.kind());
+  deps_.events.add("job", kind,
+                   kind + (job.state() == jobs::FAILED ? " failed: " : ": ") + job.message());
+}
+
+}  // namespace cierzo
