@@ -9,6 +9,8 @@
 
 namespace cierzo {
 
+struct ResourceStatus;
+
 // The leader calls each method on all controllers in the order in which they were added. Any write
 // can end the leader lease; later writes are then refused. Main loop only.
 class Controller {
@@ -26,6 +28,9 @@ class Controller {
   virtual void before_dispatch(const ClusterState& /*cluster*/, const Plan& /*plan*/) {}
   // Called after the plan's commands were sent.
   virtual void after_plan(const ClusterState& /*cluster*/, const Plan& /*plan*/) {}
+  // Called next, with the status that follows from the plan.
+  virtual void after_status(const ClusterState& /*cluster*/, const Plan& /*plan*/,
+                            const std::vector<ResourceStatus>& /*status*/) {}
   // Called twice a second.
   virtual void tick() {}
 };

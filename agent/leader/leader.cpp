@@ -328,6 +328,7 @@ void Leader::converge() {
   if (!dispatcher_.dispatch(planned)) converge_soon();
   for (const auto& controller : controllers_) controller->after_plan(cluster_, planned);
   auto status = cierzo::status(cluster_, planned);
+  for (const auto& controller : controllers_) controller->after_status(cluster_, planned, status);
   recorder_->record_transitions(status);
   deps_.observer.status_computed(std::move(status));
   rests_until_ = now() + std::min<Duration>(2 * (now() - began), rest_after_plan_max);

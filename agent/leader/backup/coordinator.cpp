@@ -411,7 +411,12 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
     live = {"waiting for the " + describe_job(other)};
     return;
   }
-  const Assignment assignment = assign_job(round.cluster(), job);
+  const auto assign = [job](const ClusterState& then) { return assign_job(then, job); };
+  // Only a restore places VMs.
+  const std::optional<Assignment> assigned =
+      job.kind() == jobs::RESTORE ? round.compute(job, assign) : assign(round.cluster());
+  if (!assigned) return;
+  const Assignment& assignment = *assigned;
   if (!assignment.wait_reason.empty()) {
     if (assignment.permanent || jobs_.record_wait(job, assignment.wait_reason, job_begin_limit))
       finish(round, job, assignment.wait_reason);
@@ -472,14 +477,16 @@ void BackupCoordinator::follow_tasks(JobRound& round, jobs::Job job) {
 
 // Several instances are switched while all are stopped, so that none sees another's newer data.
 void BackupCoordinator::switch_disks(JobRound& round, jobs::Job job) {
-  const Switchover switchover = plan_switchover(round.cluster(), job);
-  if (!switchover.wait_reason.empty()) {
-    if (jobs_.record_wait(job, switchover.wait_reason, switchover_begin_limit))
-      finish(round, job, switchover.wait_reason + ". No disk was replaced");
+  const std::optional<Switchover> switchover =
+      round.compute(job, [job](const ClusterState& then) { return plan_switchover(then, job); });
+  if (!switchover) return;
+  if (!switchover->wait_reason.empty()) {
+    if (jobs_.record_wait(job, switchover->wait_reason, switchover_begin_limit))
+      finish(round, job, switchover->wait_reason + ". No disk was replaced");
     return;
   }
   if (round.has_revision()) return;
-  for (const DiskRecord& record : switchover.records) {
+  for (const DiskRecord& record : switchover->records) {
     const election::CatalogChange change = store_disk_record(record);
     round.changes[change.key] = change.value;
   }

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Duration task_silence_limit = std::chrono::seconds(20);
 constexpr Duration task_kept_for = std::chrono::minutes(1);
+constexpr Duration failed_step_retry = std::chrono::minutes(1);
 constexpr std::ptrdiff_t running_queries_max = 8;
 constexpr std::size_t ended_jobs_max = 32;
 // All open jobs may end at once, and their clients need some time to fetch the results.
@@ -25,12 +26,9 @@ constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
 
 }  // namespace
 
-const InstanceStatus* JobRound::status_of(const InstanceName& name) {
-  if (!reported) reported = status(cluster(), plan());
-  for (const ResourceStatus& resource : *reported) {
-    if (const auto* found = find_by(resource.instances, &InstanceStatus::name, name)) return found;
-  }
-  return nullptr;
+const SharedCluster& JobRound::shared_cluster() {
+  if (!state) state = std::make_shared<const ClusterState>(deps.cluster());
+  return state;
 }
 
 bool JobRound::has_revision() const {
@@ -70,10 +68,13 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
   records_ = records_under<jobs::Job>(catalog, job_key(""));
   std::erase_if(records_,
                 [&](const auto& job) { return !kinds_.contains(job.second.details_case()); });
-  std::erase_if(live_, [&](const auto& entry) {
+  const auto is_over = [&](const auto& entry) {
     const auto job = records_.find(entry.first);
     return job == records_.end() || has_ended(job->second.state());
-  });
+  };
+  std::erase_if(live_, is_over);
+  std::erase_if(computations_, is_over);
+  std::erase_if(failed_steps_, is_over);
   for (const auto& [details, kind] : kinds_) kind->catalog_changed(catalog);
   if (!records_.empty()) advance_soon();
 }
@@ -95,6 +96,11 @@ void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   }
 }
 
+void JobCoordinator::after_status(const ClusterState& cluster, const Plan& plan,
+                                  const std::vector<ResourceStatus>& status) {
+  for (const auto& [details, kind] : kinds_) kind->after_status(cluster, plan, status);
+}
+
 void JobCoordinator::tick() {
   const Time now = deps_.executor.now();
   std::erase_if(tasks_, [&](const auto& task) { return now - task.second.wanted > task_kept_for; });
@@ -105,7 +111,8 @@ void JobCoordinator::advance_soon() {
   if (std::exchange(advance_pending_, true)) return;
   deps_.executor.post(lifetime_.bind([this] {
     advance_pending_ = false;
-    advance();
+    // The next tick meets the same bug, and the leader contains it there.
+    (void)catch_internal_error([this] { advance(); });
   }));
 }
 
@@ -240,6 +247,15 @@ std::vector<std::string> JobCoordinator::ordered_ids() const {
   return ids;
 }
 
+Computation& JobCoordinator::computation(const jobs::Job& job) {
+  const auto wake = [this, id = job.id()] {
+    if (const std::string& error = computations_.at(id).error(); !error.empty())
+      cancel(records_.at(id), error);
+    advance_soon();
+  };
+  return computations_.try_emplace(job.id(), deps_.executor, wake).first->second;
+}
+
 void JobCoordinator::cancel(const jobs::Job& job, const std::string& reason) {
   if (live(job).canceled.empty()) live(job).canceled = reason;
   advance_soon();
@@ -264,7 +280,7 @@ void JobCoordinator::advance() {
   for (const auto& [details, kind] : kinds_) kind->begin_round(round);
   for (const std::string& id : ordered_ids()) {
     const jobs::Job& job = records_.at(id);
-    if (!has_ended(job.state())) kind_of(job).advance(round, job);
+    if (!has_ended(job.state()) && !take_step(round, job)) return advance_soon();
   }
   for (const auto& [details, kind] : kinds_) kind->end_round(round);
   expire_jobs(round);
@@ -277,6 +293,32 @@ void JobCoordinator::advance() {
         if (outcome != WriteOutcome::committed) return;
         for (const jobs::Job& job : ended) kind_of(job).announce_end(job);
       }));
+}
+
+// Returns false after an exception, which spoils the round. The job is then canceled, so that its
+// kind cleans up, and it ends without that if the next step fails too. A job that is switching
+// disks only waits, because its end would let VMs start on a mix of old and new data.
+bool JobCoordinator::take_step(JobRound& round, const jobs::Job& job) {
+  FailedSteps& failed = failed_steps_[job.id()];
+  const bool must_last = job.state() == jobs::SWITCHING;
+  if (must_last && failed.count > 0 && deps_.executor.now() < failed.last + failed_step_retry)
+    return true;
+  if (!must_last && failed.count > 1) {
+    cancel_tasks(job);
+    round.finish(job, jobs::FAILED, cancel_reason(job));
+    return true;
+  }
+  const auto error = catch_internal_error([&] {
+    // A step does no work for a resource that is quarantined or deleted.
+    std::optional<WorkScope> scope;
+    if (deps_.desired.find({job.resource()})) scope.emplace(WorkKind::planning, job.resource());
+    kind_of(job).advance(round, job);
+  });
+  if (!error) return true;
+  failed = {failed.count + 1, deps_.executor.now()};
+  live(job).note = "internal error: " + error->text;
+  if (!must_last) cancel(job, live(job).note);
+  return false;
 }
 
 // Scheduled jobs do not push out the others, whose clients may not have seen the result yet.

@@ -13,6 +13,7 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/catalog_writer.hpp"
+#include "agent/leader/computation.hpp"
 #include "agent/leader/controller.hpp"
 #include "agent/leader/dependencies.hpp"
 #include "agent/leader/jobs/kinds.hpp"
@@ -51,15 +52,15 @@ struct JobRound {
   const JobDependencies& deps;
   JobRecords jobs;  // The committed ones, with `changes`.
   std::map<std::string, std::optional<std::string>> changes{};  // By key; none deletes the entry.
-  std::vector<jobs::Job> ended{};       // They get their events once `changes` are committed.
-  std::optional<ClusterState> state{};  // Made on first use. It lacks `changes`.
-  std::optional<Plan> planned{};        // These two follow from `state`, also on first use.
-  std::optional<std::vector<ResourceStatus>> reported{};
+  std::vector<jobs::Job> ended{};  // They get their events once `changes` are committed.
+  SharedCluster state{};           // Made on first use. It lacks `changes`.
 
-  const ClusterState& cluster() { return state ? *state : state.emplace(deps.cluster()); }
-  const Plan& plan() { return planned ? *planned : planned.emplace(cierzo::plan(cluster())); }
-  // Returns null unless the instance is declared.
-  const InstanceStatus* status_of(const InstanceName& name);
+  const SharedCluster& shared_cluster();
+  const ClusterState& cluster() { return *shared_cluster(); }
+  // Plans for the job on another thread, as Computation::poll() does. `inputs` need not cover the
+  // job's record. A failure cancels the job.
+  template <class Work>
+  [[nodiscard]] auto compute(const jobs::Job& job, Work work, const std::string& inputs = {});
   // True if `changes` revise a resource. revise() can run only once on the committed catalog.
   [[nodiscard]] bool has_revision() const;
   void put(jobs::Job job);
@@ -86,6 +87,8 @@ class JobCoordinator final : public Controller {
   void catalog_changed(const election::Catalog& catalog) override;
   void observe(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
+  void after_status(const ClusterState& cluster, const Plan& plan,
+                    const std::vector<ResourceStatus>& status) override;
   void tick() override;
   void received(HostId from, const JobMessage& message);
 
@@ -119,6 +122,7 @@ class JobCoordinator final : public Controller {
   // Begins a round without waiting for the next tick.
   void advance_soon();
   [[nodiscard]] Live& live(const jobs::Job& job) { return live_[job.id()]; }
+  [[nodiscard]] Computation& computation(const jobs::Job& job);
   // Makes cancel_reason() return the reason, unless it has one.
   void cancel(const jobs::Job& job, const std::string& reason);
   // Returns why the job is to end early, or an empty string.
@@ -144,17 +148,33 @@ class JobCoordinator final : public Controller {
     bool has_answered = false;  // It is not started before its host has said that it lacks it.
   };
 
+  // The steps of a job that have ended with an exception.
+  struct FailedSteps {
+    int count = 0;
+    Time last{};
+  };
+
   void advance();
+  [[nodiscard]] bool take_step(JobRound& round, const jobs::Job& job);
   void expire_jobs(JobRound& round) const;
 
   const JobDependencies deps_;
   const JobKinds kinds_;
   JobRecords records_;
   std::map<std::string, Tracked> tasks_;
+  // These three are for the open jobs, by ID.
   std::map<std::string, Live> live_;
+  std::map<std::string, Computation> computations_;
+  std::map<std::string, FailedSteps> failed_steps_;
   std::vector<Operation> operations_;
   bool advance_pending_ = false;
   Lifetime lifetime_;
 };
+
+template <class Work>
+auto JobRound::compute(const jobs::Job& job, Work work, const std::string& inputs) {
+  return coordinator.computation(job).poll(shared_cluster(), job.SerializeAsString() + inputs,
+                                           std::move(work));
+}
 
 }  // namespace cierzo

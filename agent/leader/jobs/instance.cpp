@@ -1,6 +1,7 @@
 #include "agent/leader/jobs/instance.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "agent/leader/jobs/coordinator.hpp"
@@ -16,8 +17,26 @@ namespace {
 // How long a job waits for an instance that has a fault, or for the replica of one that serves.
 constexpr Duration request_settle_limit = std::chrono::minutes(1);
 
-const DesiredResource* find_owner(const ClusterState& cluster, const InstanceName& name) {
-  for (const DesiredResource& desired : cluster.desired) {
+// What the last plan says about the instances with open jobs.
+struct PlannedRequests {
+  ClusterState cluster;  // Only the hosts, the requests, and those instances' VMs and commands.
+  std::map<InstanceName, InstanceStatus> status;
+  std::map<InstanceName, RequestOutcome> outcomes;
+};
+
+// True if a job may be able to go on. Most plans change only figures, and a round polls all tasks.
+bool has_progressed(const PlannedRequests& before, const PlannedRequests& now) {
+  const auto stage = [](const auto& entry) {
+    const InstanceStatus& vm = entry.second;
+    return std::tuple(vm.name, vm.state, vm.serves,
+                      vm.redundancy ? vm.redundancy->state : ReplicationState::none);
+  };
+  return before.cluster.in_flight.size() != now.cluster.in_flight.size() ||
+         !std::ranges::equal(before.status, now.status, {}, stage, stage);
+}
+
+const DesiredResource* find_owner(const Desired& all, const InstanceName& name) {
+  for (const auto& [resource, desired] : all.resources()) {
     if (find_by(desired.instances, &Instance::name, name)) return &desired;
   }
   return nullptr;
@@ -32,18 +51,22 @@ bool is_canceled_restart(const jobs::Job& job) {
 // One open job in one round.
 class RequestJob {
  public:
-  RequestJob(JobRound& round, jobs::Job job)
-      : round_(round), job_(std::move(job)), name_{job_.request().instance()} {}
+  RequestJob(JobRound& round, const PlannedRequests& planned, jobs::Job job)
+      : round_(round), planned_(planned), job_(std::move(job)), name_{job_.request().instance()} {}
 
   void advance() {
-    const StateIndex index(round_.cluster());
-    if (const std::string why = why_abandoned(); !why.empty()) return abandon(index, why);
-    const InstanceStatus& vm = *round_.status_of(name_);
+    const std::string why = why_abandoned();
+    const bool needs_plan = why.empty() || is_canceled_restart(job_) || is_canceled_migration();
+    if (!needs_plan || !find_owner(round_.deps.desired, name_)) return fail(why);
+    if (!planned_.status.contains(name_)) return;
+    const InstanceStatus& vm = planned_.status.at(name_);
+    const StateIndex index(planned_.cluster);
+    if (!why.empty()) return abandon(index, vm, why);
     note_progress(index, vm);
     if (job_.kind() == jobs::STOP) return await_stop(vm);
     if (job_.kind() == jobs::START || job_.request().has_taken_effect())
       return await_service(index, vm);
-    const RequestOutcome* outcome = find_value(round_.plan().requests, name_);
+    const RequestOutcome* outcome = find_value(planned_.outcomes, name_);
     if (outcome == nullptr) return;
     // libvirt may not answer for a VM while it cleans up a failed migration.
     if (!outcome->error.empty() && vm.state == InstanceState::unknown) return fail(outcome->error);
@@ -60,6 +83,10 @@ class RequestJob {
     return to_string(vm.state) + (vm.host ? " on " + index.host_name(*vm.host) : "");
   }
 
+  [[nodiscard]] bool is_canceled_migration() const {
+    return job_.kind() == jobs::MIGRATE && !job_.canceled().empty();
+  }
+
   void fail(const std::string& why) {
     job_.set_hint("see: agentctl describe " + name_.value);
     round_.finish(job_, jobs::FAILED, name_.value + ": " + why);
@@ -71,21 +98,20 @@ class RequestJob {
 
   // The planner cancels the migration of a canceled job, and the job reports where that has left
   // the VM. A drain keeps the migration going.
-  void abandon(const StateIndex& index, const std::string& why) {
-    const InstanceStatus* vm = round_.status_of(name_);
-    if (is_canceled_restart(job_) && vm != nullptr && vm->standby && awaits_next_vm(index)) {
+  void abandon(const StateIndex& index, const InstanceStatus& vm, const std::string& why) {
+    if (is_canceled_restart(job_) && vm.standby && awaits_next_vm(index)) {
       round_.coordinator.live(job_).note = name_.value + ": it has to start again on its own disk";
       return;
     }
-    if (job_.kind() != jobs::MIGRATE || job_.canceled().empty() || vm == nullptr) return fail(why);
+    if (!is_canceled_migration()) return fail(why);
     const Action* migration = index.in_flight<MigrateVm>(name_);
     const bool is_undecided = migration ? index.host(migration->on)->drain == HostDrain::no
-                                        : vm->state == InstanceState::paused;
+                                        : vm.state == InstanceState::paused;
     if (is_undecided && !has_lasted(true)) {
       round_.coordinator.live(job_).note = name_.value + ": canceling its live migration";
       return;
     }
-    fail(why + "; it is " + describe_state(index, *vm) +
+    fail(why + "; it is " + describe_state(index, vm) +
          (migration ? ", and is still being migrated" : ""));
   }
 
@@ -106,9 +132,10 @@ class RequestJob {
     const jobs::Job* newest = find_open_request(round_.coordinator.records(), name_.value);
     if (newest->id() != job_.id())
       return newest->user() + " has since asked for a " + kind_name(newest->kind());
-    const DesiredResource* desired = find_owner(round_.cluster(), name_);
+    const DesiredResource* desired = find_owner(round_.deps.desired, name_);
     if (!desired || desired->resource->ensure == Ensure::absent) return "it is no longer declared";
-    const bool is_stopped = round_.cluster().ensure_of(*desired, name_) == Ensure::stopped;
+    const bool is_stopped = desired->resource->ensure == Ensure::stopped ||
+                            round_.deps.desired.stopped_instances().contains(name_);
     if (is_stopped == (job_.kind() == jobs::STOP)) return {};
     return is_stopped ? "it was stopped in the meantime" : "it was started in the meantime";
   }
@@ -133,7 +160,7 @@ class RequestJob {
     const auto was_forced = [&](const Observed& seen) {
       return seen.name == name_ && seen.forced_off;
     };
-    if (std::ranges::any_of(round_.cluster().observed, was_forced))
+    if (std::ranges::any_of(planned_.cluster.observed, was_forced))
       job_.add_warnings(name_.value + ": " + forced_off_text);
     succeed("is stopped");
   }
@@ -177,6 +204,7 @@ class RequestJob {
   }
 
   JobRound& round_;
+  const PlannedRequests& planned_;
   jobs::Job job_;
   const InstanceName name_;
 };
@@ -189,13 +217,48 @@ class InstanceJobs final : public JobKind {
     cluster.requests = open_requests(jobs_.records());
   }
 
-  void after_plan(const ClusterState& /*cluster*/, const Plan& plan) override {
-    if (!plan.requests.empty())
-      jobs_.advance_soon();  // A VM may be down until its job has gone on.
+  void after_status(const ClusterState& cluster, const Plan& plan,
+                    const std::vector<ResourceStatus>& status) override {
+    const PlannedRequests before = std::exchange(planned_, {});
+    std::set<InstanceName> names;
+    for (const auto& [id, job] : jobs_.records()) {
+      if (is_open_request(job)) names.insert({job.request().instance()});
+    }
+    if (names.empty()) return;
+    planned_.outcomes = plan.requests;
+    planned_.cluster.requests = cluster.requests;
+    planned_.cluster.hosts = cluster.hosts;
+    for (const Observed& seen : cluster.observed) {
+      if (names.contains(seen.name)) planned_.cluster.observed.push_back(seen);
+    }
+    for (const InFlight& sent : cluster.in_flight) {
+      if (names.contains(sent.action.instance)) planned_.cluster.in_flight.push_back(sent);
+    }
+    // The plan's commands have been sent since.
+    for (const Action& action : plan.actions) {
+      if (names.contains(action.instance)) planned_.cluster.in_flight.push_back({action, {}});
+    }
+    for (const ResourceStatus& resource : status) {
+      for (const InstanceStatus& vm : resource.instances) {
+        if (names.contains(vm.name)) planned_.status.emplace(vm.name, vm);
+      }
+    }
+    // A VM may be down until its job has gone on.
+    if (!plan.requests.empty() || has_progressed(before, planned_)) jobs_.advance_soon();
+  }
+
+  // A plan says nothing about a request that it has not seen.
+  void begin_round(JobRound& /*round*/) override {
+    const auto requests = open_requests(jobs_.records());
+    std::erase_if(planned_.status, [&](const auto& vm) {
+      const InstanceRequest then = value_or(planned_.cluster.requests, vm.first);
+      const InstanceRequest now = value_or(requests, vm.first);
+      return then.id != now.id || then.kind != now.kind;
+    });
   }
 
   void advance(JobRound& round, jobs::Job job) override {
-    RequestJob(round, std::move(job)).advance();
+    RequestJob(round, planned_, std::move(job)).advance();
   }
 
   void announce_end(const jobs::Job& job) const override {
@@ -205,6 +268,9 @@ class InstanceJobs final : public JobKind {
   void describe(const jobs::Job& job, api::JobRow& row) const override {
     row.set_subject(job.request().instance());
   }
+
+ private:
+  PlannedRequests planned_;
 };
 
 }  // namespace

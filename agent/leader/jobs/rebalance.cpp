@@ -13,11 +13,20 @@
 namespace cierzo {
 namespace {
 
-void stop_rebalance(
-    JobRound& round, jobs::Job& job, const std::string& why,
+// The outcome of one round.
+struct RebalanceStep {
+  std::optional<jobs::Job> job{};  // The new record, if it changes. It may have ended.
+  std::optional<Move> move{};      // The move that begins with that record.
+  std::string note{};
+};
+
+RebalanceStep stop_rebalance(
+    jobs::Job job, const std::string& why,
     const char* hint = "see: agentctl status; to continue, run: agentctl rebalance") {
+  job.set_state(jobs::FAILED);
+  job.set_message(why + "; the remaining moves are canceled");
   job.set_hint(hint);
-  round.finish(job, jobs::FAILED, why + "; the remaining moves are canceled");
+  return {std::move(job)};
 }
 
 // The planner also ends a move that has failed, so only the VM's host shows the result. Returns an
@@ -45,24 +54,21 @@ std::string confirm_move(const ClusterState& cluster, const Plan& now, jobs::Job
   return {};
 }
 
-void begin_move(JobRound& round, jobs::Job& job, const Move& move) {
+RebalanceStep begin_move(ClusterState cluster, jobs::Job job, const Move& move) {
   const std::string& name = move.instance.value;
-  ClusterState cluster = round.cluster();
   if (cluster.maintenance) {
-    return stop_rebalance(round, job, "cannot rebalance while the cluster is in maintenance",
+    return stop_rebalance(job, "cannot rebalance while the cluster is in maintenance",
                           "end the maintenance first: agentctl maintenance off");
   }
   cluster.move = move;
   const Plan then = plan(cluster);
   const auto leaving = std::ranges::find(then.leaving, move.instance, &Leaving::instance);
   if (leaving == then.leaving.end())
-    return stop_rebalance(round, job, name + " cannot move: it is not ready");
+    return stop_rebalance(job, name + " cannot move: it is not ready");
   if (leaving->state == Leaving::State::blocked)
-    return stop_rebalance(round, job, name + " cannot move: " + leaving->reason);
-  if (leaving->state == Leaving::State::waiting) {
-    round.coordinator.live(job).note = name + " is waiting to move: " + leaving->reason;
-    return;
-  }
+    return stop_rebalance(job, name + " cannot move: " + leaving->reason);
+  if (leaving->state == Leaving::State::waiting)
+    return {.note = name + " is waiting to move: " + leaving->reason};
   jobs::Rebalance& state = *job.mutable_rebalance();
   state.mutable_approved()->erase(std::ranges::find(state.approved(), name));
   state.set_moving(name);
@@ -71,65 +77,78 @@ void begin_move(JobRound& round, jobs::Job& job, const Move& move) {
   const StateIndex index(cluster);
   append_line(*job.mutable_output(), name + " is moving from " + index.host_name(move.from) +
                                          " to " + index.host_name(move.to));
-  if (job.state() == jobs::WAITING) job.set_started_at(round.deps.wall_seconds());
   job.set_state(jobs::RUNNING);
-  round.changes[move_key] = encode_record(move);
-  round.put(job);
+  return {std::move(job), move};
+}
+
+// It makes up to two plans, and so runs on another thread.
+RebalanceStep decide_rebalance(const ClusterState& cluster, jobs::Job job) {
+  const jobs::Rebalance& state = job.rebalance();
+  // A new leader would take a VM that it does not know yet for one that has not moved.
+  if (std::ranges::any_of(cluster.hosts, [](const HostView& host) {
+        return host.state == HostState::online && !host.inventory_known &&
+               host.hypervisor_error.empty();
+      }))
+    return {};
+  const Plan now = plan(cluster);
+  if (cluster.move && !now.move_over) {
+    const std::string& name = cluster.move->instance.value;
+    const auto blocked = std::ranges::find(now.blocked, cluster.move->instance, &Blocked::instance);
+    if (blocked == now.blocked.end()) return {};
+    if (blocked->waiting) return {.note = name + ": " + blocked->reason.text};
+    return stop_rebalance(job, name + " did not become healthy: " + blocked->reason.text);
+  }
+  if (!state.moving().empty()) {
+    const std::string error = confirm_move(cluster, now, job);
+    return error.empty() ? RebalanceStep{job} : stop_rebalance(job, error);
+  }
+  if (state.approved().empty()) {
+    job.set_state(jobs::SUCCEEDED);
+    job.set_message("moved " + counted(state.moved(), "VM"));
+    return {std::move(job)};
+  }
+  const std::vector<RebalanceMove> better = rebalance(cluster);
+  if (better.empty() || std::ranges::count(state.approved(), better[0].move.instance.value) == 0) {
+    return stop_rebalance(job,
+                          state.approved(0) + " was not moved, because the cluster has changed");
+  }
+  return begin_move(cluster, std::move(job), better[0].move);
 }
 
 class RebalanceJobs final : public JobKind {
  public:
   using JobKind::JobKind;
 
-  void advance(JobRound& round, jobs::Job job) override;
-};
+  void advance(JobRound& round, jobs::Job job) override {
+    std::optional<RebalanceStep> step = next_step(round, job);
+    if (!step) return;
+    jobs_.live(job).note = step->note;
+    if (!step->job) return;
+    jobs::Job& next = *step->job;
+    if (has_ended(next.state())) return round.finish(next, next.state(), next.message());
+    if (next.state() != job.state()) next.set_started_at(deps_.wall_seconds());
+    if (step->move) round.changes[move_key] = encode_record(*step->move);
+    round.put(next);
+  }
 
-void RebalanceJobs::advance(JobRound& round, jobs::Job job) {
-  const jobs::Rebalance& state = *job.mutable_rebalance();
-  if (const std::string reason = round.coordinator.cancel_reason(job); !reason.empty()) {
-    // The planner then cancels the live migration. A move by a restart must be completed.
-    const std::optional<Move>& move = round.cluster().move;
-    if (!job.canceled().empty() && move && move->instance.value == state.moving() &&
-        StateIndex(round.cluster()).in_flight<MigrateVm>(move->instance)) {
-      round.changes[move_key] = std::nullopt;
+ private:
+  std::optional<RebalanceStep> next_step(JobRound& round, const jobs::Job& job) {
+    if (const std::string reason = jobs_.cancel_reason(job); !reason.empty()) {
+      // The planner then cancels the live migration. A move by a restart must be completed.
+      const std::optional<Move>& move = round.cluster().move;
+      if (!job.canceled().empty() && move && move->instance.value == job.rebalance().moving() &&
+          StateIndex(round.cluster()).in_flight<MigrateVm>(move->instance)) {
+        round.changes[move_key] = std::nullopt;
+      }
+      return stop_rebalance(job, reason);
     }
-    return stop_rebalance(round, job, reason);
+    if (const std::int64_t limit = job.rebalance().timeout_seconds();
+        limit > 0 && deps_.wall_seconds() - job.created_at() > limit)
+      return stop_rebalance(job, "not balanced within " + std::to_string(limit) + " s");
+    return round.compute(job,
+                         [job](const ClusterState& then) { return decide_rebalance(then, job); });
   }
-  if (const std::int64_t limit = state.timeout_seconds();
-      limit > 0 && round.deps.wall_seconds() - job.created_at() > limit)
-    return stop_rebalance(round, job, "not balanced within " + std::to_string(limit) + " s");
-  const ClusterState& cluster = round.cluster();
-  std::string& note = round.coordinator.live(job).note;
-  note.clear();
-  // A new leader would take a VM that it does not know yet for one that has not moved.
-  if (std::ranges::any_of(cluster.hosts, [](const HostView& host) {
-        return host.state == HostState::online && !host.inventory_known &&
-               host.hypervisor_error.empty();
-      }))
-    return;
-  const Plan now = plan(cluster);
-  if (cluster.move && !now.move_over) {
-    const std::string& name = cluster.move->instance.value;
-    const auto blocked = std::ranges::find(now.blocked, cluster.move->instance, &Blocked::instance);
-    if (blocked == now.blocked.end()) return;
-    note = name + ": " + blocked->reason.text;
-    if (!blocked->waiting)
-      stop_rebalance(round, job, name + " did not become healthy: " + blocked->reason.text);
-    return;
-  }
-  if (!state.moving().empty()) {
-    const std::string error = confirm_move(cluster, now, job);
-    return error.empty() ? round.put(job) : stop_rebalance(round, job, error);
-  }
-  if (state.approved().empty())
-    return round.finish(job, jobs::SUCCEEDED, "moved " + counted(state.moved(), "VM"));
-  const std::vector<RebalanceMove> better = rebalance(cluster);
-  if (better.empty() || std::ranges::count(state.approved(), better[0].move.instance.value) == 0) {
-    return stop_rebalance(round, job,
-                          state.approved(0) + " was not moved, because the cluster has changed");
-  }
-  begin_move(round, job, better[0].move);
-}
+};
 
 }  // namespace
 

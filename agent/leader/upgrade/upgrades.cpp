@@ -1,5 +1,7 @@
 #include "agent/leader/upgrade/upgrades.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -10,7 +12,7 @@ namespace cierzo {
 namespace {
 
 constexpr const char* upgrade_mark_prefix = "upgrade-drain/";
-constexpr Duration upgrade_round_interval = std::chrono::milliseconds(250);
+constexpr Duration upgrade_inspection_interval = std::chrono::milliseconds(250);
 
 // A scrub can take days, and is repeated by itself, so it does not count.
 std::string describe_job_on(const JobRecords& records, HostId host) {
@@ -20,6 +22,21 @@ std::string describe_job_on(const JobRecords& records, HostId host) {
       return kind_name(job.kind()) + " " + id;
   }
   return {};
+}
+
+// Returns a text that changes with every fact about the hosts that a decision can rest on.
+std::string summarize_hosts(const election::Members& members,
+                            const std::vector<upgrade::Host>& hosts) {
+  std::string text;
+  for (const upgrade::Host& host : hosts) {
+    jobs::UpgradeReport report = host.report.value_or(jobs::UpgradeReport{});
+    report.clear_sent_at();
+    report.clear_tail();
+    text += fmt::format("{} {} {} {} {} {} {}\n", host.id.value, members.is_voter(host.id),
+                        to_string(host.state), host.is_stopping, host.is_drained_by_upgrade,
+                        host.busy_with, report.SerializeAsString());
+  }
+  return text;
 }
 
 }  // namespace
@@ -70,7 +87,11 @@ void Upgrades::received(HostId from, const jobs::Message& message) {
 }
 
 upgrade::Facts Upgrades::collect_facts(const JobRecords& records) const {
-  upgrade::Facts facts{deps_.cluster(), deps_.election->members(), {}};
+  return {deps_.cluster(), deps_.election->members(), collect_hosts(records)};
+}
+
+std::vector<upgrade::Host> Upgrades::collect_hosts(const JobRecords& records) const {
+  std::vector<upgrade::Host> hosts;
   const HostMaintenance& stored = deps_.desired.maintenance();
   for (const HostFacts& member : deps_.election->all_hosts()) {
     upgrade::Host host{member.id, member.name, member.state};
@@ -80,11 +101,11 @@ upgrade::Facts Upgrades::collect_facts(const JobRecords& records) const {
     host.is_drained_by_upgrade = host.is_drained && marks_.contains(upgrade_mark_key(host.id));
     host.busy_with = describe_job_on(records, host.id);
     const jobs::UpgradeReport* report = find_value(reports_, host.id);
-    const Time oldest = facts.cluster.now - upgrade::report_lifetime;
+    const Time oldest = deps_.executor.now() - upgrade::report_lifetime;
     if (report && std::chrono::milliseconds(report->sent_at()) >= oldest) host.report = *report;
-    facts.hosts.push_back(std::move(host));
+    hosts.push_back(std::move(host));
   }
-  return facts;
+  return hosts;
 }
 
 void Upgrades::send_orders(const jobs::Job& job, const upgrade::Decision& decision) const {
@@ -106,17 +127,36 @@ void Upgrades::begin_round(JobRound& round) {
   for (const auto& [key, id] : obsolete) round.changes[key] = std::nullopt;
 }
 
-void Upgrades::advance(JobRound& round, jobs::Job job) {
-  if (deps_.executor.now() < next_round_) return;
-  next_round_ = deps_.executor.now() + upgrade_round_interval;
+std::optional<upgrade::Decision> Upgrades::decide(JobRound& round, const jobs::Job& job) {
   if (std::exchange(timed_job_, job.id()) != job.id()) timers_ = {};
   const std::string canceled =
       job.cluster() == deps_.cluster_id ? jobs_.cancel_reason(job) : "the cluster was recovered";
-  const upgrade::Facts facts = collect_facts(round.jobs);
-  upgrade::Decision decision = upgrade::decide(facts, job, canceled, timers_);
+  // The end of a canceled job needs no plan.
+  if (!canceled.empty()) return upgrade::decide(collect_facts(round.jobs), job, canceled, timers_);
+  const election::Members members = deps_.election->members();
+  const std::vector<upgrade::Host> hosts = collect_hosts(round.jobs);
+  const auto work = [members, hosts, job, before = timers_](const ClusterState& then) {
+    upgrade::Timers timers = before;
+    upgrade::Decision decision = upgrade::decide({then, members, hosts}, job, {}, timers);
+    return std::pair(std::move(decision), timers);
+  };
+  auto result = round.compute(job, work, summarize_hosts(members, hosts));
+  if (!result) return std::nullopt;
+  timers_ = result->second;
+  return std::move(result->first);
+}
+
+void Upgrades::advance(JobRound& round, jobs::Job job) {
+  if (deps_.executor.now() >= next_inspection_) {
+    next_inspection_ = deps_.executor.now() + upgrade_inspection_interval;
+    send_orders(job);
+  }
+  std::optional<upgrade::Decision> decided = decide(round, job);
+  if (!decided) return;
+  upgrade::Decision& decision = *decided;
   jobs_.live(job).note = decision.note;
   jobs_.live(job).progress = decision.progress;
-  if (deps_.may_act()) send_orders(job, decision);  // The plans may have outlasted the lease.
+  if (decision.action != jobs::UpgradeOrder::INSPECT && deps_.may_act()) send_orders(job, decision);
   if (decision.drain == HostDrain::no) {
     round.changes[drain_key(decision.host)] = std::nullopt;
   } else if (decision.drain) {
@@ -127,7 +167,8 @@ void Upgrades::advance(JobRound& round, jobs::Job job) {
   jobs::Job& next = *decision.job;
   if (next.started_at() == 0) next.set_started_at(deps_.wall_seconds());
   if (next.output().end() > job.output().end())
-    deps_.events.add("job", facts.members.name(decision.host), "upgrade of " + decision.note);
+    deps_.events.add("job", deps_.election->members().name(decision.host),
+                     "upgrade of " + decision.note);
   if (!has_ended(next.state())) return round.put(next);
   round.finish(next, next.state(), next.message());
 }

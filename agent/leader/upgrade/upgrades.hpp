@@ -27,8 +27,11 @@ class Upgrades final : public JobKind {
   [[nodiscard]] std::string describe_unfinished(const JobRecords& records, HostId host) const;
 
  private:
+  [[nodiscard]] std::vector<upgrade::Host> collect_hosts(const JobRecords& records) const;
+  [[nodiscard]] std::optional<upgrade::Decision> decide(JobRound& round, const jobs::Job& job);
+
   std::map<std::string, std::string> marks_;  // The ID of a job, by upgrade_mark_key().
-  Time next_round_{};  // A round costs plans, so a burst of commits must not cause one each.
+  Time next_inspection_{};  // A burst of commits must not cause messages for each.
   std::map<HostId, jobs::UpgradeReport> reports_;
   std::string timed_job_;  // The ID of the job that `timers_` belong to.
   upgrade::Timers timers_;
