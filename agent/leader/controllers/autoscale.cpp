@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "agent/leader/computation.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/leader/local_time.hpp"
@@ -31,6 +32,7 @@ class AutoscaleController final : public Controller {
     const auto is_gone = [this](const auto& entry) { return !find_policy(entry.first); };
     std::erase_if(statuses_, is_gone);
     std::erase_if(tracked_, is_gone);
+    std::erase_if(computations_, is_gone);
     is_current_ = false;
   }
 
@@ -44,6 +46,7 @@ class AutoscaleController final : public Controller {
         const AutoscalePolicy& policy = *spec.autoscale;
         const AutoscaledRole key{resource.name, role};
         if (!find_policy(key)) continue;
+        const WorkScope scope(WorkKind::planning, resource.name.value);
         // An earlier controller's write may have committed since the plan was made.
         const bool is_stale =
             leader_.desired().resources().at(resource.name).resource.get() != &resource;
@@ -62,11 +65,7 @@ class AutoscaleController final : public Controller {
 
   void tick() override {
     for (auto& [key, status] : statuses_) evaluate(key, status, tracked_[key]);
-    // One change at a time, because each is judged by the capacity that the others leave.
-    for (auto& [key, status] : statuses_) {
-      if (!is_current_ || context_.catalog.is_writing() || !leader_.is_active()) return;
-      if (resize(key, status, tracked_[key]) || reclaim(key, tracked_[key])) return;
-    }
+    change_one_role();
   }
 
  private:
@@ -83,6 +82,33 @@ class AutoscaleController final : public Controller {
     std::optional<Time> program_due = Time{};  // None while it runs.
     Lifetime lifetime;
   };
+
+  // One change at a time, because each is judged by the capacity that the others leave.
+  void change_one_role() {
+    SharedCluster cluster;  // Made on first use.
+    for (auto& [key, status] : statuses_) {
+      if (!is_current_ || context_.catalog.is_writing() || !leader_.is_active()) return;
+      Tracked& tracked = tracked_[key];
+      const int current = status.reading.input.desired, wanted = status.recommendation.count;
+      if (wanted <= current) status.limit.clear();
+      const bool resizes = wanted != current && context_.now() >= tracked.retry_at;
+      const bool reclaims = tracked.has_unlaunched && context_.now() >= tracked.reclaim_at;
+      if ((!resizes && !reclaims) || computation_of(key).is_blocked()) continue;
+      if (!cluster) cluster = std::make_shared<const ClusterState>(leader_.cluster());
+      if (resizes ? resize(cluster, key, status, tracked) : reclaim(cluster, key, tracked)) return;
+    }
+  }
+
+  Computation& computation_of(const AutoscaledRole& key) {
+    const auto wake = [this, key] {
+      if (const std::string& error = computations_.at(key).error(); !error.empty()) {
+        statuses_.at(key).limit = error;
+        emit(key, "autoscaling is delayed: " + error);
+      }
+      change_one_role();
+    };
+    return computations_.try_emplace(key, context_.executor, wake).first->second;
+  }
 
   // Returns null unless the role is autoscaled and its resource is to run.
   [[nodiscard]] const AutoscalePolicy* find_policy(const AutoscaledRole& key) const {
@@ -103,6 +129,7 @@ class AutoscaleController final : public Controller {
   }
 
   void evaluate(const AutoscaledRole& key, AutoscaleStatus& status, Tracked& tracked) {
+    const WorkScope scope(WorkKind::planning, key.first.value);
     const Time now = context_.now();
     ScalingInput& input = status.reading.input;
     std::string problem;
@@ -179,11 +206,16 @@ class AutoscaleController final : public Controller {
   }
 
   // Returns true if it began a write, after which `status` may be gone.
-  bool resize(const AutoscaledRole& key, AutoscaleStatus& status, Tracked& tracked) {
+  bool resize(const SharedCluster& cluster, const AutoscaledRole& key, AutoscaleStatus& status,
+              Tracked& tracked) {
     const int current = status.reading.input.desired, wanted = status.recommendation.count;
-    if (wanted <= current) status.limit.clear();
-    if (wanted == current || context_.now() < tracked.retry_at) return false;
-    const Resized resized = resize_role(leader_.cluster(), key.first, key.second, wanted);
+    const auto work = [key, wanted](const ClusterState& then) {
+      const WorkScope scope(WorkKind::planning, key.first.value);
+      return resize_role(then, key.first, key.second, wanted);
+    };
+    const auto result = computation_of(key).poll(cluster, std::to_string(wanted), work);
+    if (!result) return false;
+    const Resized& resized = *result;
     std::string why = explain(status.policy, status.reading.input, status.recommendation);
     if (tracked.unusable > 0) why += "; the present instances do not take the queued work";
     if (resized.count != wanted) tracked.retry_at = context_.now() + capacity_retry;
@@ -205,9 +237,14 @@ class AutoscaleController final : public Controller {
 
   // Takes back from the cloud the addresses without an instance for which the hosts now have
   // capacity. Returns true if it began a write.
-  bool reclaim(const AutoscaledRole& key, Tracked& tracked) {
-    if (!tracked.has_unlaunched || context_.now() < tracked.reclaim_at) return false;
-    const auto changed = return_to_hosts(leader_.cluster(), key.first, key.second);
+  bool reclaim(const SharedCluster& cluster, const AutoscaledRole& key, Tracked& tracked) {
+    const auto result =
+        computation_of(key).poll(cluster, "reclaim", [key](const ClusterState& then) {
+          const WorkScope scope(WorkKind::planning, key.first.value);
+          return return_to_hosts(then, key.first, key.second);
+        });
+    if (!result) return false;
+    const std::optional<Resource>& changed = *result;
     if (!changed) {
       tracked.reclaim_at = context_.now() + capacity_retry;
       return false;
@@ -221,6 +258,7 @@ class AutoscaleController final : public Controller {
   AutoscaleStatuses& statuses_;
   const AutoscaleHost host_;
   std::map<AutoscaledRole, Tracked> tracked_;
+  std::map<AutoscaledRole, Computation> computations_;  // Their backoff outlasts a policy.
   bool is_current_ = false;  // The readings are from the committed catalog.
 };
 

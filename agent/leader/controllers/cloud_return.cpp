@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/cluster/cloud_catalog.hpp"
+#include "agent/leader/computation.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
 #include "resources/model/cloud/view.hpp"
@@ -49,12 +50,32 @@ class CloudReturnController final : public Controller {
     if (elapsed < (is_urgent_ ? return_confirmed_for : return_review_every)) return;
     may_stop_.clear();
     if ((!has_launches_ && tokens_.empty()) || context_.catalog.is_writing() ||
-        !leader_.is_active())
+        !leader_.is_active() || (review_.is_blocked() && !is_urgent_))
       return;
+    const auto cluster = std::make_shared<const ClusterState>(leader_.cluster());
+    if (const InstanceName* ended = find_ended(*cluster)) {
+      reviewed_at_ = context_.now();
+      return finish(*cluster, *ended);
+    }
+    auto result = review_.poll(cluster, {}, [before = memory_](const ClusterState& then) {
+      ReturnMemory memory = before;
+      ReturnReview review = review_returns(then, memory);
+      return std::pair(std::move(review), std::move(memory));
+    });
+    if (!result) return;
     reviewed_at_ = context_.now();
-    const ClusterState cluster = leader_.cluster();
-    if (const InstanceName* ended = find_ended(cluster)) return finish(cluster, *ended);
-    ReturnReview review = review_returns(cluster, memory_);
+    memory_ = std::move(result->second);
+    carry_out(*cluster, std::move(result->first));
+  }
+
+ private:
+  void take_review() {
+    if (review_.error().empty()) return tick();
+    memory_.capacity_since.clear();
+    context_.events.add("cloud", "", "returns from the clouds are delayed: " + review_.error());
+  }
+
+  void carry_out(const ClusterState& cluster, ReturnReview review) {
     report_delays(review.delayed);
     may_stop_ = std::move(review.may_stop);
     if (!may_stop_.empty()) leader_.converge_soon();
@@ -69,7 +90,6 @@ class CloudReturnController final : public Controller {
     }
   }
 
- private:
   void report_delays(const std::map<InstanceName, std::string>& delayed) {
     std::erase_if(report_at_, [&](const auto& entry) { return !delayed.contains(entry.first); });
     for (const auto& [name, why] : delayed) {
@@ -115,6 +135,7 @@ class CloudReturnController final : public Controller {
   std::map<InstanceName, std::string> tokens_;  // The committed returns.
   std::set<InstanceName> may_stop_;
   ReturnMemory memory_;
+  Computation review_{context_.executor, [this] { take_review(); }};
   std::map<InstanceName, Time> report_at_;  // For the delayed returns; Time::max() once reported.
   Time reviewed_at_{};
   bool has_launches_ = false, is_urgent_ = false;
