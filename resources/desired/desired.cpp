@@ -230,6 +230,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
     desired.hosts_file = hosts_file_of(desired);
     by_seat[""] = shared_digests(desired, *resource, desired.instances, desired.hosts_file);
   }
+  std::vector<DesiredDigests>& digests = desired.wanted.edit();
   for (const Instance& instance : desired.instances) {
     SharedDigests& shared = by_seat[instance.seat];
     DesiredDigests wanted;
@@ -239,7 +240,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
     }
     wanted.checks_digest = checks_digest(*resource, *type, instance, wanted.start_digests);
     wanted.join_digests = join_digests(*type, instance);
-    desired.wanted.push_back(std::move(wanted));
+    digests.push_back(std::move(wanted));
   }
   return desired;
 }

@@ -79,8 +79,8 @@ DesiredResource under_new_names(DesiredResource stored, const Rename& rename) {
   stored.resource = std::make_shared<const Resource>(std::move(resource));
   for (auto& [key, outputs] : std::exchange(stored.outputs, {}))
     stored.outputs[{key.first, present(key.second)}] = std::move(outputs);
-  for (Instance& instance : stored.instances) instance.resource = rename.to;
-  for (auto& [name, instance] : stored.surplus) instance.resource = rename.to;
+  for (Instance& instance : stored.instances.edit()) instance.resource = rename.to;
+  for (auto& [name, instance] : stored.surplus.edit()) instance.resource = rename.to;
   return stored;
 }
 

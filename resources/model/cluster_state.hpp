@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "resources/common/lookup.hpp"
+#include "resources/common/shared_container.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/cloud/launch.hpp"
 #include "resources/model/host.hpp"
@@ -51,11 +52,11 @@ struct DesiredDigests {
 struct DesiredResource {
   std::shared_ptr<const Resource> resource;  // Never null.
   std::shared_ptr<const Type> type;          // Never null. It is the version that `resource` names.
-  std::vector<Instance> instances;           // The cached result of expand().
-  std::vector<DesiredDigests> wanted;        // Parallel to `instances`.
+  SharedVector<Instance> instances;          // The cached result of expand().
+  SharedVector<DesiredDigests> wanted;       // Parallel to `instances`.
   // The instances that were scaled in or removed from the manifest. None is also in `instances`.
   // Their VMs must be stopped.
-  std::map<InstanceName, Instance> surplus;
+  SharedMap<InstanceName, Instance> surplus;
   std::string hosts_file;              // The guests' /etc/hosts, including surplus instances.
   std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
   // The surplus instances that the warm pools keep booted and paused, the next one first.

@@ -416,13 +416,13 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
   larger.requirements[iso] = {RequirementAnswer::Verdict::unmet, "lacks the file /a.iso"};
   const jobs::Job job = leader_->backups().make_job("verify", jobs::VERIFY, "shop", "nas");
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 2U);
-  state.desired[0].instances[0].requirements.push_back(iso);
+  state.desired[0].instances.edit()[0].requirements.push_back(iso);
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 1U);
 }
 
 TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
   ClusterState state = cluster();
-  state.desired[0].instances[0].external_disks.push_back({"/data.qcow2", false});
+  state.desired[0].instances.edit()[0].external_disks.push_back({"/data.qcow2", false});
   jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
   job.set_user("alice");
   EXPECT_NE(assign_job(state, job).warnings.at(0).find("/data.qcow2"), std::string::npos);

@@ -39,7 +39,8 @@ TEST_F(RestorePlanning, NamesEveryDiskThatIsLeftOut) {
   DesiredResource shop = declare("image: v1");
   EXPECT_EQ(plan(shop, shop).left_out,
             Sentences{"shop-app-1 is not in the backup, and will keep its current data"});
-  std::ranges::find(shop.instances, saved_[0], &Instance::name)->external_disks = {{"/dev/sdb"}};
+  std::ranges::find(shop.instances.edit(), saved_[0], &Instance::name)->external_disks = {
+      {"/dev/sdb"}};
   EXPECT_EQ(plan_restore(shop, shop, saved_, true).left_out,
             (Sentences{"the disk /dev/sdb of shop-db-1 is not in the backup, and is not restored",
                        "shop-app-1 is not in the backup, and will start with empty disks"}));

@@ -16,7 +16,7 @@ DesiredResource resource_with(const std::string& devices, const std::string& oth
   Resource resource;
   resource.name.value = "a";
   desired.resource = std::make_shared<const Resource>(resource);
-  Instance& instance = desired.instances.emplace_back();
+  Instance& instance = desired.instances.edit().emplace_back();
   instance.name.value = "a-n-1";
   instance.image = "a.qcow2";
   instance.memory_kib = 524288;
@@ -77,7 +77,7 @@ TEST(Allowlist, RefusesEveryDeviceThatReachesTheHost) {
 TEST(Allowlist, APlaceholderCannotHideAnElement) {
   DesiredResource desired =
       resource_with("<!-- <%= vm[:uuid] %>><![CDATA[ --><hostdev/><!-- ]]><!-- -->");
-  desired.instances[0].name.value = "a-n-a--";
+  desired.instances.edit()[0].name.value = "a-n-a--";
   EXPECT_TRUE(needs_admin(desired));
 }
 
@@ -91,8 +91,8 @@ TEST(Allowlist, ADeeplyNestedTemplateIsNotPrinted) {
 TEST(Allowlist, AdmitsImagesOnlyFromTheAllowedDirectories) {
   const auto with = [](const std::string& image, Disk disk) {
     DesiredResource desired = resource_with("");
-    desired.instances[0].image = image;
-    desired.instances[0].disk = disk;
+    desired.instances.edit()[0].image = image;
+    desired.instances.edit()[0].disk = disk;
     return needs_admin(desired);
   };
   for (const char* image : {"a.qcow2", "/images/a.qcow2", "/srv/labs/b/a.raw"})
@@ -111,7 +111,7 @@ TEST(Allowlist, TheImageOfAnImportedVmNeedsAnAdminWhereverItIsNamed) {
   EXPECT_FALSE(is_only_import(find_host_access(as_cdrom, nullptr, allowed)));
   for (const char* image : {"wiki-imported.qcow2", "/images/wiki-imported-2.qcow2"}) {
     DesiredResource desired = resource_with("");
-    desired.instances[0].image = image;
+    desired.instances.edit()[0].image = image;
     EXPECT_TRUE(needs_admin(desired)) << image;
     EXPECT_TRUE(is_only_import(find_host_access(desired, nullptr, allowed))) << image;
   }
@@ -126,7 +126,7 @@ TEST(Allowlist, AStoredTemplateExcusesOnlyItself) {
 TEST(Allowlist, ANameCannotLeaveTheDirectoryOfTheDisks) {
   DesiredResource desired = resource_with("");
   EXPECT_EQ(find_unsafe_name(desired), "");
-  desired.instances[0].name.value = "../../etc/a";
+  desired.instances.edit()[0].name.value = "../../etc/a";
   EXPECT_NE(find_unsafe_name(desired), "");
 }
 

@@ -202,8 +202,8 @@ ClusterState FakeCluster::cluster() const {
     for (HostView& host : cluster.hosts) host.storage.emplace(source, "shared:" + source);
   };
   for (DesiredResource& desired : cluster.desired) {
-    for (Instance& instance : desired.instances) give_own_disk(instance);
-    for (auto& [name, surplus] : desired.surplus) give_own_disk(surplus);
+    for (Instance& instance : desired.instances.edit()) give_own_disk(instance);
+    for (auto& [name, surplus] : desired.surplus.edit()) give_own_disk(surplus);
   }
   cluster.disk_records = disk_records;
   for (HostView& host : cluster.hosts) {

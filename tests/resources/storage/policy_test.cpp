@@ -254,9 +254,9 @@ TEST(CephPool, OnlyChangesThatNeedThePoolAreRefused) {
   host.storage[pool_source] = "rbd:1";
   host.pool.free_bytes = 1 << 30;
   DesiredResource larger = stored;
-  larger.instances.front().disk_bytes = 1 << 30;
+  larger.instances.edit().front().disk_bytes = 1 << 30;
   EXPECT_EQ(find_pool_problems(&stored, larger, hosts), Lines{});
-  larger.instances.front().disk_bytes *= 2;
+  larger.instances.edit().front().disk_bytes *= 2;
   EXPECT_EQ(find_pool_problems(&stored, larger, hosts).size(), 1U);
 }
 
