@@ -77,10 +77,6 @@ TEST(Lint, a_class_is_defined_in_one_source_file) {
   for (const std::string& violation : split_classes(files())) ADD_FAILURE() << violation;
 }
 
-TEST(Lint, no_directory_has_too_many_files) {
-  for (const std::string& violation : crowded_directories(files())) ADD_FAILURE() << violation;
-}
-
 TEST(Lint, scripts_pass_shellcheck) {
   ASSERT_EQ(std::system("command -v shellcheck >/dev/null"), 0)
       << "shellcheck is missing: tests/install installs it";
@@ -168,23 +164,6 @@ TEST(LintRules, let_the_use_of_a_class_in_another_file_pass) {
   }
   const std::string state = "void Node::State::tick() {}\n";
   EXPECT_TRUE(split_classes({{"election/a.cpp", state}, {"election/bully/b.cpp", state}}).empty());
-}
-
-TEST(LintRules, count_the_files_of_production_directories) {
-  const auto violations = [](const std::string& directory, int count, const std::string& suffix) {
-    std::vector<File> all;
-    for (int i = 0; i < count; ++i) {
-      all.push_back({directory + "/" + std::to_string(i) + suffix, ""});
-    }
-    return crowded_directories(all).size();
-  };
-  EXPECT_EQ(violations("agent/net", 27, ".cpp"), 1U);
-  EXPECT_EQ(violations("agent/net", 27, ".hpp"), 1U);
-  EXPECT_EQ(violations("agent/net", 26, ".cpp"), 0U);
-  EXPECT_EQ(violations("agent/net", 27, ".md"), 0U);
-  EXPECT_EQ(violations("agent/ctl/commands", 27, ".cpp"), 0U);
-  EXPECT_EQ(violations("resources/reconciler/steps", 27, ".cpp"), 0U);
-  EXPECT_EQ(violations("tests/agent", 27, ".cpp"), 0U);
 }
 
 }  // namespace

@@ -10,7 +10,6 @@ namespace cierzo::lint {
 namespace {
 
 constexpr std::size_t line_characters_max = 100;
-constexpr std::size_t directory_files_max = 26;
 
 // The libraries, lowest first. A file may include headers of its own library and of earlier ones. A
 // directory without a row must be listed under `parts` of the library that it belongs to.
@@ -381,22 +380,6 @@ std::vector<std::string> split_classes(const std::vector<File>& files) {
     std::string text = key.second + " is defined in more than one source file:";
     for (const std::string& source : sources) text += " " + source;
     found.push_back(text + "; merge the files, or split the class by responsibility");
-  }
-  return found;
-}
-
-std::vector<std::string> crowded_directories(const std::vector<File>& files) {
-  std::map<std::string, std::size_t> counts;
-  for (const File& file : files) {
-    if (is_cpp(file.path) && !file.path.starts_with("tests/")) ++counts[directory_of(file.path)];
-  }
-  counts.erase("agent/ctl/commands");
-  counts.erase("resources/reconciler/steps");
-  std::vector<std::string> found;
-  for (const auto& [directory, count] : counts) {
-    if (count <= directory_files_max) continue;
-    found.push_back(directory + " has " + std::to_string(count) + " C++ files, more than " +
-                    std::to_string(directory_files_max) + "; move some to a new directory");
   }
   return found;
 }

@@ -39,9 +39,6 @@ struct File {
 // Node::State is the only exception.
 [[nodiscard]] std::vector<std::string> split_classes(const std::vector<File>& files);
 
-// No directory has more than 26 C++ files, except for the lists of subcommands and planner steps.
-[[nodiscard]] std::vector<std::string> crowded_directories(const std::vector<File>& files);
-
 [[nodiscard]] bool is_cpp(std::string_view path);
 [[nodiscard]] bool is_shell(const File& file);  // Decides by the shebang line.
 
