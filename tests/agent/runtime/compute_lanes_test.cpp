@@ -1,0 +1,113 @@
+#include "agent/runtime/compute_lanes.hpp"
+
+#include <gtest/gtest.h>
+#include <malloc.h>
+
+#include <atomic>
+#include <list>
+
+#include "agent/runtime/asio.hpp"
+#include "agent/runtime/asio_executor.hpp"
+#include "agent/runtime/crash_handler.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using Cause = InternalError::Cause;
+
+struct Lanes : ::testing::Test {
+  Lanes() { install_crash_handler(); }
+
+  // Returns the error of the work, and checks that the lane still serves afterward.
+  InternalError fail(std::function<void()> work, Duration limit = 300ms) {
+    std::optional<InternalError> found;
+    const auto for_shop = [work] {
+      const WorkScope scope(WorkKind::planning, "shop");
+      work();
+    };
+    lanes.compute(Lane::status, limit, for_shop, [&](const auto& error) { found = error; });
+    bool has_served = false;
+    lanes.compute(
+        Lane::status, 10min, [] {}, [&](const auto& error) { has_served = !error; });
+    io.restart();
+    io.run();
+    EXPECT_TRUE(has_served);
+    return found.value();
+  }
+
+  asio::io_context io;
+  AsioExecutor executor{io};
+  ComputeLanes lanes{executor, 200 << 20};
+};
+
+TEST_F(Lanes, BlameAnExceptionOnItsScope) {
+  const InternalError error = fail([] { throw std::out_of_range("map::at"); });
+  EXPECT_EQ(error.text, "exception: map::at");
+  EXPECT_EQ(error.subject, "shop");
+}
+
+TEST_F(Lanes, SurviveRepeatedAborts) {
+  for (int i = 0; i < 3; ++i) {
+    const InternalError error = fail(std::abort);
+    EXPECT_EQ(error.text, "SIGABRT");
+    EXPECT_EQ(error.subject, "shop");
+  }
+}
+
+TEST_F(Lanes, SurviveAStackOverflow) {
+  static const std::function<void()> recurse = [] { recurse(); };
+  EXPECT_EQ(fail(recurse, 1min).text, "SIGSEGV");
+}
+
+TEST_F(Lanes, HaltAnEndlessLoop) {
+  static std::atomic<std::uint64_t> rounds;
+  const InternalError error = fail([] {
+    for (;;) rounds += std::string(5000, 'x').size();
+  });
+  EXPECT_EQ(error.cause, Cause::limit);
+  EXPECT_EQ(error.subject, "shop");
+  const std::uint64_t at_halt = rounds;
+  ::malloc_trim(0);  // It would hang if the thread had kept the lock of its arena.
+  (void)fail(std::abort);
+  EXPECT_EQ(rounds, at_halt);
+}
+
+TEST_F(Lanes, HaltALoopThatAllocates) {
+  const auto leak = [] {
+    for (std::list<std::string> all; all.size() < 20'000'000;) all.emplace_back(100, 'x');
+  };
+  EXPECT_EQ(fail(leak, 1min).text, "more than 200 MiB of memory");
+  (void)fail(leak, 1min);
+  EXPECT_TRUE(lanes.is_exhausted());
+}
+
+TEST_F(Lanes, BlameNobodyForTimeThatManyScopesShare) {
+  const InternalError error = fail([] {
+    for (std::uint64_t i = 0;; ++i) {
+      const std::string name = std::to_string(i);
+      const WorkScope scope(WorkKind::planning, name);
+      for (std::atomic<int> round = 0; round < 100'000;) ++round;
+    }
+  });
+  EXPECT_EQ(error.subject, "");
+}
+
+TEST_F(Lanes, BlameNobodyForWorkThatGetsNoCpu) {
+  const InternalError error = fail(::pause, 50ms);
+  EXPECT_EQ(error.cause, Cause::busy);
+  EXPECT_EQ(error.subject, "");
+}
+
+TEST(CrashHandler, LogsTheScopeAndTheStack) {
+  const auto crash = [] {
+    install_crash_handler();
+    const WorkScope scope(WorkKind::driver, "shop");
+    std::abort();
+  };
+  EXPECT_EXIT(crash(), ::testing::KilledBySignal(SIGABRT),
+              "SIGABRT \\(driver: shop\\); stack trace:.*abort");
+}
+
+}  // namespace
+}  // namespace cierzo
