@@ -19,7 +19,8 @@ enum class Pool {
   // Recovery. Each of these may have to free a call of another one, so they share no threads.
   disconnect,
   kill,
-  resume,
+  resume,  // Ends the guard's pause, without waiting for the VM's process.
+  cpus,    // Pauses or continues a VM's CPUs.
   detach,
   promote,
   fence,
@@ -27,7 +28,7 @@ enum class Pool {
   poll,
   start,
   vm,    // Calls that wait for a VM's process.
-  disk,  // Changes of a VM's disks and replicas that do not involve its process.
+  disk,  // Calls about a VM, its disks or its replicas that do not involve its process.
   replication,
   bitmap,
   migration,
@@ -57,10 +58,20 @@ struct Strand {
   Pool pool;
   // Calls with the same name run one at a time and in order, even in different pools.
   std::string name;
-  // The resource for which a driver is called, if any. The call runs in its WorkScope, and one
-  // owner never gets all threads of a pool. In Pool::cloud it is the cloud, which gets no scope.
+  // The resource or the cloud for which a driver is called, if any. One owner never gets all
+  // threads of a pool.
   std::string owner;
+  bool is_action = false;  // See action_strand().
 };
+
+// The same for a call that an action of the resource causes. It runs in the resource's WorkScope.
+// Periodic calls get none, because a quarantine of the resource would not end them.
+[[nodiscard]] inline Strand action_strand(Pool pool, std::string name,
+                                          const ResourceName& resource) {
+  Strand strand(pool, std::move(name), resource.value);
+  strand.is_action = !resource.value.empty();
+  return strand;
+}
 
 // The names of strands that several files use.
 inline constexpr const char* poll_strand = "host poll";

@@ -30,6 +30,7 @@ class AsioExecutorTest : public ::testing::Test {
 };
 
 TEST_F(AsioExecutorTest, BeginsNoCallWhoseDeadlinePassedWhileEveryThreadWasBusy) {
+  constexpr unsigned pool_threads = 8;
   std::promise<void> release;
   const std::shared_future<void> released = release.get_future().share();
   std::atomic<unsigned> busy = 0;
@@ -82,7 +83,7 @@ TEST_F(AsioExecutorTest, SevenGuestsThatHangHoldUpNoOther) {
 TEST_F(AsioExecutorTest, ACloudThatHangsHoldsUpNoOther) {
   std::promise<void> release;
   const std::shared_future<void> released = release.get_future().share();
-  for (unsigned i = 0; i < 2 * cloud_threads; ++i) {
+  for (unsigned i = 0; i < 100; ++i) {
     executor_.offload(
         {Pool::cloud, "cloud uni " + std::to_string(i), "uni"}, 1h, [released] { released.wait(); },
         [](CallEnd) {});
@@ -92,6 +93,30 @@ TEST_F(AsioExecutorTest, ACloudThatHangsHoldsUpNoOther) {
       {Pool::cloud, "cloud aws list", "aws"}, 1h, [] {}, [&](CallEnd) { listed = true; });
   EXPECT_TRUE(eventually([&] { return listed; }));
   release.set_value();
+}
+
+TEST_F(AsioExecutorTest, KeepsNoExpiredCallBehindOneThatHangs) {
+  std::promise<void> release;
+  executor_.offload(
+      {Pool::vm, "vm"}, 1h, [released = release.get_future().share()] { released.wait(); },
+      [](CallEnd) {});
+  const auto captured = std::make_shared<char>();
+  for (int i = 0; i < 100; ++i)
+    executor_.offload(
+        {Pool::vm, "vm"}, 1ms, [captured] {}, [captured](CallEnd) {});
+  EXPECT_TRUE(eventually([&] { return captured.use_count() == 1; }));
+  release.set_value();
+}
+
+TEST_F(AsioExecutorTest, AnExceptionFailsOnlyItsCall) {
+  std::vector<bool> succeeded;
+  const auto note = [&](const Outcome& outcome) { succeeded.push_back(outcome.ok()); };
+  offload_call(
+      executor_, {Pool::vm, "vm"}, 1h, "", []() -> Outcome { throw 1; }, note);
+  offload_call(
+      executor_, {Pool::vm, "vm"}, 1h, "", [] { return Outcome{}; }, note);
+  ASSERT_TRUE(eventually([&] { return succeeded.size() == 2; }));
+  EXPECT_EQ(succeeded, (std::vector{false, true}));
 }
 
 // An overrunning call continues. Its timeout is reported once, before it ends.

@@ -20,13 +20,25 @@ void HostExecutor::after(Duration delay, std::function<void()> then) {
 
 void HostExecutor::offload(const Strand& strand, Duration deadline, std::function<void()> call,
                            std::function<void(CallEnd)> done) {
-  const Time now = timeline_.now();
-  Time& free_from = free_from_[strand.name];
-  const Time begins = std::max({now, free_from, machine_.hangs_until});
+  const auto made = std::make_shared<Offloaded>(
+      Offloaded{timeline_.now() + deadline, std::move(call), std::move(done)});
+  const auto id = calls_.add(strand, std::bind_front(&HostExecutor::begin, this, made));
+  if (!made->call) return;
+  at(made->gives_up, [this, made, id] {
+    if (!calls_.cancel(id)) return;
+    made->call = nullptr;
+    made->done(CallEnd::overdue);
+  });
+}
+
+void HostExecutor::begin(const std::shared_ptr<Offloaded>& offloaded, CallQueue::CallId id) {
+  const auto call = std::exchange(offloaded->call, nullptr);
+  const auto done = std::exchange(offloaded->done, nullptr);
+  const Time begins = std::max(timeline_.now(), machine_.hangs_until);
+  const Time gives_up = std::max(timeline_.now(), offloaded->gives_up);
   const Duration takes = random_.between(call_.min, call_.max);
-  const Time gives_up = now + deadline;
-  if (begins < gives_up) {
-    free_from = begins + takes;
+  const bool runs = begins < gives_up, in_time = runs && begins + takes <= gives_up;
+  if (runs) {
     timeline_.at(begins + takes / 2, host_,
                  [process = process_, begins, boot = boot_, &machine = machine_, call] {
                    const bool begun = process->alive || process->ended > begins;
@@ -35,9 +47,11 @@ void HostExecutor::offload(const Strand& strand, Duration deadline, std::functio
                    call();
                  });
   }
-  const bool in_time = begins + takes <= gives_up;
-  at(in_time ? begins + takes : gives_up,
-     [done = std::move(done), in_time] { done(in_time ? CallEnd::returned : CallEnd::overdue); });
+  at(runs ? begins + takes : gives_up, [this, id, done, in_time] {
+    calls_.finish(id);
+    if (in_time) done(CallEnd::returned);
+  });
+  if (!in_time) at(gives_up, std::bind_front(done, CallEnd::overdue));
 }
 
 SimulatedStore::SimulatedStore(Disk& disk, const std::string& boot, HostExecutor& executor,

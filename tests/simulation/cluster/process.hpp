@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/runtime/call_queue.hpp"
 #include "agent/store/store.hpp"
 #include "resources/common/executor.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
@@ -88,6 +89,13 @@ class HostExecutor : public Executor {
   void at(Time when, std::function<void()> then);
 
  private:
+  struct Offloaded {
+    Time gives_up;
+    std::function<void()> call;  // Empty once it has a thread.
+    std::function<void(CallEnd)> done;
+  };
+  void begin(const std::shared_ptr<Offloaded>& offloaded, CallQueue::CallId id);
+
   Timeline& timeline_;
   const HostIndex host_;
   Machine& machine_;
@@ -95,7 +103,7 @@ class HostExecutor : public Executor {
   Random& random_;
   const std::shared_ptr<Process> process_;
   const Time boot_;
-  std::map<std::string, Time> free_from_;  // When each strand's current call ends.
+  CallQueue calls_;
 };
 
 // A host's durable state.
