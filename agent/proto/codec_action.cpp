@@ -324,6 +324,7 @@ void describe(Table<Action>& table) {
   table.add("on", &Action::on, required);
   table.add("work", &Action::work);
   table.add("reason", &Action::reason);
+  table.add("resource", &Action::resource);
 }
 
 void describe(Table<Command>& table) {

@@ -249,6 +249,8 @@ struct Action {
   HostId on;
   ActionSpec work;
   std::string reason;  // For example "declared" or "host node1 lost".
+  // The instance's resource, if it is known. It only shares out capacity and attributes bugs.
+  ResourceName resource{};
 };
 
 // Identifies the repeats of one action, for its backoff.

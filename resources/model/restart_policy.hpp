@@ -28,8 +28,7 @@ inline constexpr int starts_before_other_host = 2;
 // brief and the host's fault, such as a bridge that comes up late.
 inline constexpr int starts_before_new_disk = 5;
 inline constexpr int failures_before_failed = 3;  // Failures before the state is `failed`.
-// The limit of concurrent commands to one host's hypervisor. Scripts do not count, because hanging
-// ones would block the whole host.
+// The limit of concurrent commands of one SlotKind to a host.
 inline constexpr int actions_per_host_max = 8;
 // The limit of concurrent evacuations that restart their VM.
 inline constexpr int moves_max = 4;

@@ -191,6 +191,20 @@ const std::vector<HostedStandby>& StateIndex::standbys(const InstanceName& name)
   return found == standbys_.end() ? none : found->second;
 }
 
+ResourceName StateIndex::resource_of(const InstanceName& name) const {
+  if (resources_.empty()) {
+    for (const DesiredResource& desired : cluster_.desired) {
+      for (const Instance& one : desired.instances) resources_[one.name.value] = &one.resource;
+    }
+  }
+  if (const auto found = resources_.find(name.value); found != resources_.end())
+    return *found->second;
+  for (const Observed* seen : observed(name)) {
+    if (!seen->resource.value.empty()) return seen->resource;
+  }
+  return replicas(name).empty() ? ResourceName{} : replicas(name).front().replica->resource;
+}
+
 const HostView* StateIndex::host(HostId id) const { return value_or(hosts_, id.value); }
 
 std::string StateIndex::host_name(HostId id) const {

@@ -124,6 +124,8 @@ class StateIndex {
   [[nodiscard]] const std::vector<HostedReplica>& replicas(const InstanceName& name) const;
   // Returns the instance's standbys, the ready ones first.
   [[nodiscard]] const std::vector<HostedStandby>& standbys(const InstanceName& name) const;
+  // Returns the resource that declares the instance, or else the one that a host names, or none.
+  [[nodiscard]] ResourceName resource_of(const InstanceName& name) const;
   [[nodiscard]] const HostView* host(HostId id) const;
   [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" for an unknown ID.
 
@@ -147,6 +149,8 @@ class StateIndex {
   std::unordered_map<std::string_view, std::vector<HostedReplica>> replicas_;
   std::unordered_map<std::string_view, std::vector<HostedStandby>> standbys_;
   std::unordered_map<std::string_view, const HostView*> stopped_with_;
+  // By instance. It is filled on first use, because most plans have no action.
+  mutable std::unordered_map<std::string_view, const ResourceName*> resources_;
   // Hosts without a report that are neither lost nor stopped.
   std::vector<const HostView*> unreported_;
   std::vector<const HostView*> unreported_lost_;  // Lost hosts without a report.

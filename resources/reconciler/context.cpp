@@ -99,13 +99,11 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
   // A VM cannot write until its failed replica is detached, so nothing delays that.
   const auto* replicate = std::get_if<Replicate>(&work);
   const bool urgent = replicate && replicate->step == Replicate::Step::detach;
-  const bool is_shutdown = is_graceful_stop(work);
-  const int in_progress = is_shutdown ? capacity->shutdowns : capacity->actions;
   const bool takes_over = std::holds_alternative<StartVm>(work) && !boots_guest(work);
-  if (loads_host(work) && !urgent && !takes_over &&
-      in_progress >= (is_shutdown ? shutdowns_per_host_max : actions_per_host_max)) {
+  const auto in_progress = capacity->slots.queued_behind(work, index.resource_of(instance));
+  if (in_progress && !takes_over) {
     return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
-                                               std::to_string(in_progress) +
+                                               std::to_string(*in_progress) +
                                                " actions in progress"};
   }
   const bool starts = std::holds_alternative<StartVm>(work);
@@ -159,10 +157,10 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   }
   if (boots_guest(work)) ++starting_;
   if (const auto* start = std::get_if<StartVm>(&work)) reservations.note_start(on, start->instance);
-  FreeCapacity& capacity = *ledger().of(on);
-  if (loads_host(work)) ++(is_graceful_stop(work) ? capacity.shutdowns : capacity.actions);
   block_other_labs(cluster, work);
-  plan.actions.push_back({instance, on, std::move(work), std::move(reason)});
+  plan.actions.push_back(
+      {instance, on, std::move(work), std::move(reason), index.resource_of(instance)});
+  ledger().of(on)->slots.take(plan.actions.back());
   return Decision(Decision::Kind::act);
 }
 

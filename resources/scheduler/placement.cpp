@@ -303,8 +303,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
   for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;
     FreeCapacity* capacity = of(command.action.on);
-    if (loads_host(command.action.work))
-      ++(is_graceful_stop(command.action.work) ? capacity->shutdowns : capacity->actions);
+    capacity->slots.take(command.action);
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
     } else if (const auto* boot = std::get_if<StartStandby>(&command.action.work)) {

@@ -10,6 +10,7 @@
 #include "resources/model/reason.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/scheduler/action_slots.hpp"
 #include "resources/scheduler/affinity.hpp"
 #include "resources/storage/records.hpp"
 
@@ -21,8 +22,7 @@ struct FreeCapacity {
   const HostView* host = nullptr;
   std::uint64_t memory_free_kib = 0;
   int cpus_free = 0;
-  int actions = 0;    // Commands in flight or planned, except for `shutdowns`.
-  int shutdowns = 0;  // Those that wait for a guest to shut down.
+  ActionSlots slots{};
   // The part of the free capacity that waiting instances protect from their dependents.
   std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;
