@@ -102,32 +102,48 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
     done_({true, {FailureKind::other, "the host lease ended before the action could begin"}});
   }
 
-  // Calls a driver on the pool; a call that overruns is a failure with an unknown outcome.
-  void call(const std::string& what, Duration deadline, Call function, Then then) {
-    offload_call(*context_.executor, {Pool::vm, action_.instance.value}, deadline,
-                 what + " timed out, and its outcome is unknown", std::move(function),
-                 std::move(then));
+  // Without a prefix, the call keeps its order with all others that change the VM or its disks.
+  [[nodiscard]] Strand strand(Pool pool, const std::string& prefix = {}) const {
+    return action_strand(pool, prefix + action_.instance.value, action_.resource);
+  }
+
+  // Calls a driver; a call that overruns is a failure with an unknown outcome.
+  PendingCall call(const Strand& where, const std::string& what, Duration deadline, Call function,
+                   Then then) {
+    const auto pending = std::make_shared<std::atomic<bool>>(false);
+    offload_call(
+        *context_.executor, where, deadline, what + " timed out, and its outcome is unknown",
+        [pending, function = std::move(function)] {
+          *pending = true;
+          return function();
+        },
+        std::move(then));
+    return pending;
   }
 
   // The same for a call that waits for QEMU, in an action that does not need the VM's memory.
-  void call_qemu(const std::string& what, Duration deadline, const Incarnation& incarnation,
-                 Call function, Then then) {
-    // It lives as long as the executor has the call, which may still block after its deadline.
-    const auto pending = std::make_shared<char>();
-    call(
-        what, deadline, [pending, function = std::move(function)] { return function(); },
-        std::move(then));
-    unblock_if_paused(incarnation, pending);
+  void call_qemu(Pool pool, const std::string& what, Duration deadline,
+                 const Incarnation& incarnation, Call function, Then then) {
+    unblock_if_paused(incarnation,
+                      call(strand(pool), what, deadline, std::move(function), std::move(then)));
   }
-  void unblock_if_paused(const Incarnation& incarnation, const std::weak_ptr<char>& pending);
+  void unblock_if_paused(const Incarnation& incarnation, const PendingCall& pending);
+  void kill_vm(const Incarnation& incarnation, Then then);
+  // The same for a call that pauses or continues the CPUs, which must leave the VM alive.
+  void call_cpus(const std::string& what, Call function, Then then) {
+    const PendingCall made =
+        call(strand(Pool::cpus), what, call_deadline, std::move(function), std::move(then));
+    if (context_.cpu_call->expired()) *context_.cpu_call = made;
+  }
+  [[nodiscard]] Strand resume_strand() const;
 
   // These calls can take minutes, so they leave the threads for hypervisor calls free.
   template <class Method, class Work>
   void change_snapshots(Duration deadline, Method method, const Work& work) {
     if (context_.snapshots == nullptr)
       return finish({FailureKind::other, "this host does not support snapshots"});
-    offload_call(*context_.executor, {Pool::snapshot, "snapshot " + action_.instance.value},
-                 deadline, "it timed out, and its outcome is unknown",
+    offload_call(*context_.executor, strand(Pool::snapshot, "snapshot "), deadline,
+                 "it timed out, and its outcome is unknown",
                  std::bind_front(method, context_.snapshots, action_.instance, work), finisher());
   }
 
@@ -143,7 +159,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
   void begin(const ResetVm& reset);
   void begin(const ResizeVm& sizes) {
-    call_qemu("resizing the VM", resize_deadline, sizes.incarnation,
+    call_qemu(Pool::vm, "resizing the VM", resize_deadline, sizes.incarnation,
               on_vm(&ComputeDriver::resize, sizes), finisher());
   }
   void begin(const PauseVm& pause);
@@ -159,11 +175,11 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const CancelMigration&) { finish({}); }
   // A standby can harm nobody, so the guard gets it only when it takes over. (rule 29)
   void begin(const StartStandby& start) {
-    call("starting the standby", create_deadline,
+    call(strand(Pool::start), "starting the standby", create_deadline,
          std::bind_front(&ComputeDriver::start_standby, context_.compute, start), finisher());
   }
   void begin(const StopStandby& stop) {
-    call("removing the standby", destroy_deadline,
+    call(strand(Pool::kill), "removing the standby", destroy_deadline,
          on_vm(&ComputeDriver::stop_standby, stop.incarnation), finisher());
   }
   void begin(const Replicate& step) { context_.replicate(step, finisher()); }
@@ -191,14 +207,13 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 
 // libvirt waits without a limit for a process that the guard has paused, and every later call for
 // the instance would wait behind that one. Only the end of the process frees it. (rule 13)
-void ActionRunner::unblock_if_paused(const Incarnation& incarnation,
-                                     const std::weak_ptr<char>& pending) {
+void ActionRunner::unblock_if_paused(const Incarnation& incarnation, const PendingCall& pending) {
   context_.executor->after(blocked_call_check, [self = shared_from_this(), incarnation, pending] {
     if (pending.expired()) return;
     const InstanceName& name = self->action_.instance;
     if (self->context_.guard->stopped_under(name) == 0)
       return self->unblock_if_paused(incarnation, pending);
-    offload<Outcome>(*self->context_.executor, {Pool::kill, "unblock " + name.value},
+    offload<Outcome>(*self->context_.executor, self->strand(Pool::kill, "unblock "),
                      destroy_deadline, self->on_vm(&ComputeDriver::destroy, incarnation),
                      [self, incarnation, pending](const std::optional<Outcome>& /*outcome*/) {
                        self->unblock_if_paused(incarnation, pending);
@@ -206,9 +221,31 @@ void ActionRunner::unblock_if_paused(const Incarnation& incarnation,
   });
 }
 
+// An earlier call may hold the instance's strand until the process ends, so a second call kills it
+// out of order. Only the first one proves that no earlier call can still create the VM.
+void ActionRunner::kill_vm(const Incarnation& incarnation, Then then) {
+  const PendingCall pending = call(strand(Pool::kill), "destroying the VM", destroy_deadline,
+                                   on_vm(&ComputeDriver::destroy, incarnation), std::move(then));
+  const auto is_waiting = [pending] {
+    const auto has_begun = pending.lock();
+    return has_begun && !*has_begun;
+  };
+  const auto kill = [compute = context_.compute, name = action_.instance, incarnation, is_waiting] {
+    HypervisorProcess process;
+    // Without a VM, destroy() would seal a disk that the earlier call may be changing.
+    if (is_waiting() && compute->find_process(name, incarnation, process).ok())
+      (void)compute->destroy(name, incarnation);
+  };
+  context_.executor->after(blocked_call_check, [self = shared_from_this(), is_waiting, kill] {
+    if (!is_waiting() || !self->context_.may_begin()) return;
+    self->context_.executor->offload(self->strand(Pool::kill, "unblock "), call_deadline, kill,
+                                     [](CallEnd) {});
+  });
+}
+
 void ActionRunner::begin(const StartVm& start) {
   call_qemu(
-      "creating the VM", create_deadline, start.incarnation,
+      Pool::start, "creating the VM", create_deadline, start.incarnation,
       [compute = context_.compute, start] { return compute->create(start); },
       after_success([this, start] { register_with_guard(start); }));
 }
@@ -217,7 +254,7 @@ void ActionRunner::begin(const StartVm& start) {
 // covers it from its first instruction. (rule 17)
 void ActionRunner::register_with_guard(const StartVm& start) {
   call(
-      "registering the VM with the guard", call_deadline,
+      strand(Pool::start), "registering the VM with the guard", call_deadline,
       [compute = context_.compute, guard = context_.guard, start] {
         ManagedVm vm{start.instance.name, {}, false, false};
         Outcome outcome = compute->find_process(vm.name, start.incarnation, vm.process);
@@ -235,14 +272,13 @@ void ActionRunner::register_with_guard(const StartVm& start) {
 
 // Destroys a newly created VM that must not run.
 void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
-  call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, start.incarnation),
-       [then = std::move(then)](const Outcome&) { then(); });
+  kill_vm(start.incarnation, [then = std::move(then)](const Outcome&) { then(); });
 }
 
 // Starts the VM's CPUs if the command is still valid.
 void ActionRunner::start_cpus(const StartVm& start) {
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
-  call_qemu("starting the VM's CPUs", call_deadline, start.incarnation,
+  call_qemu(Pool::start, "starting the VM's CPUs", call_deadline, start.incarnation,
             on_vm(&ComputeDriver::run, start.incarnation), finisher());
 }
 
@@ -256,7 +292,7 @@ void ActionRunner::begin(const StopVm& stop) {
 
 void ActionRunner::press_power_button(const StopVm& stop, Time deadline) {
   const Time press_again = context_.executor->now() + press_every;
-  call_qemu("shutting down the guest", call_deadline, stop.incarnation,
+  call_qemu(Pool::vm, "shutting down the guest", call_deadline, stop.incarnation,
             on_vm(&ComputeDriver::shutdown, stop.incarnation),
             [self = shared_from_this(), stop, deadline, press_again](const Outcome& outcome) {
               // After any other failure, as during a restart of libvirtd, the request is repeated.
@@ -281,7 +317,7 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
   context_.executor->after(
       delay, [self = shared_from_this(), stop, deadline, press_again, is_slow] {
         offload<HostPoll>(
-            *self->context_.executor, {Pool::vm, self->action_.instance.value}, call_deadline,
+            *self->context_.executor, self->strand(Pool::disk), call_deadline,
             [compute = self->context_.compute] { return compute->poll(); },
             [self, stop, deadline, press_again, is_slow](std::optional<HostPoll> poll) {
               bool running = true;  // A failed poll does not prove that the VM is gone. (rule 18)
@@ -315,15 +351,15 @@ void ActionRunner::destroy(const StopVm& stop) {
   if (!context_.may_begin()) return refuse();
   if (context_.note_forced_off && stop.grace > Duration::zero())
     context_.note_forced_off(forced_off_);
-  call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, stop.incarnation),
-       after_success(
-           [this, stop] { stop.remove_disk ? remove_disk({stop.disposal}) : finish({}); }));
+  kill_vm(stop.incarnation, after_success([this, stop] {
+            stop.remove_disk ? remove_disk({stop.disposal}) : finish({});
+          }));
 }
 
 void ActionRunner::remove_disk(const RemoveDisk& remove) {
   if (!context_.may_begin()) return refuse();
   call(
-      "removing the disk", call_deadline,
+      strand(Pool::disk), "removing the disk", call_deadline,
       [compute = context_.compute, storage = context_.storage, name = action_.instance, remove,
        reason = action_.reason] {
         if (remove.pooled) return storage->remove_pooled(name, remove, {reason});
@@ -333,8 +369,8 @@ void ActionRunner::remove_disk(const RemoveDisk& remove) {
 }
 
 void ActionRunner::begin(const RestoreDisk& restore) {
-  call("restoring the disk", call_deadline, on_vm(&ComputeDriver::restore_disk, restore),
-       finisher());
+  call(strand(Pool::disk), "restoring the disk", call_deadline,
+       on_vm(&ComputeDriver::restore_disk, restore), finisher());
 }
 
 void ActionRunner::begin(const ResetVm& reset) {
@@ -345,13 +381,13 @@ void ActionRunner::begin(const ResetVm& reset) {
       context_.judge->deserves_reboot(action_.instance, context_.executor->now())) {
     return request_reboot(reset);
   }
-  call_qemu("resetting the VM", call_deadline, reset.incarnation,
+  call_qemu(Pool::vm, "resetting the VM", call_deadline, reset.incarnation,
             on_vm(&ComputeDriver::reset, reset.incarnation),
             [self = shared_from_this(), reset](Outcome outcome) {
               if (const auto watch = self->context_.watch(); watch && outcome.ok())
                 watch->was_reset();
               if (!outcome.ok() || reset.request.empty()) return self->finish(std::move(outcome));
-              self->call("recording the reset", call_deadline,
+              self->call(self->strand(Pool::vm), "recording the reset", call_deadline,
                          self->on_vm(&ComputeDriver::note_reset, reset), self->finisher());
             });
 }
@@ -359,7 +395,7 @@ void ActionRunner::begin(const ResetVm& reset) {
 // It does not wait for the guest, because a user's reset or stop would have to wait behind it. If
 // the guest ignores the request, its check fails again, and the next ResetVm resets it.
 void ActionRunner::request_reboot(const ResetVm& reset) {
-  call_qemu("rebooting the guest", call_deadline, reset.incarnation,
+  call_qemu(Pool::vm, "rebooting the guest", call_deadline, reset.incarnation,
             on_vm(&ComputeDriver::reboot, reset.incarnation), after_success([this] {
               if (const auto watch = context_.watch()) {
                 context_.judge->note_reboot_request(action_.instance, context_.executor->now());
@@ -370,14 +406,22 @@ void ActionRunner::request_reboot(const ResetVm& reset) {
 }
 
 void ActionRunner::begin(const PauseVm& pause) {
-  call("pausing the VM", call_deadline, on_vm(&ComputeDriver::suspend, pause.incarnation),
-       finisher());
+  call_cpus("pausing the VM", on_vm(&ComputeDriver::suspend, pause.incarnation), finisher());
+}
+
+// If the guard has paused the VM during a call for its CPUs, that call holds the instance's strand
+// until the VM is resumed. It changes neither metadata nor disks, so the resume may pass it.
+Strand ActionRunner::resume_strand() const {
+  const bool is_blocked =
+      !context_.cpu_call->expired() && context_.guard->stopped_under(action_.instance) != 0;
+  return strand(Pool::resume, is_blocked ? "unblock " : "");
 }
 
 // Writes the new incarnation before the VM runs, so that a running VM never shows the old one, even
 // if this agent crashes in between. (rule 16)
 void ActionRunner::begin(const Resume& resume) {
-  call("writing the new incarnation", call_deadline, on_vm(&ComputeDriver::renew, resume),
+  call(resume_strand(), "writing the new incarnation", call_deadline,
+       on_vm(&ComputeDriver::renew, resume),
        after_success([this, resume] { context_.may_begin() ? resume_vm(resume) : refuse(); }));
 }
 
@@ -385,7 +429,7 @@ void ActionRunner::begin(const Resume& resume) {
 // names. (rule 13)
 void ActionRunner::resume_vm(const Resume& resume) {
   call(
-      "resuming the VM", call_deadline,
+      resume_strand(), "resuming the VM", call_deadline,
       [compute = context_.compute, guard = context_.guard, name = action_.instance, resume] {
         Outcome outcome = guard->resume(name, resume.generation);
         if (outcome.kind == FailureKind::not_found && resume.generation == 0) {
@@ -395,16 +439,20 @@ void ActionRunner::resume_vm(const Resume& resume) {
           const bool found = compute->find_process(name, resume.incarnation, process).ok();
           if (found && process.pid == 0) outcome = {};
         }
-        return outcome.ok() ? compute->run(name, resume.incarnation) : outcome;
+        return outcome;
       },
-      after_success([this] { set_clock(context_.executor->now() + set_clock_timeout); }));
+      after_success([this, resume] {
+        call_cpus(
+            "resuming the VM", on_vm(&ComputeDriver::run, resume.incarnation),
+            after_success([this] { set_clock(context_.executor->now() + set_clock_timeout); }));
+      }));
 }
 
 // Corrects the guest's clock after a pause. The action succeeds even if this fails, since the guest
 // may be booting or have no guest agent.
 void ActionRunner::set_clock(Time give_up) {
   call(
-      "setting the guest's clock", call_deadline,
+      strand(Pool::vm, "clock "), "setting the guest's clock", call_deadline,
       [guests = context_.guests, name = action_.instance] { return guests->set_clock(name); },
       [self = shared_from_this(), give_up](const Outcome& outcome) {
         Executor& executor = *self->context_.executor;
@@ -416,9 +464,10 @@ void ActionRunner::set_clock(Time give_up) {
 void ActionRunner::begin(Configure configure) {
   if (const std::string pinned = std::exchange(context_.pinned_address, {});
       !pinned.empty() && pinned != configure.address) {
-    return call("changing the packet filter", call_deadline,
-                on_vm(&ComputeDriver::pin_address, configure.incarnation, configure.address),
-                after_success([this, configure] { begin(configure); }));
+    call(strand(Pool::vm), "changing the packet filter", call_deadline,
+         on_vm(&ComputeDriver::pin_address, configure.incarnation, configure.address),
+         after_success([this, configure] { begin(configure); }));
+    return;
   }
   if (context_.in_cloud) configure.network = NetworkBy::cloud_init;
   const auto watch = context_.watch();
@@ -464,12 +513,11 @@ void ActionRunner::configure_failed(const Configure& configure, const GuestProgr
   const auto watch = context_.watch();
   if (!is_guest_at_fault || !watch || !watch->is_taking_over() || !context_.may_begin())
     return finish(std::move(outcome));
-  call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, configure.incarnation),
-       [self = shared_from_this(), outcome](const Outcome& destroyed) {
-         const char* result =
-             destroyed.ok() ? "the standby could not take over, so the VM is booted: " : "";
-         self->finish({outcome.kind, result + outcome.text});
-       });
+  kill_vm(configure.incarnation, [self = shared_from_this(), outcome](const Outcome& destroyed) {
+    const char* result =
+        destroyed.ok() ? "the standby could not take over, so the VM is booted: " : "";
+    self->finish({outcome.kind, result + outcome.text});
+  });
 }
 
 void ActionRunner::begin(const RunScript& run) {

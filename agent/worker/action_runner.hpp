@@ -2,6 +2,7 @@
 // again before each step that lets a VM's CPUs run (rule 17). Main loop only; blocking calls go
 // through the executor.
 #pragma once
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -27,6 +28,10 @@ struct ActionResult {
   Outcome outcome;
   bool forced_off = false;  // A guest did not shut down, so its VM was destroyed.
 };
+
+// Whether a driver call has begun. It expires when the executor no longer has the call, which may
+// be long after the call's deadline.
+using PendingCall = std::weak_ptr<std::atomic<bool>>;
 
 // The parts of the worker that an action needs.
 struct ActionContext {
@@ -58,6 +63,8 @@ struct ActionContext {
   std::function<void(const Replicate&, std::function<void(Outcome)>)> replicate;
   // Opens, changes or closes the cloud gateway, and calls back when that is done.
   std::function<void(const SetGateway&, std::function<void(Outcome)>)> set_gateway;
+  // The oldest unfinished call that pauses or continues the CPUs. An instance's actions share it.
+  std::shared_ptr<PendingCall> cpu_call = std::make_shared<PendingCall>();
   GuestDisks disks;            // Those of the instance's VM on this host.
   std::string pinned_address;  // The one that its packet filter allows; empty if it allows any.
   bool in_cloud = false;       // The guest is a cloud instance behind this host's gateway.

@@ -33,15 +33,17 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
 void HangMonitor::inspect(const PolledVm& vm) {
   const InstanceName& name = vm.metadata.instance;
   if (!inspected_.insert(name).second) return;
-  activity_.read(name, lifetime_.bind([this, name, process = vm.process](
-                                          const std::optional<GuestActivity>& result) {
-    executor_.after(inspection_interval, lifetime_.bind([this, name] { inspected_.erase(name); }));
-    LocalInstance* local = find_(name);
-    if (local == nullptr || !local->vm || local->vm->process != process) return;
-    const Silence before = local->hang.silence();
-    local->hang.take(result, executor_.now());
-    if (local->hang.silence() != before) trigger_.report_soon();
-  }));
+  activity_.read(name, vm.metadata.resource,
+                 lifetime_.bind([this, name,
+                                 process = vm.process](const std::optional<GuestActivity>& result) {
+                   executor_.after(inspection_interval,
+                                   lifetime_.bind([this, name] { inspected_.erase(name); }));
+                   LocalInstance* local = find_(name);
+                   if (local == nullptr || !local->vm || local->vm->process != process) return;
+                   const Silence before = local->hang.silence();
+                   local->hang.take(result, executor_.now());
+                   if (local->hang.silence() != before) trigger_.report_soon();
+                 }));
 }
 
 }  // namespace cierzo

@@ -28,8 +28,8 @@ constexpr Duration supervise_interval = 1s;
 
 // Migration calls have their own strand. libvirt blocks indefinitely on a process that the guard
 // has paused, and the command that resumes it must not queue behind such a call.
-Strand migration_strand(const InstanceName& name) {
-  return {Pool::migration, "leaving " + name.value};
+Strand migration_strand(const InstanceName& name, const ResourceName& resource) {
+  return action_strand(Pool::migration, "leaving " + name.value, resource);
 }
 
 Outcome migration_canceled() { return {FailureKind::other, "it was canceled"}; }
@@ -48,8 +48,8 @@ auto Migrator::while_current(const InstanceName& name, Callback callback) {
 template <class Result>
 void Migrator::call(const InstanceName& name, std::function<Result()> work,
                     std::function<void(std::optional<Result>)> then) {
-  offload<Result>(executor_, migration_strand(name), migration_call_deadline, std::move(work),
-                  while_current(name, std::move(then)));
+  offload<Result>(executor_, migration_strand(name, outgoing_.at(name).order.instance.resource),
+                  migration_call_deadline, std::move(work), while_current(name, std::move(then)));
 }
 
 void Migrator::later(const InstanceName& name, Duration delay, std::function<void()> then) {
@@ -57,9 +57,10 @@ void Migrator::later(const InstanceName& name, Duration delay, std::function<voi
 }
 
 void Migrator::abort(const InstanceName& name) {
+  const Outgoing* move = find_value(outgoing_, name);
   executor_.offload(
-      migration_strand(name), migration_call_deadline,
-      [driver = driver_, name] { driver->abort(name); }, [](CallEnd) {});
+      migration_strand(name, move ? move->order.instance.resource : ResourceName{}),
+      migration_call_deadline, [driver = driver_, name] { driver->abort(name); }, [](CallEnd) {});
 }
 
 // ---- Source
@@ -269,8 +270,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
   if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
   offload_call(
-      executor_, {Pool::disk, name.value}, expect_deadline,
-      "creating the destination disk timed out",
+      executor_, action_strand(Pool::disk, name.value, wanted.like.instance.resource),
+      expect_deadline, "creating the destination disk timed out",
       [driver = driver_, wanted, there] {
         return driver->expect(wanted.like, wanted.disk_bytes, wanted.replica, *there);
       },

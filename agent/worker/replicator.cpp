@@ -17,27 +17,39 @@ constexpr Duration shrink_interval = 5s;
 // Replication has its own strand, because the instance's other calls may hang on its disk.
 std::string replication_strand(const InstanceName& name) { return "replicating " + name.value; }
 
+Pool pool_for(Replicate::Step step) {
+  using enum Replicate::Step;
+  if (step == detach) return Pool::detach;
+  if (step == promote) return Pool::promote;
+  return step == hash || step == copy || step == attach ? Pool::replication : Pool::disk;
+}
+
 }  // namespace
 
-void Replicator::perform(const InstanceName& name, const Replicate& step,
-                         std::function<void(Outcome)> done) {
+void Replicator::perform(const InstanceName& name, const ResourceName& resource,
+                         const Replicate& step, std::function<void(Outcome)> done) {
   if (driver_ == nullptr) {
     return done({FailureKind::other, "this host does not support replicated disks"});
   }
-  if (step.step != Replicate::Step::detach) return call_driver(name, step, std::move(done));
+  if (step.step != Replicate::Step::detach)
+    return call_driver(name, resource, step, std::move(done));
   // An earlier call on the replication strand may be waiting for the replica too.
   executor_.offload(
-      {Pool::disconnect, "disconnecting " + name.value}, disconnect_deadline,
+      action_strand(Pool::disconnect, "disconnecting " + name.value, resource), disconnect_deadline,
       [driver = driver_, name, step] { driver->disconnect(name, step); },
-      lifetime_.bind([this, name, step, done](CallEnd) { call_driver(name, step, done); }));
+      lifetime_.bind([this, name, resource, step, done](CallEnd) {
+        call_driver(name, resource, step, done);
+      }));
 }
 
-void Replicator::call_driver(const InstanceName& name, const Replicate& step,
-                             std::function<void(Outcome)> done) {
+void Replicator::call_driver(const InstanceName& name, const ResourceName& resource,
+                             const Replicate& step, std::function<void(Outcome)> done) {
   // Only one call at a time may change the instance's disk.
   const bool changes_disk = step.step == Replicate::Step::promote || step.reuses_disk;
   offload_call(
-      executor_, {Pool::replication, changes_disk ? name.value : replication_strand(name)},
+      executor_,
+      action_strand(pool_for(step.step), changes_disk ? name.value : replication_strand(name),
+                    resource),
       step_deadline, "timed out",
       [driver = driver_, name, step] { return driver->perform(name, step); },
       lifetime_.bind(std::move(done)));
@@ -48,12 +60,12 @@ void Replicator::follow(const PolledVm& vm) {
   const PrimaryState& primary = vm.primary;
   const InstanceName& name = vm.metadata.instance;
   if (driver_ == nullptr || vm.arrival != Arrival::no) return;
-  if (primary.has_link(State::attached)) shrink_bitmaps(name);
+  if (primary.has_link(State::attached)) shrink_bitmaps(name, vm.metadata.resource);
   const bool changes = primary.unknown || primary.has_link(State::hashing) ||
                        primary.has_link(State::copying) || primary.has_link(State::copied);
   if (!changes || !refreshing_.insert(name).second) return;
   executor_.offload(
-      {Pool::replication, replication_strand(name)}, refresh_deadline,
+      {Pool::replication, replication_strand(name), vm.metadata.resource.value}, refresh_deadline,
       [driver = driver_, name] { driver->refresh(name); }, lifetime_.bind([this, name](CallEnd) {
         owner_.poll_soon();
         executor_.after(refresh_interval, lifetime_.bind([this, name] {
@@ -64,10 +76,10 @@ void Replicator::follow(const PolledVm& vm) {
 }
 
 // It has a strand of its own, because it waits for the replicas' disks, and a `detach` must not.
-void Replicator::shrink_bitmaps(const InstanceName& name) {
+void Replicator::shrink_bitmaps(const InstanceName& name, const ResourceName& resource) {
   if (!shrinking_.insert(name).second) return;
   executor_.offload(
-      {Pool::bitmap, "shrinking " + name.value}, step_deadline,
+      {Pool::bitmap, "shrinking " + name.value, resource.value}, step_deadline,
       [driver = driver_, name] { driver->shrink_bitmaps(name); },
       lifetime_.bind([this, name](CallEnd) {
         executor_.after(shrink_interval, lifetime_.bind([this, name] { shrinking_.erase(name); }));

@@ -22,7 +22,8 @@ class Replicator {
   Replicator& operator=(const Replicator&) = delete;
 
   // `done` is called exactly once, unless this object is destroyed first.
-  void perform(const InstanceName& name, const Replicate& step, std::function<void(Outcome)> done);
+  void perform(const InstanceName& name, const ResourceName& resource, const Replicate& step,
+               std::function<void(Outcome)> done);
 
   // Keeps the link of this VM up to date in later polls. Call it after each poll, for each VM whose
   // process the guard has not stopped.
@@ -31,10 +32,10 @@ class Replicator {
   void follow(const std::vector<Replica>& replicas);
 
  private:
-  void call_driver(const InstanceName& name, const Replicate& step,
+  void call_driver(const InstanceName& name, const ResourceName& resource, const Replicate& step,
                    std::function<void(Outcome)> done);
 
-  void shrink_bitmaps(const InstanceName& name);
+  void shrink_bitmaps(const InstanceName& name, const ResourceName& resource);
 
   Executor& executor_;
   Replication* const driver_;

@@ -293,7 +293,9 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     };
     migrator_.begin(id, migrate, may_begin, is_canceled, std::move(done));
   };
-  action_context.replicate = std::bind_front(&Replicator::perform, &replicator_, name);
+  action_context.replicate =
+      std::bind_front(&Replicator::perform, &replicator_, name, command.action.resource);
+  action_context.cpu_call = found->second.cpu_call;
   action_context.set_gateway = [this, may_begin = action_context.may_begin](
                                    const SetGateway& settings,
                                    const std::function<void(Outcome)>& done) {
@@ -583,7 +585,8 @@ void Worker::update_monitor(const InstanceName& name, Local& local) {
   local.watched = metadata.incarnation;
   local.watch = std::make_shared<GuestMonitor>(
       deps_.executor, deps_.drivers.guests, checks_.function(),
-      GuestMonitor::Vm{name, metadata.spec.access, metadata.booted}, [this] { report_soon(); });
+      GuestMonitor::Vm{name, metadata.spec.access, metadata.booted, metadata.resource},
+      [this] { report_soon(); });
   local.watch->start();
 }
 

@@ -135,6 +135,7 @@ class Worker final : private MigratorOwner {
   struct Local : LocalInstance {
     // Only the first command of each queue runs. Replication has its own (see Replicate).
     std::deque<Queued> queue, replication_queue;
+    std::shared_ptr<PendingCall> cpu_call = std::make_shared<PendingCall>();  // See ActionContext.
     std::deque<Queued>& queue_of(const Action& action) {
       return std::holds_alternative<Replicate>(action.work) ? replication_queue : queue;
     }

@@ -73,6 +73,7 @@ GuestMonitor::GuestMonitor(Executor& executor, GuestChannel& channel, SendCheck 
       channel_(channel),
       send_check_(std::move(send_check)),
       name_(std::move(vm.name)),
+      resource_(std::move(vm.resource)),
       access_(vm.access),
       booted_(vm.booted),
       changed_(std::move(changed)),
@@ -124,8 +125,8 @@ void GuestMonitor::ping() {
   const Time asked = executor_.now();
   offload<Outcome>(
       executor_,
-      slow_ ? Strand{Pool::silent_guest, unresponsive_guest_strand(name_)}
-            : Strand{Pool::guest, guest_strand(name_)},
+      slow_ ? Strand{Pool::silent_guest, unresponsive_guest_strand(name_), resource_.value}
+            : strand(false),
       call_deadline, [&channel = channel_, name = name_] { return channel.ping(name); },
       while_running([this, asked](std::optional<Outcome> outcome) {
         asking_ = false;
@@ -358,18 +359,26 @@ void GuestMonitor::take_metrics(const RoleCheck& metrics, const GuestProgress& p
 void GuestMonitor::run(GuestCommand command, std::function<void(GuestProgress)> done) {
   ++commands_;
   ++changes_;
-  start_command(std::move(command),
-                [weak = weak_from_this(), done = std::move(done)](GuestProgress progress) {
-                  if (const auto self = weak.lock()) {
-                    --self->commands_;
-                    ++self->changes_;
-                    self->turn_after(0ms);
-                  }
-                  done(std::move(progress));
-                });
+  start_command(
+      std::move(command),
+      [weak = weak_from_this(), done = std::move(done)](GuestProgress progress) {
+        if (const auto self = weak.lock()) {
+          --self->commands_;
+          ++self->changes_;
+          self->turn_after(0ms);
+        }
+        done(std::move(progress));
+      },
+      /*is_action=*/true);
 }
 
-void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestProgress)> done) {
+Strand GuestMonitor::strand(bool is_action) const {
+  if (is_action) return action_strand(Pool::guest, guest_strand(name_), resource_);
+  return {Pool::guest, guest_strand(name_), resource_.value};
+}
+
+void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestProgress)> done,
+                                 bool is_action) {
   struct Started {
     Outcome outcome;
     GuestHandle handle;
@@ -378,9 +387,10 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
   asking.started = executor_.now();
   asking.give_up = asking.started + command.timeout + poll_grace;
   asking.log = command.log;
+  asking.is_action = is_action;
   asking.pause = value_or(usual_, command.log, poll_first);
   offload<Started>(
-      executor_, {Pool::guest, guest_strand(name_)}, call_deadline,
+      executor_, strand(is_action), call_deadline,
       [&channel = channel_, name = name_, command = std::move(command)] {
         Started started;
         started.outcome = channel.start_command(name, command, started.handle);
@@ -402,7 +412,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
     if (self->stopped_) return done(no_answer("the VM no longer exists"));
     const GuestHandle handle = asking.handle;
     offload<GuestProgress>(
-        self->executor_, {Pool::guest, guest_strand(self->name_)}, call_deadline,
+        self->executor_, self->strand(asking.is_action), call_deadline,
         [&channel = self->channel_, name = self->name_, handle] {
           return channel.command_progress(name, handle);
         },

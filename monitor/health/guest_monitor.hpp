@@ -25,6 +25,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
     InstanceName name;
     GuestAccess access = GuestAccess::qemu_agent;
     bool booted = false;  // VmMetadata::booted
+    ResourceName resource{};
   };
 
   // `changed` is called when any reported value changes.
@@ -111,11 +112,14 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
     GuestHandle handle;
     Time give_up{};
     Time started{};
-    Duration pause{};   // The delay of the next poll.
-    bool first = true;  // The next poll is the first.
-    std::string log;    // The command's log name, which identifies repeated commands.
+    Duration pause{};        // The delay of the next poll.
+    bool first = true;       // The next poll is the first.
+    std::string log;         // The command's log name, which identifies repeated commands.
+    bool is_action = false;  // It comes from run().
   };
-  void start_command(GuestCommand command, std::function<void(GuestProgress)> done);
+  [[nodiscard]] Strand strand(bool is_action) const;
+  void start_command(GuestCommand command, std::function<void(GuestProgress)> done,
+                     bool is_action = false);
   void poll(Asking asking, std::function<void(GuestProgress)> done);
   void learn(const std::string& log, Duration took, bool at_first_question);
   void answered(bool answers);
@@ -126,6 +130,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   GuestChannel& channel_;
   const SendCheck send_check_;
   InstanceName name_;
+  const ResourceName resource_;
   const GuestAccess access_;
   bool booted_;
   std::function<void()> changed_;

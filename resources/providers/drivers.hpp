@@ -4,7 +4,8 @@
 // Every call of a driver blocks, for a bounded time while the hypervisor is healthy. The agent
 // makes the calls on thread pools with deadlines of its own, and a call that overruns makes its
 // subject unknown. Calls come from several threads at once, but only one at a time for an instance
-// and one for its guest. No call throws.
+// and one for its guest. No call throws. The exceptions to that order are destroy(), renew(),
+// find_process() and set_clock(), which must not wait for a call that hangs.
 #pragma once
 #include "resources/guest/channel.hpp"
 #include "resources/providers/compute.hpp"

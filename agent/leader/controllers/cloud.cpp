@@ -376,6 +376,7 @@ class CloudController final : public Controller {
     call(
         cloud->second, launch.request.token,
         [launch, needed](CloudDriver& driver, const Cloud& to) {
+          const WorkScope scope(WorkKind::driver, launch.resource.value);
           return needed == LaunchCall::launch ? driver.launch(to, launch.request)
                                               : driver.terminate(to, launch.id);
         },

@@ -10,7 +10,7 @@ constexpr Duration activity_deadline = std::chrono::seconds(5);
 
 }  // namespace
 
-void ActivityReader::read(const InstanceName& name, Done done) {
+void ActivityReader::read(const InstanceName& name, const ResourceName& resource, Done done) {
   std::vector<Done>& callers = waiting_[name];
   callers.push_back(std::move(done));
   if (callers.size() > 1) return;
@@ -19,7 +19,7 @@ void ActivityReader::read(const InstanceName& name, Done done) {
   const std::string strand =
       "guest activity " + name.value + (switched_.contains(name) ? " 2" : "");
   offload<Activity>(
-      executor_, {Pool::guest, strand}, activity_deadline,
+      executor_, {Pool::guest, strand, resource.value}, activity_deadline,
       [&compute = compute_, name] { return compute.read_activity(name); },
       lifetime_.bind([this, name](const std::optional<Activity>& result) {
         if (!result && switched_.erase(name) == 0) switched_.insert(name);

@@ -20,7 +20,7 @@ class ActivityReader {
       : executor_(executor), compute_(compute) {}
 
   // Calls `done` within 5 s, with the result of ComputeDriver::read_activity() or with none.
-  void read(const InstanceName& name, Done done);
+  void read(const InstanceName& name, const ResourceName& resource, Done done);
 
  private:
   Executor& executor_;

@@ -60,7 +60,10 @@ void CheckSender::ask_hypervisor(const CheckRequest& request, ReplyJudge::Circum
       more.disk_requests = activity->disk_requests;
     trace(request, more, conclude);
   };
-  activity_.read(request.instance, lifetime_.bind(take));
+  const LocalInstance* asked = find_(request.instance).local;
+  activity_.read(request.instance,
+                 asked && asked->vm ? asked->vm->metadata.resource : ResourceName{},
+                 lifetime_.bind(take));
 }
 
 void CheckSender::trace(const CheckRequest& request, ReplyJudge::Circumstances known,
@@ -104,7 +107,8 @@ void CheckSender::update(const LocalInstance& local) {
   const VmMetadata& metadata = local.vm->metadata;
   const bool booted = local.watch->has_booted();
   if (booted == metadata.booted || !marking_.insert(metadata.instance).second) return;
-  offload_call(executor_, {Pool::vm, metadata.instance.value}, boot_mark_deadline, {},
+  offload_call(executor_, {Pool::disk, metadata.instance.value, metadata.resource.value},
+               boot_mark_deadline, {},
                std::bind_front(&ComputeDriver::mark_booted, &compute_, metadata.instance,
                                metadata.incarnation, booted),
                lifetime_.bind([this, name = metadata.instance](const Outcome&) {

@@ -19,8 +19,8 @@ void ClaimedAddressReader::update(LocalInstance& local) {
   if (!asked_.insert(name).second) return;
   using Answer = std::optional<ClaimedAddresses>;
   offload<Answer>(
-      executor_, {Pool::guest, "guest addresses " + name.value}, claim_deadline,
-      [&compute = compute_, name] { return compute.read_guest_addresses(name); },
+      executor_, {Pool::guest, "guest addresses " + name.value, local.vm->metadata.resource.value},
+      claim_deadline, [&compute = compute_, name] { return compute.read_guest_addresses(name); },
       lifetime_.bind([this, name](const std::optional<Answer>& answer) {
         executor_.after(claim_interval, lifetime_.bind([this, name] { asked_.erase(name); }));
         LocalInstance* now = find_(name);

@@ -56,7 +56,7 @@ void StandbyMonitor::watch(Watched& one, const VmMetadata& vm, Duration boot_lim
   // The guest monitor reports a change in the middle of its own step.
   const std::function<void()> next = one.lifetime.bind([this, &one] { advance(one); });
   one.guest = std::make_shared<GuestMonitor>(
-      executor_, guests_, nullptr, GuestMonitor::Vm{vm.instance},
+      executor_, guests_, nullptr, GuestMonitor::Vm{.name = vm.instance, .resource = vm.resource},
       [&executor = executor_, next] { executor.after(Duration::zero(), next); });
   one.guest->start();
 }
