@@ -439,14 +439,33 @@ void LibvirtReplication::disconnect(const InstanceName& name, const Replicate& d
   }
 }
 
-void LibvirtReplication::check_links(const PolledVm& vm, Known& known) {
+// Returns the VMs with a disk error for which this host's disk is to blame. It writes without the
+// mutex, which disconnect() and `detach` need.
+std::set<InstanceName> LibvirtReplication::probe_own_disks(const HostPoll& poll) {
+  std::set<InstanceName> unwritable;
+  for (const PolledVm& vm : poll.vms) {
+    const InstanceName& name = vm.metadata.instance;
+    std::unique_lock lock(mutex_);
+    const Known* known = find_value(known_, name);
+    if (!known || !(known->own_disk_fails || (vm.disk_fails && !known->graph.in_quorum.empty())))
+      continue;
+    lock.unlock();
+    // A disk that QEMU has blamed already might only hold up the poll.
+    const bool is_blamed =
+        !hypervisor_.link.own_disk_errors().problem(name.value, Clock::now()).empty();
+    if (is_blamed || !can_write_beside(disks_, name)) unwritable.insert(name);
+  }
+  return unwritable;
+}
+
+void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_unwritable) {
   const InstanceName& name = vm.metadata.instance;
   const OwnDiskErrors& errors = hypervisor_.link.own_disk_errors();
   const PrimaryState& graph = known.graph.primary;
   const std::set<std::uint64_t>& in_quorum = known.graph.in_quorum;
   std::string own = in_quorum.empty() ? "" : errors.problem(name.value, Clock::now());
   const bool is_paused = vm.disk_fails && !in_quorum.empty();
-  if (own.empty() && (is_paused || known.own_disk_fails) && !can_write_beside(disks_, name))
+  if (own.empty() && (is_paused || known.own_disk_fails) && is_unwritable)
     own = "the host cannot write to the disk; check its free space";
   known.own_disk_fails = !own.empty();
   // A failed write of the firmware keeper does not pause the VM.
@@ -509,6 +528,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
   });
   poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
+  const std::set<InstanceName> unwritable = probe_own_disks(poll);
   const std::lock_guard lock(mutex_);
   // A VM that has started since the poll began is only asked about again.
   std::erase_if(known_, [&](const auto& entry) {
@@ -535,7 +555,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
     }
     known->graph.primary.layout.used_bytes = vm.primary.layout.used_bytes;
     known->graph.primary.layout.allocated = vm.primary.layout.allocated;
-    check_links(vm, *known);
+    check_links(vm, *known, unwritable.contains(vm.metadata.instance));
     vm.primary = describe(*known);
   }
 }

@@ -89,7 +89,8 @@ class LibvirtReplication : public Replication {
   std::shared_ptr<ReplicaConnection> connection_to(const DomainFound& domain,
                                                    std::uint64_t generation);
   void remember(const DomainFound& domain, GraphState graph);
-  void check_links(const PolledVm& vm, Known& known);
+  void check_links(const PolledVm& vm, Known& known, bool is_unwritable);
+  [[nodiscard]] std::set<InstanceName> probe_own_disks(const HostPoll& poll);
   [[nodiscard]] static PrimaryState describe(const Known& known);
 
   const LibvirtConfig& config_;
