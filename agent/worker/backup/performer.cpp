@@ -2,8 +2,10 @@
 
 #include <filesystem>
 
+#include "agent/runtime/log.hpp"
 #include "agent/worker/backup/snapshot.hpp"
 #include "agent/worker/backup/tasks.hpp"
+#include "resources/common/work_scope.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo {
@@ -27,7 +29,8 @@ void BackupPerformer::begin_recovery() {
   std::call_once(recovery_begun_, [this] {
     recovery_ = std::thread([this] {
       do {
-        driver_.recover();
+        if (const auto error = catch_internal_error([this] { driver_.recover(); }))
+          log::error("cannot clean up after interrupted backups: " + error->text);
       } while (guarded([this] { recovery_control_.pause(recovery_interval); }).ok());
     });
   });

@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "agent/runtime/log.hpp"
+#include "resources/common/work_scope.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 
 namespace cierzo {
@@ -29,6 +31,12 @@ void RunningTask::perform(const std::function<void(RunningTask&)>& work) {
            std::span(error.details).last(std::min(error.details.size(), error_details_max)))
         result.add_errors(readable(detail.substr(0, error_detail_bytes_max)));
       refuse(error.message);
+    } catch (const Refused&) {
+      throw;
+    } catch (...) {
+      const std::string text = catch_internal_error([] { throw; })->text;
+      log::error("task " + task.id() + " has failed unexpectedly: " + text);
+      refuse(text);
     }
   });
   result.set_state(outcome.ok() ? jobs::SUCCEEDED : jobs::FAILED);
