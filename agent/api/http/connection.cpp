@@ -18,7 +18,7 @@ namespace {
 namespace beast = boost::beast;
 namespace http = boost::beast::http;
 
-constexpr std::size_t body_chunk_bytes = 64 * 1024;
+constexpr std::size_t header_chunk_bytes = 2048, body_chunk_bytes = 64 * 1024;
 
 ApiResponse too_large(Role role) {
   if (role < Role::reader) return failure(413, "the request is too large", "");
@@ -64,13 +64,23 @@ void Connection::start(std::optional<ApiResponse> refusal) {
 
 void Connection::read() {
   parser_.emplace();
-  parser_->body_limit(body_max);
-  parser_->header_limit(header_max);
   stream_.expires_after(request_timeout);
+  parse(&Connection::on_header);
+}
+
+// Reads the header or the body. Beast's own read operations would let an exception of the parser
+// escape into the event loop.
+void Connection::parse(void (Connection::*then)(error_code)) {
+  if (const error_code error = parser_->consume(buffer_); error != http::error::need_more)
+    return (this->*then)(error);
+  const auto space =
+      buffer_.prepare(parser_->is_header_done() ? body_chunk_bytes : header_chunk_bytes);
   on_stream([&](auto& stream) {
-    http::async_read_header(
-        stream, buffer_, *parser_,
-        [self = shared_from_this()](error_code error, std::size_t) { self->on_header(error); });
+    stream.async_read_some(space,
+                           [self = shared_from_this(), then](error_code error, std::size_t bytes) {
+                             self->buffer_.commit(bytes);
+                             error ? self->close() : self->parse(then);
+                           });
   });
 }
 
@@ -92,14 +102,8 @@ void Connection::on_header(error_code error) {
     if (parser_->content_length().value_or(0) > untrusted_body_max)
       return on_request(http::error::body_limit);
   }
-  buffer_.max_size(2 * body_chunk_bytes);  // Nothing else limits the header of a chunk.
-  buffer_.reserve(body_chunk_bytes);       // Beast would otherwise read 512 bytes at a time.
   const auto read_rest = [self = shared_from_this()](error_code failed, std::size_t) {
-    if (failed) return self->close();
-    self->on_stream([&](auto& stream) {
-      http::async_read(stream, self->buffer_, *self->parser_,
-                       [self](error_code end, std::size_t) { self->on_request(end); });
-    });
+    failed ? self->close() : self->parse(&Connection::on_request);
   };
   if (!beast::iequals(parser_->get()[http::field::expect], "100-continue")) return read_rest({}, 0);
   // Such a client, like `curl -T`, waits for this line before it sends the body.
@@ -112,11 +116,7 @@ void Connection::on_header(error_code error) {
 void Connection::on_request(error_code error) {
   if (!error) return dispatch();
   if (error == http::error::body_limit) return refuse(too_large(identity_.role));
-  if (error.category() == make_error_code(http::error::end_of_stream).category() &&
-      error != http::error::end_of_stream && error != http::error::partial_message) {
-    return write(usage("invalid HTTP request: " + error.message()), false);
-  }
-  close();  // The client has disconnected or timed out.
+  write(usage("invalid HTTP request: " + error.message()), false);
 }
 
 void Connection::refuse(ApiResponse response) {

@@ -13,6 +13,7 @@
 
 #include "agent/api/authorization.hpp"
 #include "agent/api/http/event_stream.hpp"
+#include "agent/api/http/request_parser.hpp"
 #include "agent/api/token_auth.hpp"
 #include "agent/proto/request.hpp"
 #include "agent/runtime/asio_web.hpp"
@@ -57,6 +58,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     tls_ ? function(*tls_) : function(stream_);
   }
   void read();
+  void parse(void (Connection::*then)(error_code));
   void on_header(error_code error);
   void on_request(error_code error);
   void refuse(ApiResponse response);
@@ -84,7 +86,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::chrono::steady_clock::time_point active_at_ = std::chrono::steady_clock::now();
   bool is_long_poll_ = false;
   boost::beast::flat_buffer buffer_;
-  std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
+  std::optional<RequestParser> parser_;
   boost::beast::http::response<boost::beast::http::string_body> response_;
   std::uint64_t requests_ = 0;  // Numbers the requests, to ignore duplicate responses.
   bool waiting_ = false;        // The handler has not yet responded to request `requests_`.

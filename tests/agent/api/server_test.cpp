@@ -135,6 +135,32 @@ TEST(Api, RefusesInvalidAndOversizedRequests) {
   EXPECT_EQ(answer_of(ask(server.socket(), "POST", "/", most, timeout)).status, 200);
 }
 
+const std::string chunked = "POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
+
+TEST(Api, RefusesTrailersAndLongChunkHeaders) {
+  ApiServer server(echo);
+  const std::string large(66'000, 'a');
+  for (const std::string& body : {"0\r\nX: " + large, "1\r\na\r\n0\r\n" + large + ": a",
+                                  "0;" + large, std::string("0\r\nAuthorization: late")}) {
+    const RawClient client(server.socket());
+    client.send(chunked + body + "\r\n\r\n");
+    EXPECT_EQ(client.until("\r\n"), "HTTP/1.1 400 Bad Request\r\n");
+  }
+}
+
+TEST(Api, ReadsAChunkedBodyByteByByte) {
+  ApiServer server(echo);
+  for (const auto& [chunks, body] : {std::pair{"", ""}, {"2;x=y\r\nab\r\n1\r\nc\r\n", "abc"}}) {
+    const RawClient client(server.socket());
+    for (const char byte : chunked + chunks + "0\r\n\r\n") {
+      client.send({byte});
+      for (int turn = 0; turn < 3; ++turn) server.on_loop([] {});
+    }
+    const std::string echoed = std::string("POST / ") + body;
+    EXPECT_TRUE(client.until(echoed).ends_with(echoed));
+  }
+}
+
 // Two clients send a change while the agent is stalled, and one of them disconnects.
 TEST(Api, DropsTheChangeOfADisconnectedClient) {
   std::vector<std::string> begun;
