@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "agent/api/access/login.hpp"
 #include "agent/api/token_auth.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
@@ -172,6 +173,7 @@ void Agent::start() {
 // Handles changes that no message announces, such as a lost report.
 void Agent::tick() {
   reports_.publish_if_clock_changed();
+  if (deps_.logins) reports_.set_certificate_problem(deps_.logins->certificate_problem);
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {
       if (host.seen && host.liveness == election::Liveness::online) check_report(host);

@@ -76,8 +76,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add_reason(row, code, text);
       if (!text.empty() && code != api::HostReason::image_copy) row.set_healthy(false);
     };
+    const std::string certificate_problem =
+        report != nullptr && facts.state == HostState::online ? report->certificate_problem : "";
     if (row.witness() && facts.state == HostState::online) {
       clear_reason(row);  // A witness needs no hypervisor.
+      add(api::HostReason::certificate, certificate_problem);
       continue;
     }
     if (leader) {
@@ -105,6 +108,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add(api::HostReason::rival_cluster, rival_cluster(facts.name));
     if (leader && facts.id == config_.self)
       add(api::HostReason::sole_voter, sole_voter_warning(node_.members(), node_.committed()));
+    add(api::HostReason::certificate, certificate_problem);
     if (leader == nullptr && facts.id == config_.self) {
       const Report own = parts_.worker.report();
       clear_reason(row);

@@ -22,6 +22,10 @@ void ReportPublisher::publish_if_clock_changed() {
   if (sent_ > 0 && is_outdated && election_.node().leader()) publish();
 }
 
+void ReportPublisher::set_certificate_problem(const std::string& problem) {
+  if (std::exchange(certificate_problem_, problem) != problem) publish_if_changed();
+}
+
 void ReportPublisher::update(bool even_if_unchanged) {
   const election::Node& node = election_.node();
   lease_term_ = node.host_lease_term();
@@ -35,6 +39,7 @@ void ReportPublisher::update(bool even_if_unchanged) {
 
 Report ReportPublisher::current_report() const {
   Report report = worker_.report();
+  report.certificate_problem = certificate_problem_;
   report.digest = report_digest(report);
   return report;
 }

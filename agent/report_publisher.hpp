@@ -30,6 +30,8 @@ class ReportPublisher {
   void publish_if_lease_changed();
   // Keeps the leader's copy of this host's wall clock current. Call it about twice a second.
   void publish_if_clock_changed();
+  // Sets Report::certificate_problem, and publishes a change.
+  void set_certificate_problem(const std::string& problem);
 
   void send_to(HostId leader) { send(leader, current_report()); }
   [[nodiscard]] const std::string& digest() const { return digest_; }
@@ -47,6 +49,7 @@ class ReportPublisher {
   std::uint64_t sent_ = 0;  // The number of the last report.
   Time sent_at_{};
   std::int64_t sent_wall_seconds_ = 0;
+  std::string certificate_problem_;
   // These are as of the last update.
   std::string digest_;
   Term lease_term_;

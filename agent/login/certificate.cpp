@@ -6,6 +6,7 @@
 #include <openssl/x509v3.h>
 
 #include <array>
+#include <ctime>
 #include <memory>
 
 #include "manifests/join.hpp"
@@ -94,11 +95,20 @@ void create_certificate(const std::string& file, const std::string& key_file,
 }
 
 std::string certificate_fingerprint(const std::string& file) {
-  const Bio text(BIO_new_file(file.c_str(), "re"));
+  return inspect_certificate(file_text(file)).fingerprint;
+}
+
+CertificateFacts inspect_certificate(const std::string& pem) {
+  const Bio text(BIO_new_mem_buf(pem.c_str(), -1));
   const Certificate read(text ? PEM_read_bio_X509(text.get(), nullptr, nullptr, nullptr) : nullptr);
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  if (!read || !X509_digest(read.get(), EVP_sha256(), digest.data(), nullptr)) return {};
-  return manifests::join(digest, ":", [](unsigned byte) { return fmt::format("{:02X}", byte); });
+  std::tm end{};
+  if (!read || !X509_digest(read.get(), EVP_sha256(), digest.data(), nullptr) ||
+      !ASN1_TIME_to_tm(X509_get0_notAfter(read.get()), &end)) {
+    return {};
+  }
+  return {manifests::join(digest, ":", [](unsigned byte) { return fmt::format("{:02X}", byte); }),
+          ::timegm(&end)};
 }
 
 }  // namespace cierzo::login

@@ -1,5 +1,6 @@
 // The self-signed TLS certificate of a host's web console. The functions block on files.
 #pragma once
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -16,5 +17,12 @@ void create_certificate(const std::string& file, const std::string& key_file,
 // Returns the SHA-256 of the first certificate in a PEM file, as "AB:CD:...". Returns an empty
 // string if the file has none.
 [[nodiscard]] std::string certificate_fingerprint(const std::string& file);
+
+struct CertificateFacts {
+  std::string fingerprint{};  // As above.
+  std::int64_t expires = 0;   // In seconds since 1970.
+};
+// Describes the first certificate in a PEM text. The result has its defaults if there is none.
+[[nodiscard]] CertificateFacts inspect_certificate(const std::string& pem);
 
 }  // namespace cierzo::login

@@ -319,6 +319,7 @@ void describe(Table<Report>& table) {
   table.add("instances", &Report::instances);
   table.add("software", &Report::software);
   table.add("failovers", &Report::failovers);
+  table.add("certificate_problem", &Report::certificate_problem);
   table.add("shared_digest", &Report::shared_digest, short_text);
   table.add("number", &Report::number, not_in_digest);
   table.add("wall_seconds", &Report::wall_seconds, not_in_digest);

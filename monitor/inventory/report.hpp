@@ -50,6 +50,7 @@ struct Report : HostInventory {
   // Identifies the content. Every heartbeat acknowledgment carries the digest of the host's current
   // report, so the leader notices a missed one. The leader only compares the two.
   std::string digest{};
+  std::string certificate_problem{};  // Of the HTTP port, with advice. Empty if there is none.
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };

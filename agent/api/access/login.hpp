@@ -19,6 +19,8 @@ struct Logins {
   Handler ask;  // This host's Router, through which the leader confirms a seat.
   // That of the listener's certificate, or empty without TLS. None until the listener has its port.
   std::optional<std::string> fingerprint{};
+  std::int64_t certificate_expires = 0;  // In seconds since 1970, or 0 without a certificate.
+  std::string certificate_problem{};     // See Report::certificate_problem.
   login::AttemptLimiter attempts{};
   std::size_t pending_checks = 0;
 };
