@@ -33,11 +33,20 @@ api::EvacuationRow& add_evacuation(api::DrainView& view, const std::string& inst
   return row;
 }
 
+constexpr const char* quarantined_owner = "its resource is quarantined or unreadable";
+
 // Describes an instance that the plan does not evacuate: it has left, or only its disk is there.
 api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const Observed& seen) {
   api::EvacuationRow row;
   row.set_instance(seen.name.value);
   row.set_state(api::Evacuation::in_progress);
+  if (cluster.unreadable.contains(seen.resource) ||
+      cluster.unreadable.contains(value_or(cluster.disk_records, seen.name).resource)) {
+    row.set_state(seen.presence == Presence::absent ? api::Evacuation::disk_only
+                                                    : api::Evacuation::blocked);
+    row.set_reason(std::string(quarantined_owner) + "; see: agentctl status");
+    return row;
+  }
   const DesiredResource* desired = find_declaring_resource(cluster, seen.name);
   const bool stopped = desired && cluster.ensure_of(*desired, seen.name) == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
@@ -93,6 +102,7 @@ class DrainedDisks {
         only_copies_(find_replicas_on(cluster, host).only_copy) {}
 
   void add(const DiskRedundancy& disk, api::DrainView& view) const {
+    if (!find_declaring_resource(cluster_, disk.instance)) return;
     auto& rows = *view.mutable_instances();
     auto* listed = find_by(rows, &api::EvacuationRow::instance, disk.instance.value);
     api::EvacuationRow row = describe(disk);
@@ -105,11 +115,26 @@ class DrainedDisks {
     }
   }
 
+  // The replicas of a quarantined resource stay, and are not replaced if they fall behind.
+  void add_quarantined(api::DrainView& view) const {
+    for (const auto& [name, record] : cluster_.disk_records) {
+      if (!cluster_.unreadable.contains(record.resource)) continue;
+      if (std::ranges::count(only_copies_, name.value) > 0) {
+        add_evacuation(view, name.value, api::Evacuation::blocked,
+                       std::string("its replica on this host is the only current copy, and ") +
+                           quarantined_owner);
+      } else if (replica_on(record.replication, host_.id)) {
+        add_evacuation(view, name.value, api::Evacuation::replica_only, quarantined_owner);
+      }
+    }
+  }
+
   // The plan does not describe the disks of scaled-in instances.
   void add_surplus(api::DrainView& view) const {
     for (const std::string& name : only_copies_) {
-      if (find_declaring_resource(cluster_, {name}) ||
-          !cluster_.disk_records.at({name}).may_be_lost)
+      const DiskRecord& record = cluster_.disk_records.at({name});
+      if (find_declaring_resource(cluster_, {name}) || !record.may_be_lost ||
+          cluster_.unreadable.contains(record.resource))
         continue;
       add_evacuation(view, name, api::Evacuation::blocked,
                      "its replica on this host is the only current copy, and the instance is "
@@ -254,6 +279,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   if (view.drain() == api::DrainMode::no) return view;
   const DrainedDisks disks(cluster, host);
   for (const DiskRedundancy& disk : plan.redundancy) disks.add(disk, view);
+  disks.add_quarantined(view);
   disks.add_surplus(view);
   add_snapshot_warnings(cluster, host, view);
   return view;

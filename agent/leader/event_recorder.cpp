@@ -64,7 +64,9 @@ void EventRecorder::remember_catalog() {
   const Desired& desired = leader_.desired();
   maintenance_ = desired.maintenance();
   breakers_ = desired.breakers();
-  outputs_ = outputs_of(desired);
+  auto before = std::exchange(outputs_, outputs_of(desired));
+  // The outputs of a quarantined resource are no news when it returns.
+  if (!desired.unreadable().empty()) outputs_.merge(before);
 }
 
 void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {

@@ -91,6 +91,8 @@ class ReturnReviewer {
     auto before = std::exchange(memory.capacity_since, {});
     std::erase_if(memory.overdue, [&](const auto& name) { return !find_launch(cluster_, name); });
     for (const auto& [name, may_stop] : cluster_.cloud.returning) {
+      const CloudLaunch* launch = find_launch(cluster_, name);
+      if (launch && cluster_.unreadable.contains(launch->resource)) continue;
       const auto one = find_borrowed(cluster_, name);
       if (one && one->drain(cluster_.now) == DrainProgress::overdue) {
         memory.overdue.insert(name);

@@ -144,7 +144,8 @@ void Tracker::note_ages(const Observation& observation, Duration after, Time now
   const bool is_settling = now < std::min(hold_until_, busy_until_);
   for (auto& [key, track] : tracks_) {
     const auto hides = [&name = key](const std::string& prefix) {
-      return prefix.ends_with('/') ? name.starts_with(prefix) : name == prefix;
+      return prefix.ends_with('/') || prefix.ends_with('.') ? name.starts_with(prefix)
+                                                            : name == prefix;
     };
     if (!track.is_present) {
       const bool may_last = track.phase == Phase::sent && !track.ended_at;

@@ -22,7 +22,7 @@ void submit_image_job(const Call& call, const Leader& leader, const ImageJobRequ
            !has_ended(other.second.state());
   });
   if (is_taken || vm.empty() == (kind == jobs::BUILD) || vm.size() > build_vm_name_bytes_max ||
-      leader.desired().resources().contains({vm}))
+      leader.desired().resources().contains({vm}) || leader.desired().unreadable().contains({vm}))
     return call.answer(usage("a build needs an unused name in `resource`, and an import has none"));
   const ClusterState cluster = leader.cluster();
   const auto host = std::ranges::find(cluster.hosts, request.host(), &HostView::name);

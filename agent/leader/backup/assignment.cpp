@@ -245,6 +245,10 @@ Assignment assign_extraction(const StateIndex& index, const jobs::Job& job) {
 
 }  // namespace
 
+std::string why_unusable(const std::set<ResourceName>& unreadable, const std::string& name) {
+  return unreadable.contains({name}) ? name + " is quarantined or unreadable" : "";
+}
+
 const DesiredResource* find_declared(const ClusterState& cluster, const std::string& name) {
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->name.value == name && desired.resource->ensure != Ensure::absent)
@@ -305,8 +309,10 @@ std::vector<HostId> backup_hosts(const ClusterState& cluster) {
 Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
-  if (job.kind() == jobs::VERIFY) return assign_verification(cluster, index, desired);
   if (job.kind() == jobs::EXTRACT) return assign_extraction(index, job);
+  if (std::string why = why_unusable(cluster.unreadable, job.resource()); !why.empty())
+    return wait_for(why);
+  if (job.kind() == jobs::VERIFY) return assign_verification(cluster, index, desired);
   if (job.kind() == jobs::PRUNE && !job.backup().id().empty()) {
     return desired ? give_up(job.resource() + " was declared again")
                    : assign_pruning(cluster, index, nullptr, job);
@@ -389,6 +395,8 @@ bool jobs_conflict(const jobs::Job& one, const jobs::Job& other) {
 Switchover plan_switchover(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
+  if (std::string why = why_unusable(cluster.unreadable, job.resource()); !why.empty())
+    return {{}, why};
   Switchover switchover;
   for (const backup::Part& part : job.parts()) {
     const Instance* instance = desired ? find_instance(*desired, part.instance()) : nullptr;
@@ -416,6 +424,8 @@ Switchover plan_switchover(const ClusterState& cluster, const jobs::Job& job) {
 // in the second case is the disk still retained.
 Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
+  if (std::string why = why_unusable(cluster.unreadable, job.resource()); !why.empty())
+    return wait_for(why);
   if (find_declared(cluster, job.resource()) == nullptr)
     return give_up(job.resource() + " was deleted");
   for (const backup::Part& part : job.parts()) {

@@ -15,7 +15,11 @@ struct Assignment {
   std::vector<std::string> warnings{};
 };
 
-// Returns null if the resource is not declared or is being deleted.
+// Returns why a job cannot use the resource although it is declared; usually empty.
+[[nodiscard]] std::string why_unusable(const std::set<ResourceName>& unreadable,
+                                       const std::string& name);
+
+// Returns null if the resource is not declared, is being deleted or is unusable.
 [[nodiscard]] const DesiredResource* find_declared(const ClusterState& cluster,
                                                    const std::string& name);
 

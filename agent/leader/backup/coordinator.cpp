@@ -353,6 +353,7 @@ void BackupCoordinator::schedule(JobRound& round) {
     const DesiredResource& desired = entry.second;
     const auto& policy = desired.resource->backup;
     if (!policy || desired.resource->ensure == Ensure::absent) continue;
+    const WorkScope scope(WorkKind::planning, name);
     backup::History history = edited_.histories[name];
     const auto add = [&](jobs::Kind kind) {
       round.put(make_job(deps_.random_id(), kind, name, policy->repository));
@@ -445,15 +446,19 @@ void BackupCoordinator::follow_tasks(JobRound& round, jobs::Job job) {
   bool all_done = true;
   jobs::Status result;
   std::set<std::string> running_seats;
+  // Running tasks go on. A new one would lack the declaration, which only an extraction can spare.
+  const std::string unusable =
+      job.kind() == jobs::EXTRACT ? "" : why_unusable(deps_.desired.unreadable(), job.resource());
   for (int i = 0; i < job.parts_size() && error.empty(); ++i) {
     const HostId host{job.parts(i).host()};
     const std::string seat = seat_of_part(deps_.desired, job, i);
     const bool may_start = running_seats.contains(seat) || running_seats.size() < running_seats_max;
     // The other tasks are polled too, because an earlier leader may have started them.
     std::function<jobs::Task()> make_task;
-    if (may_start) make_task = [&] { return task_of(round, job, i); };
+    if (may_start && unusable.empty()) make_task = [&] { return task_of(round, job, i); };
     result = jobs_.track(task_id(job, i), host, make_task,
                          job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
+    if (jobs_.is_unknown_to_host(task_id(job, i))) error = unusable;
     if (may_start && !has_ended(result.state())) running_seats.insert(seat);
     details.set_unfrozen(details.unfrozen() || result.unfrozen());
     all_done = all_done && result.state() == jobs::SUCCEEDED;

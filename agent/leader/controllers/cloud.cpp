@@ -202,6 +202,7 @@ class CloudController final : public Controller {
   // ---- Decisions of the planner
 
   void request(const LaunchOrder& order) {
+    const WorkScope scope(WorkKind::planning, order.instance.resource.value);
     const InstanceName& name = order.instance.name;
     const auto cloud = stored_.clouds.find(order.overflow.cloud);
     const auto requested = std::ranges::count_if(stored_.launches, [&](const auto& entry) {

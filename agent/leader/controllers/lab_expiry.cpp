@@ -27,6 +27,7 @@ class LabExpiryController final : public Controller {
  private:
   void stop(Resource lab, const std::string& expired) {
     const std::string name = lab.name.value;
+    const WorkScope scope(WorkKind::planning, name);
     lab.ensure = Ensure::stopped;
     const Revision revision{0,  wall_clock(), "cierzo", "expired", {"ensure: running -> stopped"},
                             lab};

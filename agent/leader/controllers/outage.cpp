@@ -121,6 +121,7 @@ class OutageController final : public Controller {
     after.declared = before.declared;
     if (more_missing) {
       for (const auto& entry : leader_.desired().resources()) after.declared.insert(entry.first);
+      for (const ResourceName& name : leader_.desired().unreadable()) after.declared.insert(name);
     }
     return result;
   }

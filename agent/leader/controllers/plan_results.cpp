@@ -43,6 +43,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
   for (const DesiredResource& desired : cluster.desired) {
     if (!is_going(desired)) continue;
     const ResourceName& name = desired.resource->name;
+    const WorkScope scope(WorkKind::planning, name.value);
     const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
     const std::set<InstanceName> in_pool = reconciler::find_left_in_pool(cluster, desired);
     instances_left.insert(in_pool.begin(), in_pool.end());
@@ -103,8 +104,9 @@ class PlanResultsController final : public Controller {
 
   [[nodiscard]] Changes garbage(const ClusterState& cluster) const {
     Changes changes = deletions_done(cluster);
-    // An entry that cannot be decoded may need a type that nothing else names.
-    if (!desired_.errors().empty()) return changes;
+    // An entry that was not expanded may have a stopped instance, or a type that nothing else
+    // names.
+    if (!desired_.errors().empty() || !cluster.unreadable.empty()) return changes;
     for (const InstanceName& name : find_obsolete_stops(cluster))
       changes.push_back({instance_stop_key(name), std::nullopt});
     std::set<std::string> used = desired_.types_of_history();

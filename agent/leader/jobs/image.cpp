@@ -14,7 +14,7 @@ constexpr Duration build_vm_deletion_limit = std::chrono::minutes(2);
 
 void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
   const DesiredResource* vm = round.deps.desired.find({job.resource()});
-  if (vm && vm->resource->temporary) {
+  if (vm ? vm->resource->temporary : round.deps.desired.unreadable().contains({job.resource()})) {
     const bool is_lost = std::ranges::any_of(round.cluster().hosts, [&](const HostView& host) {
       return host.id.value == job.parts(0).host() && host.state == HostState::lost;
     });

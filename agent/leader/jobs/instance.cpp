@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "resources/common/text.hpp"
@@ -55,6 +56,10 @@ class RequestJob {
       : round_(round), planned_(planned), job_(std::move(job)), name_{job_.request().instance()} {}
 
   void advance() {
+    if (const std::string why =
+            why_unusable(round_.deps.desired.unreadable(), job_.request().resource());
+        !why.empty())
+      return await_resource(why);
     const std::string why = why_abandoned();
     const bool needs_plan = why.empty() || is_canceled_restart(job_) || is_canceled_migration();
     if (!needs_plan || !find_owner(round_.deps.desired, name_)) return fail(why);
@@ -90,6 +95,13 @@ class RequestJob {
   void fail(const std::string& why) {
     job_.set_hint("see: agentctl describe " + name_.value);
     round_.finish(job_, jobs::FAILED, name_.value + ": " + why);
+  }
+
+  // A restart may have stopped the VM already, and lasts until it can start it on its own disk.
+  // Any other request would surprise its user if it took effect much later.
+  void await_resource(const std::string& why) {
+    if (job_.kind() != jobs::RESTART) return fail(why);
+    round_.coordinator.live(job_) = {"waiting: " + why};
   }
 
   void succeed(const std::string& result) {

@@ -186,6 +186,13 @@ void SnapshotCoordinator::end_round(JobRound& round) {
 }
 
 void SnapshotCoordinator::advance(JobRound& round, jobs::Job job) {
+  if (const std::string why = why_unusable(deps_.desired.unreadable(), job.resource());
+      !why.empty()) {
+    if (job.state() != jobs::SWITCHING) return fail(round, job, why);
+    // Only this job keeps the VMs from starting on disks that are partly rolled back.
+    jobs_.live(job).note = "waiting: " + why;
+    return;
+  }
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
   if (desired == nullptr) return fail(round, job, job.resource() + " was deleted");
   // The catalog of a recovered cluster may be old, and the disks may have been used since.

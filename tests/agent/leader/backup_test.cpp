@@ -57,6 +57,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     ClusterState state;
     state.desired = desired_.list();
     state.disk_records = desired_.disk_records();
+    state.unreadable = desired_.unreadable();
     state.hosts = {host_};
     state.observed = vms_;
     return state;
@@ -513,6 +514,25 @@ TEST_F(BackupJobs, ABackupIsRemovedByItsIdOnlyWhileItsResourceIsNotDeclared) {
   run_by_hand(jobs::PRUNE, "nas", "05016a91");
   ASSERT_EQ(started(jobs::PRUNE), 1);
   EXPECT_EQ(started_.back().backup(), "05016a91");
+}
+
+TEST_F(BackupJobs, AnUnreadableResourceDoesNotCountAsDeletedForPruning) {
+  commit({{resource_key(resource_.name), "damaged"}});
+  run_by_hand(jobs::PRUNE, "nas", "05016a91");
+  EXPECT_EQ(started(jobs::PRUNE), 0);
+}
+
+TEST_F(BackupJobs, ASwitchoverWaitsWhileItsResourceIsUnreadable) {
+  request_restore();
+  report_fetched("shop-db-1");
+  run_for(30s);
+  commit({{resource_key(resource_.name), "damaged"}});
+  run_for(1h);
+  EXPECT_EQ(restore_job().state(), jobs::SWITCHING);
+  declare();
+  host_.retained.clear();
+  end_switchover();
+  EXPECT_EQ(restore_job().state(), jobs::SUCCEEDED);
 }
 
 TEST_F(BackupJobs, TheImagesOfUnusedAddressesAreStoredAndRestored) {

@@ -1,6 +1,7 @@
 // Tests the jobs of successive leaders against one catalog and a scripted host, in virtual time.
 #include <gtest/gtest.h>
 
+#include "agent/leader/drain_view.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/codec.hpp"
 #include "resources/schema/type_parser.hpp"
@@ -253,6 +254,25 @@ TEST_F(Jobs, RebalanceFailsIfAnApprovedMoveIsNoLongerPlanned) {
   store(moves);
   EXPECT_TRUE(job("a").message().starts_with("web-vm-1 was not moved")) << job("a").message();
   EXPECT_FALSE(catalog_.entries.contains(move_key));
+}
+
+TEST_F(Jobs, ADrainIsBlockedByTheVmAndTheOnlyCopyOfAnUnreadableResource) {
+  ClusterState state = cluster();
+  state.unreadable = {{"shop"}};
+  state.hosts[1].drain = HostDrain::all;
+  Observed& vm = state.observed.emplace_back();
+  vm.name = {"shop-web-1"};
+  vm.resource = {"shop"};
+  vm.host = {2};
+  vm.presence = Presence::present;
+  DiskRecord& record = state.disk_records[{"shop-db-1"}];
+  record.resource = {"shop"};
+  record.host = {1};
+  record.replication = {ReplicationState::in_sync, 5, {2}, 0, 0, {{{2}, 5, true}}};
+  const api::DrainView view = drain_view(state, {}, {2});
+  EXPECT_EQ(view.instances_size(), 2);
+  for (const api::EvacuationRow& row : view.instances())
+    EXPECT_EQ(row.state(), api::Evacuation::blocked) << row.instance();
 }
 
 TEST(JobOutput, KeepsItsNumberingWhenLinesAreRepeatedOrLost) {

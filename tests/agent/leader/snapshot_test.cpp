@@ -69,6 +69,7 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
     ClusterState state;
     state.desired = desired_.list();
     state.disk_records = desired_.disk_records();
+    state.unreadable = desired_.unreadable();
     state.hosts = hosts_;
     state.observed = others_;
     state.observed.insert(state.observed.begin(), vm_);
@@ -291,6 +292,19 @@ TEST_F(SnapshotJobs, ARollbackWaitsForALostHostAndPromotesNoReplicaFromBeforeIt)
   EXPECT_FALSE(has_sent("promote-replica"));
   EXPECT_FALSE(has_sent("start"));
   hosts_[0].state = HostState::online;
+  settle();
+  EXPECT_EQ(leader_->records().at(id).state(), jobs::SUCCEEDED);
+}
+
+TEST_F(SnapshotJobs, ARollbackOfDisksWaitsWhileItsResourceIsUnreadable) {
+  run(jobs::SNAPSHOT, "a");
+  const std::string id = submit(jobs::SNAPSHOT_ROLLBACK, "a");
+  for (int i = 0; i < 20 && leader_->records().at(id).state() != jobs::SWITCHING; ++i) step();
+  commit({{resource_key(resource_.name), "damaged"}});
+  settle();
+  EXPECT_EQ(leader_->records().at(id).state(), jobs::SWITCHING);
+  EXPECT_EQ(names(), (Names{"a", "undo-1"}));
+  declare();
   settle();
   EXPECT_EQ(leader_->records().at(id).state(), jobs::SUCCEEDED);
 }
