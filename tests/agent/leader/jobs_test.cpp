@@ -275,6 +275,63 @@ TEST_F(Jobs, ADrainIsBlockedByTheVmAndTheOnlyCopyOfAnUnreadableResource) {
     EXPECT_EQ(row.state(), api::Evacuation::blocked) << row.instance();
 }
 
+TEST_F(Jobs, RebalanceDiscardsAPlanIfTheHostsHaveChangedMeanwhile) {
+  executor_.call_takes = 3s;
+  begin_rebalance("a");
+  has_reports_ = false;
+  run_for(10s);
+  EXPECT_EQ(job("a").state(), jobs::WAITING);
+  has_reports_ = true;
+  run_for(10s);
+  EXPECT_EQ(job("a").state(), jobs::SUCCEEDED);
+}
+
+TEST_F(Jobs, AnExceptionInAStepFailsOnlyThatJob) {
+  begin_build("a");
+  WorkScope::on_entry = [](const WorkScope& scope) {
+    if (scope.kind() == WorkKind::planning && scope.subject() == "build-a")
+      throw std::out_of_range("bug");
+  };
+  begin_build("b");
+  WorkScope::on_entry = nullptr;
+  EXPECT_EQ(job("a").message(), "internal error: exception: bug");
+  EXPECT_TRUE(canceled_.contains("a.0"));
+  EXPECT_EQ(job("b").state(), jobs::RUNNING);
+}
+
+TEST_F(Jobs, AFailedComputationEndsItsJob) {
+  has_reports_ = false;
+  begin_rebalance("a");
+  const auto work = [](const ClusterState&) -> int { throw std::out_of_range("bug"); };
+  EXPECT_FALSE(leader_->computation(job("a")).poll(std::make_shared<ClusterState>(), {}, work));
+  run_for(1s);
+  EXPECT_EQ(job("a").message(), "internal error: exception: bug; the remaining moves are canceled");
+}
+
+TEST(Computation, RepeatsFailingWorkOnlyAFewTimesADay) {
+  VirtualExecutor executor;
+  Computation computation(executor, [] {});
+  int runs = 0;
+  const auto work = [&](const ClusterState&) -> int { throw ++runs; };
+  for (int minute = 0; minute < 24 * 60; ++minute) {
+    EXPECT_FALSE(computation.poll(std::make_shared<ClusterState>(), std::to_string(minute), work));
+    executor.run_for(1min);
+  }
+  EXPECT_EQ(runs, 7);
+}
+
+TEST(Computation, AResultSurvivesANewVmButNotAPausedOneOrAnotherDiskRecord) {
+  ClusterState empty, running;
+  running.observed.emplace_back().presence = Presence::present;
+  ClusterState paused = running, recorded = running;
+  paused.observed[0].run = RunState::paused;
+  recorded.disk_records[{"db"}].host = {1};
+  EXPECT_TRUE(is_still_valid(empty, running));
+  EXPECT_TRUE(is_still_valid(running, running));
+  for (const ClusterState& now : {empty, paused, recorded})
+    EXPECT_FALSE(is_still_valid(running, now));
+}
+
 TEST(JobOutput, KeepsItsNumberingWhenLinesAreRepeatedOrLost) {
   jobs::Output task, leader;
   append_line(task, "\x1b[2Jfirst");
