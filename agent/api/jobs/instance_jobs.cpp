@@ -9,6 +9,7 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/instances/requests.hpp"
 
 namespace cierzo::api {
@@ -90,12 +91,33 @@ std::optional<ApiResponse> refuse_loss(const ClusterState& cluster, const Desire
                  {}, "to accept that, add --leave-snapshots");
 }
 
+// The planner's verdict on a request.
+struct CheckedRequest {
+  ClusterState cluster;
+  InstanceRequest request;
+  Time give_up;
+  RequestProblem problem{};
+
+  // Each plan checks the capacity again, so only the instance itself must be unchanged.
+  [[nodiscard]] bool applies_to(const ClusterState& now, const DesiredResource& desired,
+                                const InstanceName& name) const {
+    const auto state_in = [&](const ClusterState& one) {
+      const Observed* vm = StateIndex(one).may_run(name);
+      return std::tuple(one.stopped.contains(name), value_or(one.requests, name).id,
+                        vm ? vm->incarnation : Incarnation{}, vm ? vm->leave.failure.count : 0);
+    };
+    const DesiredResource* before = cluster.find_desired(desired.resource->name);
+    return before && before->resource == desired.resource && state_in(cluster) == state_in(now);
+  }
+};
+
+// It calls itself again with `checked`, which is computed on another thread.
 void begin_request(const Call& call, Leader& leader, jobs::Kind kind,
-                   const InstanceJobRequest& body) {
+                   const InstanceJobRequest& body, const CheckedRequest* checked = nullptr) {
   const InstanceName name{call.target.name};
   const DesiredResource* desired = find_owning_resource(call, leader);
   if (desired == nullptr) return;
-  const ClusterState cluster = leader.cluster();
+  ClusterState cluster = leader.cluster();
   std::optional<jobs::Job> job = make_request_job(call, leader, cluster, kind, body);
   if (!job) return;
   job->mutable_request()->set_resource(desired->resource->name.value);
@@ -108,8 +130,19 @@ void begin_request(const Call& call, Leader& leader, jobs::Kind kind,
       })) {
     return call.answer(failure(429, "not all hosts have reported to the leader yet", "try again"));
   }
-  InstanceRequest request = request_of(*job);
-  if (const RequestProblem problem = check_request(cluster, name, request); !problem.text.empty()) {
+  if (!checked || !checked->applies_to(cluster, *desired, name)) {
+    const Time give_up = checked ? checked->give_up : call.executor.now() + planning_limit;
+    const auto next = std::make_shared<CheckedRequest>(
+        CheckedRequest{std::move(cluster), request_of(*job), give_up});
+    return compute_aside(
+        call, leader, Lane::change, give_up,
+        [next, name] { next->problem = check_request(next->cluster, name, next->request); },
+        [call, kind, body, next](Leader& still) {
+          begin_request(call, still, kind, body, next.get());
+        });
+  }
+  const InstanceRequest& request = checked->request;
+  if (const RequestProblem& problem = checked->problem; !problem.text.empty()) {
     return call.answer(refused("cannot " + kind_name(kind) + " " + name.value + ": " + problem.text,
                                {}, problem.hint));
   }

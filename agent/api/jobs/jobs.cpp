@@ -70,7 +70,12 @@ void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
   const auto is_open = [](const auto& entry) { return !has_ended(entry.second.state()); };
   if (std::ranges::count_if(records, is_open) >= open_jobs_max)
     return call.answer(refused("too many jobs are waiting", {}, "see: agentctl jobs"));
-  changes.push_back({job_key(job.id()), job.SerializeAsString()});
+  // Other jobs may have been stored while the handler was planning.
+  const jobs::Job newest = leader.jobs().make_job(job.id(), job.kind());
+  jobs::Job stored = job;
+  stored.set_number(newest.number());
+  stored.set_sequence(newest.sequence());
+  changes.push_back({job_key(job.id()), stored.SerializeAsString()});
   store_changes(call, std::move(changes), make_body(job_row(leader, job)));
 }
 

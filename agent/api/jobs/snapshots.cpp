@@ -1,5 +1,6 @@
 // Lists snapshots, and creates the jobs that take them, roll back to them and delete them.
 #include <algorithm>
+#include <variant>
 
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
@@ -21,13 +22,15 @@ constexpr SnapshotPlace::Value place_in_api(SnapshotCopy::Place place) {
 static_assert(place_in_api(SnapshotCopy::Place::outdated_replica) ==
               SnapshotPlace::outdated_replica);
 
-// Describes the snapshots of one state of the cluster.
+// Describes the snapshots of one state of the cluster, which takes too long for the main loop.
 class SnapshotRows {
  public:
-  explicit SnapshotRows(const Leader& leader) : cluster(leader.cluster()) {}
+  explicit SnapshotRows(const ClusterState& state) : cluster(state) {}
 
   [[nodiscard]] RollbackPlan plan(const jobs::Snapshot& snapshot,
                                   const std::string& only_instance) const {
+    if (std::string why = why_unusable(cluster.unreadable, snapshot.resource()); !why.empty())
+      return {.problem = why};
     const DesiredResource* desired = find_declared(cluster, snapshot.resource());
     if (desired == nullptr) return {.problem = snapshot.resource() + " is being deleted"};
     return plan_rollback_to(cluster, index_, *desired, snapshot, only_instance);
@@ -68,7 +71,7 @@ class SnapshotRows {
     return row;
   }
 
-  const ClusterState cluster;
+  const ClusterState& cluster;
 
  private:
   static void add_copies(const SnapshotCopies& copies, SnapshotRow& row) {
@@ -93,8 +96,10 @@ class SnapshotRows {
 bool is_snapshot_resource(const Call& call, const Leader& leader) {
   const DesiredResource* found = leader.desired().find({call.target.name});
   if (found && found->resource->ensure != Ensure::absent) return true;
-  call.answer(
-      not_found("there is no resource " + call.target.name, "list the resources: agentctl status"));
+  const std::string why = why_unusable(leader.desired().unreadable(), call.target.name);
+  call.answer(!why.empty() ? refused(why, {}, "see: agentctl status")
+                           : not_found("there is no resource " + call.target.name,
+                                       "list the resources: agentctl status"));
   return false;
 }
 
@@ -139,23 +144,80 @@ std::optional<jobs::Job> make_snapshot_job(const Call& call, const Leader& leade
   return job;
 }
 
-SnapshotAnswer aim_at(const SnapshotRows& rows, const jobs::Snapshot& target, jobs::Job& job) {
-  job.mutable_snapshot()->mutable_target()->set_id(target.id());
-  job.mutable_snapshot()->mutable_target()->set_name(target.name());
+void preview_rollback(const SnapshotRows& rows, const jobs::Job& job, const jobs::Snapshot& target,
+                      const RollbackPlan& planned, SnapshotAnswer& answer) {
+  const std::string& resource = target.resource();
+  const std::string& only = job.only_instance();
+  const bool runs =
+      rows.cluster.ensure_of(*find_declared(rows.cluster, resource), {only}) == Ensure::running;
+  const std::string whose =
+      only.empty() ? counted(planned.instances.size(), "instance") + " of " + resource : only;
+  const char* const restarts =
+      only.empty() ? ", and all of its VMs restart. " : ", and only that VM restarts. ";
+  answer.set_message("the disks of " + whose + " return to snapshot " + target.name() + " of " +
+                     answer.snapshot().created_at() + (runs ? restarts : ". ") +
+                     (!job.snapshot().has_taken() ? "Everything that was written since is lost."
+                                                  : "A new snapshot keeps their present content."));
+  for (const std::string& warning : abridge_warnings(planned.warnings))
+    answer.add_warnings(warning);
+}
+
+// Describes the target of a rollback or a deletion, or returns why the job is refused.
+std::variant<SnapshotAnswer, ApiResponse> examine_target(const ClusterState& cluster,
+                                                         const jobs::Job& job,
+                                                         const jobs::Snapshot& target,
+                                                         bool dry_run) {
+  const SnapshotRows rows(cluster);
   SnapshotAnswer answer;
   *answer.mutable_snapshot() = rows.describe(target);
+  if (job.kind() == jobs::SNAPSHOT_ROLLBACK) {
+    const RollbackPlan planned = rows.plan(target, job.only_instance());
+    if (!planned.problem.empty()) {
+      return refused("cannot roll " + subject_of(job) + " back to snapshot " + target.name() +
+                         ": " + planned.problem,
+                     {}, planned.hint);
+    }
+    if (dry_run) preview_rollback(rows, job, target, planned, answer);
+  } else if (dry_run) {
+    answer.set_message("snapshot " + target.name() + " of " + target.resource() + " from " +
+                       answer.snapshot().created_at() + " will be deleted permanently");
+  }
   return answer;
+}
+
+// The state may change meanwhile, but the job names its target by ID and checks it again.
+void submit_for_target(const Call& call, Leader& leader, jobs::Job job,
+                       const jobs::Snapshot& target, bool dry_run) {
+  job.mutable_snapshot()->mutable_target()->set_id(target.id());
+  job.mutable_snapshot()->mutable_target()->set_name(target.name());
+  const auto found = std::make_shared<std::variant<SnapshotAnswer, ApiResponse>>();
+  compute_aside(
+      call, leader, Lane::change, call.executor.now() + planning_limit,
+      [found, cluster = leader.cluster(), job, target, dry_run] {
+        *found = examine_target(cluster, job, target, dry_run);
+      },
+      [found, call, job, dry_run](Leader& still) {
+        if (const auto* refusal = std::get_if<ApiResponse>(&*found)) return call.answer(*refusal);
+        if (dry_run) return call.reply(std::get<SnapshotAnswer>(*found));
+        submit_snapshot_job(call, still, job, std::get<SnapshotAnswer>(*found));
+      });
 }
 
 }  // namespace
 
 void list_snapshots(const Call& call, Leader& leader) {
   if (!call.target.name.empty() && !is_snapshot_resource(call, leader)) return;
-  const SnapshotRows rows(leader);
-  SnapshotsView view;
-  for (const jobs::Snapshot* snapshot : leader.jobs().snapshots().list(call.target.name))
-    *view.add_snapshots() = rows.describe(*snapshot);
-  call.reply(view);
+  std::vector<jobs::Snapshot> listed;
+  for (const jobs::Snapshot* one : leader.jobs().snapshots().list(call.target.name))
+    listed.push_back(*one);
+  reply_aside(call, leader, Lane::status, call.executor.now() + planning_limit,
+              [cluster = leader.cluster(), listed = std::move(listed)] {
+                const SnapshotRows rows(cluster);
+                SnapshotsView view;
+                for (const jobs::Snapshot& snapshot : listed)
+                  *view.add_snapshots() = rows.describe(snapshot);
+                return to_json(view);
+              });
 }
 
 void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
@@ -193,35 +255,12 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
   auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_ROLLBACK, request.instance());
   const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
   if (target == nullptr) return;
-  const SnapshotRows rows(leader);
   // The snapshot of one instance gives no reason to stop the others.
   if (job->only_instance().empty()) job->set_only_instance(target->only_instance());
-  const RollbackPlan planned = rows.plan(*target, job->only_instance());
-  const std::string& resource = target->resource();
-  if (!planned.problem.empty()) {
-    return call.answer(refused("cannot roll " + subject_of(*job) + " back to snapshot " +
-                                   target->name() + ": " + planned.problem,
-                               {}, planned.hint));
-  }
-  SnapshotAnswer answer = aim_at(rows, *target, *job);
   if (!request.no_undo())
     job->mutable_snapshot()->mutable_taken()->set_description("before the rollback to " +
                                                               target->name());
-  if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
-  const std::string& only = job->only_instance();
-  const bool runs =
-      rows.cluster.ensure_of(*find_declared(rows.cluster, resource), {only}) == Ensure::running;
-  const std::string whose =
-      only.empty() ? counted(planned.instances.size(), "instance") + " of " + resource : only;
-  const char* const restarts =
-      only.empty() ? ", and all of its VMs restart. " : ", and only that VM restarts. ";
-  answer.set_message("the disks of " + whose + " return to snapshot " + target->name() + " of " +
-                     answer.snapshot().created_at() + (runs ? restarts : ". ") +
-                     (request.no_undo() ? "Everything that was written since is lost."
-                                        : "A new snapshot keeps their present content."));
-  for (const std::string& warning : abridge_warnings(planned.warnings))
-    answer.add_warnings(warning);
-  call.reply(answer);
+  submit_for_target(call, leader, *job, *target, request.dry_run());
 }
 
 void delete_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
@@ -236,11 +275,7 @@ void delete_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
         "to delete it for all of them, run: agentctl snapshot delete " + target->resource() + " " +
             target->name()));
   }
-  SnapshotAnswer answer = aim_at(SnapshotRows(leader), *target, *job);
-  if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
-  answer.set_message("snapshot " + target->name() + " of " + target->resource() + " from " +
-                     answer.snapshot().created_at() + " will be deleted permanently");
-  call.reply(answer);
+  submit_for_target(call, leader, *job, *target, request.dry_run());
 }
 
 }  // namespace cierzo::api
