@@ -516,16 +516,11 @@ std::string domain_xml(const DomainInput& input) {
   pugi::xml_document document;
   const std::string uuid = uuid_of(input);
   const std::string& text = input.instance.domain_template;
-  const std::string xml =
-      fill_placeholders(text.empty() ? built_in_template : text,
-                        placeholder_values(input.instance, uuid, input.disk_path));
-  const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
-  if (!parsed) throw std::invalid_argument(parsed.description());
-  if (is_nested_too_deeply(document))
-    throw std::invalid_argument("the elements of the template are nested too deeply");
+  const std::string error =
+      parse_template(text.empty() ? built_in_template : text,
+                     placeholder_values(input.instance, uuid, input.disk_path), document);
+  if (!error.empty()) throw std::invalid_argument(error);
   xml_node domain = document.document_element();
-  if (std::string_view(domain.name()) != "domain")
-    throw std::invalid_argument("the root element of the template is not <domain>");
   remove_original_settings(domain);
   set_text(domain, "name", input.instance.name.value);
   set_text(domain, "uuid", uuid);

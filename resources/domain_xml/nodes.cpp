@@ -2,7 +2,6 @@
 
 #include <pugixml.hpp>
 #include <sstream>
-#include <stdexcept>
 #include <string_view>
 
 #include "resources/domain_xml/template.hpp"
@@ -59,7 +58,8 @@ void add_qemu_arguments(pugi::xml_node domain, std::initializer_list<std::string
 
 pugi::xml_document parse_xml(const std::string& xml) {
   pugi::xml_document document;
-  if (!document.load_buffer(xml.data(), xml.size())) document.reset();
+  if (!document.load_buffer(xml.data(), xml.size(), pugi::parse_default, pugi::encoding_utf8))
+    document.reset();
   return document;
 }
 
@@ -109,12 +109,7 @@ bool load_template(const Instance& instance, pugi::xml_document& document) {
   const PlaceholderValues values = placeholder_values(
       instance, "UUID-of-" + name,
       storage_traits(instance.disk).managed ? "disks/" + name + ".qcow2" : instance.image);
-  try {
-    const std::string xml = fill_placeholders(instance.domain_template, values);
-    return document.load_buffer(xml.data(), xml.size()) && !is_nested_too_deeply(document);
-  } catch (const std::invalid_argument&) {
-    return false;
-  }
+  return parse_template(instance.domain_template, values, document).empty();
 }
 
 std::uint64_t page_size_kib(xml_node page) {

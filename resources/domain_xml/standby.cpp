@@ -6,6 +6,7 @@
 
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
+#include "resources/domain_xml/template.hpp"
 
 namespace cierzo {
 namespace {
@@ -69,7 +70,8 @@ std::string standby_xml(const std::string& whole, const Volumes& volumes) {
 }
 
 std::string find_unisolated_device(const std::string& domain_template) {
-  const pugi::xml_document document = parse_xml(domain_template);
+  pugi::xml_document document;
+  if (!parse_template(domain_template, placeholder_values({}, {}, {}), document).empty()) return {};
   const xml_node domain = document.document_element(), devices = domain.child("devices");
   for (const xml_node device : devices.children()) {
     const std::string name = device.name(), type = value_of(device, "type");

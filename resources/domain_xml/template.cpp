@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <pugixml.hpp>
-#include <stdexcept>
 #include <string_view>
 
 #include "manifests/source.hpp"
 #include "resources/domain_xml/interfaces.hpp"
+#include "resources/domain_xml/nodes.hpp"
 
 namespace cierzo {
 namespace {
@@ -36,27 +36,46 @@ std::vector<Placeholder> placeholders_of(std::string_view text) {
   return found;
 }
 
-// The last three could end a comment, CDATA or a processing instruction. A template must have the
-// same elements whatever the values are, because the allowlist is checked with other ones.
-std::string escaped(std::string_view text) {
-  static const std::map<char, std::string> entities = {
-      {'<', "&lt;"},    {'>', "&gt;"},  {'&', "&amp;"}, {'"', "&quot;"},
-      {'\'', "&apos;"}, {'-', "&#45;"}, {']', "&#93;"}, {'?', "&#63;"}};
-  std::string out;
-  for (const char c : text) out += entities.contains(c) ? entities.at(c) : std::string(1, c);
-  return out;
-}
+const std::vector<std::string> placeholder_keys = {"name", "uuid", "mem", "ncpu", "disk", "mac"};
 
-// Replaces each character of a placeholder with '#'. Positions stay the same, and a placeholder
-// inside an XML name is an error, as its value would be.
-std::string without_placeholders(std::string_view text, const std::vector<Placeholder>& all) {
+// The parser sees a placeholder as the mark, the digit of its key, and padding up to its length.
+// Positions thus stay the same, and a placeholder inside an XML name is an error.
+constexpr char placeholder_mark = '\x01', placeholder_padding = '\x02';
+
+// Precondition: every placeholder is terminated.
+pugi::xml_parse_result parse_with_marks(std::string_view text, const std::vector<Placeholder>& all,
+                                        pugi::xml_document& document) {
   std::string xml(text);
   for (const Placeholder& each : all) {
-    for (std::size_t i = each.begin; i < each.end; ++i) {
-      if (xml[i] != '\n') xml[i] = '#';
+    const auto index = std::ranges::find(placeholder_keys, each.key) - placeholder_keys.begin();
+    const std::size_t length = each.end - each.begin;
+    xml.replace(each.begin, length, length, placeholder_padding);
+    xml[each.begin] = placeholder_mark;
+    xml[each.begin + 1] = static_cast<char>('0' + index);
+  }
+  return document.load_buffer(xml.data(), xml.size(), pugi::parse_default, pugi::encoding_utf8);
+}
+
+// `holder` is an attribute or a text node.
+void replace_marks(auto holder, const PlaceholderValues& values) {
+  const std::string_view text = holder.value();
+  if (text.find(placeholder_mark) == text.npos) return;
+  std::string filled;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == placeholder_mark && i + 1 < text.size()) {
+      const auto index = static_cast<std::size_t>(text[++i] - '0');
+      if (index < placeholder_keys.size()) filled += values.at(placeholder_keys[index]);
+    } else if (text[i] != placeholder_padding) {
+      filled += text[i];
     }
   }
-  return xml;
+  holder.set_value(filled.c_str());
+}
+
+void fill_placeholders(pugi::xml_node node, const PlaceholderValues& values) {
+  replace_marks(node, values);
+  for (const pugi::xml_attribute attribute : node.attributes()) replace_marks(attribute, values);
+  for (const pugi::xml_node inner : node.children()) fill_placeholders(inner, values);
 }
 
 }  // namespace
@@ -71,18 +90,19 @@ PlaceholderValues placeholder_values(const Instance& instance, const std::string
           {"mac", instance.mac}};
 }
 
-std::string fill_placeholders(const std::string& text, const PlaceholderValues& values) {
-  std::string out;
-  std::size_t done = 0;
-  for (const Placeholder& each : placeholders_of(text)) {
-    const auto value = values.find(each.key);
-    if (each.end == std::string::npos || value == values.end()) {
-      throw std::invalid_argument("placeholder");
-    }
-    out += text.substr(done, each.begin - done) + escaped(value->second);
-    done = each.end;
+std::string parse_template(const std::string& text, const PlaceholderValues& values,
+                           pugi::xml_document& document) {
+  const std::vector<Placeholder> placeholders = placeholders_of(text);
+  for (const Placeholder& each : placeholders) {
+    if (!values.contains(each.key)) return "the template has an invalid placeholder";
   }
-  return out + text.substr(done);
+  if (const pugi::xml_parse_result parsed = parse_with_marks(text, placeholders, document); !parsed)
+    return parsed.description();
+  if (is_nested_too_deeply(document)) return "the elements of the template are nested too deeply";
+  if (std::string_view(document.document_element().name()) != "domain")
+    return "the root element of the template is not <domain>";
+  if (!placeholders.empty()) fill_placeholders(document, values);
+  return {};
 }
 
 std::vector<manifests::Diagnostic> template_errors(const std::string& text, const std::string& file,
@@ -90,7 +110,6 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   std::vector<manifests::Diagnostic> found;
   const manifests::Source source(text, file);
   if (auto defect = source.defect()) return {*std::move(defect)};
-  const std::vector<std::string> names = {"name", "uuid", "mem", "ncpu", "disk", "mac"};
   const std::string_view body = source.text();
   const std::vector<Placeholder> placeholders = placeholders_of(body);
   for (const Placeholder& each : placeholders) {
@@ -99,16 +118,15 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
       found.push_back(manifests::error_at(at, where, "'<%' without '%>'"));
       return found;
     }
-    if (std::ranges::count(names, each.key) > 0) continue;
+    if (std::ranges::count(placeholder_keys, each.key) > 0) continue;
     const std::string shown(
         body.substr(each.begin, std::min<std::size_t>(each.end - each.begin, 60)));
     found.push_back(manifests::unknown_name(
-        at, where, each.key, names,
+        at, where, each.key, placeholder_keys,
         "unknown placeholder '" + shown + "'; placeholders have the form '<%= vm[:name] %>'"));
   }
-  const std::string xml = without_placeholders(body, placeholders);
   pugi::xml_document document;
-  const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
+  const pugi::xml_parse_result parsed = parse_with_marks(body, placeholders, document);
   if (parsed.status == pugi::status_no_document_element) {
     found.push_back(manifests::error_at(source.at(0), where, "contains no XML element"));
     return found;

@@ -8,6 +8,10 @@
 #include "manifests/diagnostic.hpp"
 #include "resources/model/instance.hpp"
 
+namespace pugi {
+class xml_document;
+}  // namespace pugi
+
 namespace cierzo {
 
 // The placeholders have the form `<%= vm[:name] %>`. The keys are name, uuid, mem, ncpu, disk and
@@ -18,10 +22,11 @@ using PlaceholderValues = std::map<std::string, std::string>;
                                                    const std::string& uuid,
                                                    const std::string& disk);
 
-// Inserts the values, escaped for XML. Throws std::invalid_argument for a placeholder that is
-// unterminated or has no value.
-[[nodiscard]] std::string fill_placeholders(const std::string& text,
-                                            const PlaceholderValues& values);
+// Parses the text as UTF-8, and then inserts the values into the attributes and texts of the tree.
+// The parser never sees a value, so a template has the same elements for every VM and on every
+// host. Returns why the template is unusable, or an empty string.
+[[nodiscard]] std::string parse_template(const std::string& text, const PlaceholderValues& values,
+                                         pugi::xml_document& document);
 
 // Returns all errors and warnings of a template, with positions in `file`. `where` names the
 // attribute in the messages. It does not check whether libvirt accepts the content.

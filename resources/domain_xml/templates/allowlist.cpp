@@ -9,6 +9,7 @@
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/sanitize.hpp"
+#include "resources/domain_xml/template.hpp"
 
 namespace cierzo {
 namespace {
@@ -84,6 +85,9 @@ constexpr std::string_view single_elements[] = {"name",
                                                 "devices/disk/source",
                                                 "devices/interface/source"};
 
+// Stands for the UUID and the path of the disk, which only the host knows.
+constexpr const char* unknown_value = "(chosen by the host)";
+
 bool has_word(std::string_view words, std::string_view word, char separator) {
   const std::string around(1, separator);
   return (around + std::string(words) + around).find(around + std::string(word) + around) !=
@@ -101,7 +105,7 @@ bool is_listed_attribute(std::string_view listed, pugi::xml_attribute attribute)
 }
 
 bool is_firmware(std::string_view path) {
-  return path.find("..") == path.npos &&
+  return path.find("..") == path.npos && path.find(unknown_value) == path.npos &&
          (path.starts_with("/usr/share/OVMF/") || path.starts_with("/usr/share/ovmf/") ||
           path.starts_with("/usr/share/AAVMF/") || path.starts_with("/usr/share/edk2/"));
 }
@@ -142,6 +146,8 @@ class AllowlistCheck {
       return false;
     for (const pugi::xml_attribute attribute : node.attributes()) {
       if (!attributes.starts_with('*') && !is_listed_attribute(attributes, attribute)) return false;
+      // Even a harmless attribute can decide which disk or interface Cierzo replaces.
+      if (std::strstr(attribute.value(), unknown_value)) return false;
     }
     return has_allowed_values(node, path);
   }
@@ -197,7 +203,9 @@ std::vector<std::string> find_unlisted_elements(const Instance& instance,
                                                 const TemplateAllowances& allowed) {
   if (instance.domain_template.empty()) return {};
   pugi::xml_document document;
-  if (!load_template(instance, document)) return {"a template that cannot be parsed"};
+  const PlaceholderValues values = placeholder_values(instance, unknown_value, unknown_value);
+  if (!parse_template(instance.domain_template, values, document).empty())
+    return {"a template that cannot be parsed"};
   const xml_node domain = document.document_element();
   remove_original_settings(domain);
   set_size(domain, instance);

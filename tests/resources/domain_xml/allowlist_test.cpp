@@ -5,6 +5,7 @@
 
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/host_access.hpp"
+#include "resources/domain_xml/domain.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -78,6 +79,37 @@ TEST(Allowlist, APlaceholderCannotHideAnElement) {
   DesiredResource desired =
       resource_with("<!-- <%= vm[:uuid] %>><![CDATA[ --><hostdev/><!-- ]]><!-- -->");
   desired.instances.edit()[0].name.value = "a-n-a--";
+  EXPECT_TRUE(needs_admin(desired));
+}
+
+// In UTF-16, a value of odd length would shift the bytes after it, and hide the end of a comment.
+TEST(Allowlist, ATemplateIsReadOnlyAsUtf8) {
+  const auto wide = [](std::string_view text) {
+    std::string bytes;
+    for (const char c : text) bytes += {c, '\0'};
+    return bytes;
+  };
+  const std::string uuid = "<%= vm[:uuid] %>";
+  for (const char* name : {"a-n-1", "a-n-10"}) {
+    DesiredResource desired = resource_with("");
+    Instance& instance = desired.instances.edit()[0];
+    instance.name.value = name;
+    instance.domain_template = wide("<domain><devices><!--") + uuid + wide("--><hostdev/><!--") +
+                               uuid + wide("--></devices></domain>");
+    EXPECT_TRUE(needs_admin(desired)) << name;
+    DomainInput input;
+    input.instance = instance;
+    input.attachments = {{"br0"}};
+    EXPECT_THROW((void)domain_xml(input), std::invalid_argument) << name;
+  }
+}
+
+// The file of the boot disk is not checked, because Cierzo replaces it.
+TEST(Allowlist, AValueOfTheHostCannotChooseTheBootDisk) {
+  DesiredResource desired = resource_with("");
+  desired.instances.edit()[0].domain_template =
+      "<domain><devices><disk><source file='/etc/shadow'/><boot order='1<%= vm[:uuid] %>'/></disk>"
+      "<disk><boot order='2'/></disk></devices></domain>";
   EXPECT_TRUE(needs_admin(desired));
 }
 

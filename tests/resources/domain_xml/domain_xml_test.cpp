@@ -58,6 +58,23 @@ DomainInput plain() {
   return input;
 }
 
+TEST(UnusableTemplates, AreRefusedWithTheirReason) {
+  const auto reason = [](const std::string& text) -> std::string {
+    DomainInput input = plain();
+    input.instance.domain_template = text;
+    try {
+      return domain_xml(input);
+    } catch (const std::invalid_argument& error) {
+      return error.what();
+    }
+  };
+  EXPECT_EQ(reason("<domain><%= vm[:x] %></domain>"), "the template has an invalid placeholder");
+  EXPECT_EQ(reason("<network/>"), "the root element of the template is not <domain>");
+  std::string nested;
+  for (int depth = 0; depth < 40; ++depth) nested = "<domain>" + nested + "</domain>";
+  EXPECT_EQ(reason(nested), "the elements of the template are nested too deeply");
+}
+
 TEST(DomainXml, BuiltInTemplate) { expect_golden("built-in.xml", domain_xml(plain())); }
 
 TEST(DomainXml, OnlyAnOldEmulatorGetsPaddedMemory) {
