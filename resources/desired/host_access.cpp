@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "resources/common/digest.hpp"
-#include "resources/domain_xml/templates/allowlist.hpp"
+#include "resources/domain_xml/templates/grants.hpp"
 
 namespace cierzo {
 namespace {
@@ -50,12 +50,7 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
 
 HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowances& allowed) {
   HostAccess found;
-  const TemplateAllowances for_templates{
-      [&](const std::string& path) {
-        return (path.ends_with(".iso") || has_image_suffix(path)) && !is_imported_image(path) &&
-               is_in_allowed_directory(path, allowed, false);
-      },
-      allowed.bridges};
+  const TemplateAllowances for_templates = template_allowances(allowed);
   std::set<std::string_view> checked;  // Templates without placeholders.
   const auto add = [&](const Instance& instance) {
     add_image_access(instance, allowed, found);
@@ -67,7 +62,7 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
     }
     const std::string& text = instance.domain_template;
     if (text.empty() || (text.find("<%") == text.npos && !checked.insert(text).second)) return;
-    const std::vector<std::string> elements = find_unlisted_elements(instance, for_templates);
+    const std::vector<std::string> elements = check_template(instance, for_templates).unlisted;
     const std::string digest = elements.empty() ? "" : sha256(text);
     for (std::size_t i = 0; i < elements.size(); ++i)
       found.emplace("template " + digest + " " + std::to_string(i),
@@ -86,6 +81,28 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
 
 bool is_imported_image(const std::string& image) {
   return image.find(imported_image_mark, image.rfind('/') + 1) != image.npos;
+}
+
+TemplateAllowances template_allowances(const OperatorAllowances& allowed) {
+  return {[allowed](const std::string& path) {
+            return (path.ends_with(".iso") || has_image_suffix(path)) && !is_imported_image(path) &&
+                   is_in_allowed_directory(path, allowed, false);
+          },
+          allowed.bridges};
+}
+
+bool update_grants(DesiredResource& desired, const OperatorAllowances& allowed) {
+  const TemplateAllowances for_templates = template_allowances(allowed);
+  Grants grants;
+  for (const Instance* instance : desired.instances_and_surplus())
+    grants.merge(needed_grants(*instance, for_templates));
+  if (grants == desired.resource->grants) return false;
+  for (Instance& instance : desired.instances.edit()) instance.grants = grants;
+  for (auto& [name, instance] : desired.surplus.edit()) instance.grants = grants;
+  Resource resource = *desired.resource;
+  resource.grants = std::move(grants);
+  desired.resource = std::make_shared<const Resource>(std::move(resource));
+  return true;
 }
 
 bool is_only_import(const HostAccess& access) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "resources/domain_xml/templates/allowlist.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
@@ -18,6 +19,8 @@ struct OperatorAllowances {
   std::vector<std::string> directories{};  // Further ones. Shared disks may lie only in these.
   std::set<std::string> bridges{};         // Those of the guest networks.
 };
+
+[[nodiscard]] TemplateAllowances template_allowances(const OperatorAllowances& allowed);
 
 // The boot disk of an imported VM becomes an image, which has that VM's secrets. An import stores
 // it only under a name that contains this text, and only an admin may give a VM such an image.
@@ -37,5 +40,9 @@ using HostAccess = std::map<std::string, std::string>;
 [[nodiscard]] HostAccess find_host_access(const DesiredResource& desired,
                                           const DesiredResource* stored,
                                           const OperatorAllowances& allowed);
+
+// Gives the resource exactly the grants that its templates need, and returns whether that has
+// changed them. Precondition: its author may have all that find_host_access() returns.
+bool update_grants(DesiredResource& desired, const OperatorAllowances& allowed);
 
 }  // namespace cierzo

@@ -73,17 +73,6 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   add_child(domain, "cpu", {{"mode", virtualization == "kvm" ? "host-passthrough" : "maximum"}});
 }
 
-// Names every file below a disk and ends the chain, so that libvirt reads no header to find them.
-void set_backing_chain(xml_node disk, const std::vector<BackingFile>& chain) {
-  xml_node layer = disk.append_child("backingStore");
-  for (const BackingFile& file : chain) {
-    set_attribute(layer, "type", "file");
-    add_child(layer, "format", {{"type", file.format}});
-    add_child(layer, "source", {{"file", file.path}});
-    layer = layer.append_child("backingStore");
-  }
-}
-
 // Points a disk at a file. Its guest-visible and driver settings stay, and the settings of the
 // template's medium are removed.
 void set_medium(xml_node disk, const std::string& path, const std::string& format) {

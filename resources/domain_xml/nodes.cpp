@@ -83,6 +83,16 @@ pugi::xml_node own_disk(pugi::xml_node devices) {
   return own;
 }
 
+void set_backing_chain(xml_node disk, const std::vector<BackingFile>& chain) {
+  xml_node layer = disk.append_child("backingStore");
+  for (const BackingFile& file : chain) {
+    set_attribute(layer, "type", "file");
+    add_child(layer, "format", {{"type", file.format}});
+    add_child(layer, "source", {{"file", file.path}});
+    layer = layer.append_child("backingStore");
+  }
+}
+
 bool is_volume_disk(xml_node disk, const std::string& name, const Volume& volume) {
   return volume.target.empty() ? volume_serial(name, volume) == disk.child_value("serial")
                                : has_value(disk.child("target"), "dev", volume.target);

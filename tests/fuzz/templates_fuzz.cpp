@@ -1,5 +1,5 @@
 // Fuzzes domain templates. An accepted template must render with any values, and keep the
-// instance's name and metadata.
+// instance's name and metadata. A host must accept it with the grants that the leader gives it.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -7,6 +7,7 @@
 
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/template.hpp"
+#include "resources/domain_xml/templates/grants.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace cierzo;
@@ -21,6 +22,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   input.attachments = {{"br0"}};
   input.virtualization = "qemu";
   const std::string xml = domain_xml(input);
+  input.instance.grants = needed_grants(input.instance, {{}, {"br0"}});
+  require_granted(xml, input);
   const bool named = xml.find("<name>a-server-1</name>") != std::string::npos;
   // The metadata marks a domain as managed by Cierzo.
   const std::size_t ours = xml.find("<cierzo:instance");

@@ -546,6 +546,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const Resource* stored = was ? was->resource.get() : nullptr;
     merged.revision = stored ? stored->revision : 0;
     merged.leases = stored ? stored->leases : Leases{};
+    merged.grants = stored ? stored->grants : Grants{};
     const Places places = value_or(request.places, resource.name.value);
     const std::string title = title_place(places);
     add_errors_at(title, restore_hidden_secrets(merged, stored), made.errors);

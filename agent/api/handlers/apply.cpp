@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "agent/api/access/declarations.hpp"
 #include "agent/api/access/scope.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
@@ -179,6 +180,7 @@ struct Admission {
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
     if (!forbidden.empty()) return;
+    record_grants(made, allowed);
     find_stops();
     if (source && made.errors.empty()) {
       const DesiredResource& only = made.resources.front();

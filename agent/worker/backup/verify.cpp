@@ -245,11 +245,13 @@ void require_memory(const std::vector<Instance>& instances, const TaskContext& c
 
 // Whoever can write to the repository has chosen the template, and nobody is asked to accept it.
 Instance with_safe_template(Instance instance, const TaskContext& context) {
-  if (find_unlisted_elements(instance, {}).empty()) return instance;
+  instance.grants.clear();
+  if (check_template(instance, {}).unlisted.empty()) return instance;
   std::string error;
   const auto current = from_declaration(context.task.declaration(), error);
   const Instance* declared = current ? find_instance(*current, instance.name.value) : nullptr;
   const std::string trusted = declared != nullptr ? declared->domain_template : "";
+  if (declared != nullptr) instance.grants = declared->grants;
   if (std::exchange(instance.domain_template, trusted) != trusted) {
     context.control.warn("the backup's template for " + instance.name.value +
                          " uses the host's files or devices, so its test VM has the " +

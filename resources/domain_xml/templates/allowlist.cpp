@@ -22,7 +22,8 @@ using pugi::xml_node;
 // clang-format off
 const std::map<std::string, std::string_view, std::less<>> allowlist = {
     {"name", ""}, {"uuid", ""}, {"description", ""}, {"metadata", "**"},
-    {"memory", "unit"}, {"currentMemory", "unit"}, {"vcpu", "placement"},
+    {"memory", "unit"}, {"currentMemory", "unit"}, {"maxMemory", "unit slots"},
+    {"vcpu", "placement current"},
     {"cpu", "**"}, {"features", "**"}, {"clock", "**"}, {"pm", "**"}, {"iothreads", ""},
     {"on_poweroff", ""}, {"on_reboot", ""}, {"on_crash", ""},
     {"memoryBacking", ""}, {"memoryBacking/hugepages", "**"},
@@ -112,29 +113,28 @@ bool is_firmware(std::string_view path) {
 
 class AllowlistCheck {
  public:
-  AllowlistCheck(xml_node domain, const TemplateAllowances& allowed)
-      : allowed_(allowed), boot_disk_(own_disk(domain.child("devices"))) {
-    // Cierzo replaces these. Without a network in agentd.yaml, the interface stays where it is.
-    for (const char* name : {"source", "auth", "encryption"}) remove_all(boot_disk_, name);
-    for (const char* name : {"type", "device"}) boot_disk_.remove_attribute(name);
-    const xml_node first = domain.child("devices").child("interface");
-    if (!first.next_sibling("interface") && !allowed.bridges.empty()) moved_interface_ = first;
+  AllowlistCheck(xml_node domain, const TemplateAllowances& allowed) : allowed_(allowed) {
     check_children(domain, "");
   }
 
-  std::vector<std::string> found;
+  HostUse found;
 
  private:
   void check_children(xml_node parent, const std::string& prefix) {
     for (const xml_node node : parent.children()) {
       if (node.type() != pugi::node_element) continue;
       const std::string path = prefix + node.name();
+      if (path == "devices/interface") ++found.interfaces;
       auto row = allowlist.find(path);
       if (row == allowlist.end() && std::string_view(parent.parent().name()) == "devices")
         row = allowlist.find(std::string("devices/*/") + node.name());
       if (row == allowlist.end() || !is_allowed(node, path, row->second)) {
         report(node);
       } else if (row->second != "**") {
+        if (path == "devices/disk/source" && node.attribute("file"))
+          found.files.insert(value_of(node, "file"));
+        if (path == "devices/interface/source" && node.attribute("bridge"))
+          found.bridges.insert(value_of(node, "bridge"));
         check_children(node, path + "/");
       }
     }
@@ -174,7 +174,7 @@ class AllowlistCheck {
     if (path == "devices/channel/target")
       return node.attribute("type") && !std::strchr(node.attribute("name").value(), '/');
     if (path == "devices/interface/source") {
-      return node.parent() == moved_interface_ ||
+      return !node.first_attribute() ||
              (has_value(node.parent(), "type", "bridge") &&
               allowed_.bridges.contains(node.attribute("bridge").value()));
     }
@@ -187,29 +187,43 @@ class AllowlistCheck {
   void report(xml_node node) {
     constexpr std::size_t shown_max = 200;
     pugi::xml_document copy;
-    std::string text = printed(copy.append_copy(node));
+    copy.append_copy(node).remove_attribute("passwd");  // That of a console is a secret.
+    std::string text = printed(copy);
     std::erase(text, '\n');
     if (text.size() > shown_max) text = text.substr(0, shown_max) + " ...";
-    found.push_back(text + " in <" + node.parent().name() + ">");
+    found.unlisted.push_back(text + " in <" + node.parent().name() + ">");
   }
 
   const TemplateAllowances& allowed_;
-  xml_node boot_disk_, moved_interface_;
 };
 
 }  // namespace
 
-std::vector<std::string> find_unlisted_elements(const Instance& instance,
-                                                const TemplateAllowances& allowed) {
+HostUse check_template(const Instance& instance, const TemplateAllowances& allowed) {
   if (instance.domain_template.empty()) return {};
   pugi::xml_document document;
   const PlaceholderValues values = placeholder_values(instance, unknown_value, unknown_value);
   if (!parse_template(instance.domain_template, values, document).empty())
-    return {"a template that cannot be parsed"};
+    return {{"a template that cannot be parsed"}};
   const xml_node domain = document.document_element();
   remove_original_settings(domain);
   set_size(domain, instance);
+  // Cierzo replaces these. Without a network in agentd.yaml, the interface stays where it is.
+  xml_node boot_disk = own_disk(domain.child("devices"));
+  for (const char* name : {"source", "auth", "encryption"}) remove_all(boot_disk, name);
+  for (const char* name : {"type", "device"}) boot_disk.remove_attribute(name);
+  if (!allowed.bridges.empty()) disconnect_only_interface(domain);
+  return check_elements(domain, allowed);
+}
+
+HostUse check_elements(xml_node domain, const TemplateAllowances& allowed) {
   return AllowlistCheck(domain, allowed).found;
+}
+
+void disconnect_only_interface(xml_node domain) {
+  const xml_node first = domain.child("devices").child("interface");
+  if (first.next_sibling("interface")) return;
+  for (const char* name : {"bridge", "network"}) first.child("source").remove_attribute(name);
 }
 
 }  // namespace cierzo

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/domain_xml/nodes.hpp"
 #include "resources/model/instance.hpp"
 
 namespace cierzo {
@@ -15,10 +16,22 @@ struct TemplateAllowances {
   std::set<std::string> bridges{};                     // Those that further interfaces may use.
 };
 
-// Returns each element of the instance's template that is not on the list, as the start of its XML:
-// "<script path="/x"> in <interface>". It ignores what Cierzo replaces, such as the boot disk's
-// file.
-[[nodiscard]] std::vector<std::string> find_unlisted_elements(const Instance& instance,
-                                                              const TemplateAllowances& allowed);
+// What a domain takes from its host.
+struct HostUse {
+  // The start of the XML of each element that is not on the list:
+  // "<script path="/x"> in <interface>".
+  std::vector<std::string> unlisted{};
+  std::set<std::string> files{}, bridges{};  // Those that the allowances have admitted.
+  std::size_t interfaces = 0;
+};
+
+// Checks the instance's template. It ignores what Cierzo replaces, such as the boot disk's file.
+[[nodiscard]] HostUse check_template(const Instance& instance, const TemplateAllowances& allowed);
+
+// Checks every element below a <domain>.
+[[nodiscard]] HostUse check_elements(pugi::xml_node domain, const TemplateAllowances& allowed);
+
+// Removes the bridge or network from the interface of a domain that has only one.
+void disconnect_only_interface(pugi::xml_node domain);
 
 }  // namespace cierzo

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "resources/common/digest.hpp"
+#include "resources/domain_xml/templates/grants.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
@@ -193,11 +194,14 @@ std::string LibvirtCompute::identity_of(const Instance& instance, const std::str
 std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image) {
   const StorageDriver& storage = storage_.of(start.instance.disk);
   const RootDisk disk = storage.root_disk(start, image);
-  return prepare_domain(start, image, disk, storage.disk_id(start.instance.name));
+  const DomainInput input = prepare_input(start, image, disk, storage.disk_id(start.instance.name));
+  std::string xml = domain_xml(input);
+  require_granted(xml, input);
+  return xml;
 }
 
-std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image,
-                                           const RootDisk& disk, const std::string& disk_id) {
+DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& image,
+                                          const RootDisk& disk, const std::string& disk_id) {
   DomainInput input;
   input.instance = start.instance;
   input.incarnation = start.incarnation;
@@ -246,7 +250,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
     remove_file(input.nvram_path);  // An arriving VM would find that of an earlier one.
   }
   if (!test_driver_) ports_.admit(input);
-  return domain_xml(input);
+  return input;
 }
 
 // True when the process of our domain has died, and libvirt has not yet freed its name.
@@ -322,7 +326,7 @@ Outcome LibvirtCompute::start_standby(const StartStandby& start) {
     const std::vector<Replica> replicas = replication_.replicas().list(promised_bytes);
     const VmMetadata made = standbys_.start(
         start, image, replicas, [&](const RootDisk& disk, const std::string& disk_id) {
-          return prepare_domain({instance, start.incarnation}, image, disk, disk_id);
+          return prepare_input({instance, start.incarnation}, image, disk, disk_id);
         });
     if (!test_driver_) ports_.connect(made);
   });

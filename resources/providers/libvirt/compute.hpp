@@ -65,7 +65,7 @@ class LibvirtCompute : public ComputeDriver {
   void listen(std::function<void(VmEvent)> listener) override;
 
   // Returns the XML of the domain, writes its seed and its SSH login, and loads its packet
-  // filter. The disk must exist. Throws Refused.
+  // filter. The disk must exist. Throws Refused, or what require_granted() throws.
   [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image);
 
   [[nodiscard]] Standbys& standbys() { return standbys_; }
@@ -73,8 +73,8 @@ class LibvirtCompute : public ComputeDriver {
 
  private:
   [[nodiscard]] std::string identity_of(const Instance& instance, const std::string& id) const;
-  [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image,
-                                           const RootDisk& disk, const std::string& disk_id);
+  [[nodiscard]] DomainInput prepare_input(const StartVm& start, const Image& image,
+                                          const RootDisk& disk, const std::string& disk_id);
   [[nodiscard]] Outcome create_to_boot(const StartVm& start);
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
   void pause_unsaved(const VmMetadata& vm, const std::string& why, const Connection& connection,

@@ -116,7 +116,7 @@ TEST(Allowlist, AValueOfTheHostCannotChooseTheBootDisk) {
 TEST(Allowlist, ADeeplyNestedTemplateIsNotPrinted) {
   std::string nested;
   for (int i = 0; i < 40; ++i) nested = "<a>" + nested + "</a>";
-  EXPECT_EQ(find_unlisted_elements(resource_with(nested).instances[0], {}),
+  EXPECT_EQ(check_template(resource_with(nested).instances[0], {}).unlisted,
             std::vector<std::string>{"a template that cannot be parsed"});
 }
 

@@ -3,6 +3,7 @@
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/domain_xml/backup.hpp"
+#include "resources/domain_xml/templates/grants.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
@@ -69,6 +70,7 @@ class LibvirtSandbox final : public Sandbox {
       if (volume.name != firmware_volume) isolation.disks.insert(volume.path);
     }
     const std::string xml = isolated_xml(domain_xml(input), isolation);
+    require_granted(xml, input, XmlKind::sandbox);
     if (const auto file = disks.files.find(firmware_volume); file != disks.files.end())
       tpm_homes_.push_back(provide_test_firmware(xml, file->second, input.nvram_path));
     assign_address(instance);

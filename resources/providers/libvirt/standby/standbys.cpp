@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "resources/domain_xml/standby.hpp"
+#include "resources/domain_xml/templates/grants.hpp"
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
@@ -43,11 +44,13 @@ VmMetadata Standbys::start(const StartStandby& start, const Image& image,
   const Instance& instance = start.instance;
   const std::string directory = disks_.directory(instance.name);
   const auto boot = [&](const RootDisk& disk, const std::string& disk_id) {
-    const std::string whole = prepare(disk, disk_id);
+    const DomainInput input = prepare(disk, disk_id);
+    const std::string whole = domain_xml(input);
     write_whole_file(directory + whole_xml_file, whole);
     write_whole_file(directory + addresses_file, instance.mac + "\n" + instance.address + "\n");
     const auto connection = hypervisor_.link.get();
     const std::string xml = standby_xml(whole, instance.volumes);
+    require_granted(xml, input);
     // libvirt takes the links down before it starts the CPUs.
     if (!Domain(virDomainCreateXML(connection.get(), xml.c_str(), 0)))
       hypervisor_.refuse_last(connection, "starting the standby of " + instance.name.value);
@@ -95,7 +98,8 @@ DomainFound Standbys::require_usable(const StartVm& start) {
 }
 
 // The guest gets nothing while it runs, because neither the guard nor the leader knows it as a VM.
-void Standbys::connect(const DomainFound& domain, const std::string& whole) {
+void Standbys::connect(const DomainFound& domain, const std::string& whole,
+                       const DomainInput& input) {
   const virDomainPtr handle = domain.handle.get();
   const auto require = [&](bool succeeded, const char* what) {
     if (!succeeded) hypervisor_.refuse_last(domain.connection, what);
@@ -104,6 +108,7 @@ void Standbys::connect(const DomainFound& domain, const std::string& whole) {
   require(running != nullptr, "reading its XML");
   require(virDomainSuspend(handle) == 0, "pausing it");
   for (const std::string& disk : volume_devices(whole, domain.metadata->volumes)) {
+    require_granted(disk, input, XmlKind::device);
     require(virDomainAttachDeviceFlags(handle, disk.c_str(), VIR_DOMAIN_AFFECT_LIVE) == 0,
             "attaching a volume");
   }
@@ -133,7 +138,10 @@ void Standbys::convert(const StartVm& start) {
   const RootDisk disk = storage_.root_disk(start, image);
   metadata.new_disk = disk.fresh;
   hypervisor_.processes.kill_after(domain.name, hotplug_limit);
-  connect(domain, whole);
+  DomainInput input;
+  input.instance = instance;
+  input.volumes = disk.volumes;
+  connect(domain, whole, input);
   if (storage_traits(instance.disk).replicated) continue_bitmaps(domain, disk);
   hypervisor_.write_metadata(domain, metadata);
   hypervisor_.processes.cancel_kill(domain.name);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/domain_xml/domain.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/storage/local/standby/disks.hpp"
 
@@ -15,8 +16,8 @@ namespace cierzo::libvirt {
 
 class Standbys {
  public:
-  // Returns the XML of the ordinary VM on this disk, which has this ID.
-  using PrepareDomain = std::function<std::string(const RootDisk&, const std::string&)>;
+  // Describes the ordinary VM on this disk, which has this ID.
+  using PrepareDomain = std::function<DomainInput(const RootDisk&, const std::string&)>;
 
   // All arguments must outlive this object. `storage` is the driver of `disks`.
   Standbys(Hypervisor& hypervisor, const Disks& disks, StorageDriver& storage)
@@ -42,7 +43,7 @@ class Standbys {
  private:
   [[nodiscard]] std::optional<DomainFound> find(const InstanceName& name);
   [[nodiscard]] DomainFound require_usable(const StartVm& start);
-  void connect(const DomainFound& domain, const std::string& whole);
+  void connect(const DomainFound& domain, const std::string& whole, const DomainInput& input);
   void convert(const StartVm& start);
 
   Hypervisor& hypervisor_;
