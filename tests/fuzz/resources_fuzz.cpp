@@ -16,6 +16,7 @@
 #include "resources/model/instance.hpp"
 #include "resources/model/resource.hpp"
 #include "resources/schema/conflicts.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
 #include "tests/support/source_path.hpp"
@@ -60,6 +61,8 @@ Input split(std::string_view text) {
 }
 
 void check_vms(const Resource& resource, const Type& type) {
+  for (const std::string& error : find_record_errors(resource, type))
+    check(false, "the leader would refuse its record", error);
   std::set<std::string> seen;
   std::size_t domains = 0;
   for (const Instance& instance : expand(resource, type)) {

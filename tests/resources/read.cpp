@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "manifests/parse.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
 #include "tests/support/source_path.hpp"
@@ -33,6 +34,12 @@ Read read_manifest(const std::string& text, const std::string& file_name,
   const auto& declaration = parsed.declarations.front();
   ResourceRead one = read_resource(declaration, built_in(declaration.type), reader);
   for (const auto& diagnostic : one.diagnostics) read.messages.push_back(to_string(diagnostic));
+  // The leader must accept the record of every manifest that the parser accepts.
+  if (one.resource) {
+    EXPECT_EQ(find_record_errors(*one.resource, one.own_type.value_or(built_in(declaration.type))),
+              std::vector<std::string>{})
+        << text;
+  }
   read.resource = std::move(one.resource);
   read.own_type = std::move(one.own_type);
   return read;

@@ -8,6 +8,11 @@
 
 namespace cierzo::api {
 
+// Returns the errors that the manifest parser finds in the request's records. Call it before any
+// other step reads them. declared() reports a missing or invalid type.
+[[nodiscard]] std::vector<std::string> find_invalid_records(const Declarations& request,
+                                                            const Desired& desired);
+
 // Gives the resources their grants. Precondition: the client may declare them.
 void record_grants(Declared& made, const OperatorAllowances& allowed);
 

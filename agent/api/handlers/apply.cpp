@@ -151,6 +151,9 @@ struct Admission {
 
   void run() {
     for (const auto& [name, stored] : desired.resources()) seen.push_back(stored.resource);
+    if (size_after(requested, desired).problem().empty())
+      made.errors = find_invalid_records(requested, desired);
+    if (!made.errors.empty()) return;
     auto errors = add_rollbacks(requested, catalog, desired);
     std::vector<std::string> warnings;
     if (source && size_after(requested, desired).problem().empty()) {

@@ -16,6 +16,7 @@
 #include "resources/guest/exec.hpp"
 #include "resources/guest/scripts.hpp"
 #include "resources/os/files.hpp"
+#include "resources/schema/export/validation.hpp"
 
 namespace cierzo {
 namespace {
@@ -303,6 +304,8 @@ int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::st
   std::map<std::string, Image> images;
   int passed = 0;
   const DesiredResource desired = read_desired(opened.declaration());
+  if (const auto errors = find_record_errors(*desired.resource, *desired.type); !errors.empty())
+    refuse("the declaration in the backup is invalid: " + errors.front());
   std::set<std::string> left_out;
   const StoredBackup& stored = opened.stored();
   const std::string& asked = context.task.only_instance();

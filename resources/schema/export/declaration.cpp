@@ -272,12 +272,10 @@ Value inline_value(const YamlNode& node, const Type& type) {
   return {std::move(hash)};
 }
 
-Hash role_fields(const RoleType& role, const Resource& resource, const Type& type) {
+// Adds the fields that apply to all VMs of the role.
+void put_role_settings(Hash& to, const RoleType& role, const Resource& resource) {
   const RoleName& name = role.name;
-  Hash to;
   const RoleSpec& spec = resource.role(name);
-  put_slots(to, spec.slots, role);
-  put_names(to, resource, type, name);
   if (spec.count && !(spec.autoscale && spec.count == spec.autoscale->min))
     put(to, "count", integer(*spec.count));
   if (spec.stateful) put(to, stateful_field, {*spec.stateful});
@@ -292,7 +290,6 @@ Hash role_fields(const RoleType& role, const Resource& resource, const Type& typ
   Array clouds;
   for (const Overflow& overflow : spec.overflow) clouds.push_back(overflow_value(overflow));
   if (!clouds.empty()) put(to, "overflow", clouds.size() == 1 ? clouds.front() : Value{clouds});
-  return to;
 }
 
 // Removes the fields that the parser of labs adds to each role (lab_parser.hpp).
@@ -333,7 +330,10 @@ Hash declared_attributes(const Resource& resource, const Type& type) {
   Hash lab_roles;
   for (const RoleType& role : type.roles) {
     if (!resource.roles.contains(role.name)) continue;
-    Hash fields = role_fields(role, resource, type);
+    Hash fields;
+    put_slots(fields, resource.role(role.name).slots, role);
+    put_names(fields, resource, type, role.name);
+    put_role_settings(fields, role, resource);
     if (const YamlNode* definition = definitions.root.find(role.name.value)) {
       for (const manifests::YamlEntry& entry : definition->entries) {
         if (entry.key != "count") put(fields, entry.key, inline_value(entry.value, type));
@@ -350,12 +350,39 @@ Hash declared_attributes(const Resource& resource, const Type& type) {
   return to;
 }
 
+Hash attributes_by_slot(const Resource& resource, const Type& type) {
+  Hash to;
+  put_common_attributes(to, resource, type);
+  put_attributes(to, type.attributes, "", resource);
+  for (const RoleType& role : type.roles) {
+    if (!resource.roles.contains(role.name)) continue;
+    // The settings have a mapping without VMs, so that `count` multiplies no slot.
+    Hash settings{{"ips", {Array{}}}, {"images", {Array{}}}};
+    put_role_settings(settings, role, resource);
+    Array members{Value{std::move(settings)}};
+    for (const Slot& slot : resource.role(role.name).slots) {
+      Hash own{{"image", {slot.image}}};
+      slot.interfaces.empty() ? put(own, "ip", {slot.address})
+                              : put(own, "interfaces", interfaces_value({slot}));
+      if (!slot.vm.value.empty())
+        put(own, role.attributes.contains("name") ? "names" : "name", {slot.vm.value});
+      members.push_back({std::move(own)});
+    }
+    put(to, role.name.value, {std::move(members)});
+  }
+  return to;
+}
+
 }  // namespace
 }  // namespace exported
 
 manifests::Declaration export_declaration(const Resource& resource, const Type& type) {
   return {resource.type, resource.name.value,
           exported::declared_attributes(hide_secrets(resource), type)};
+}
+
+manifests::Declaration export_by_slot(const Resource& resource, const Type& type) {
+  return {resource.type, resource.name.value, exported::attributes_by_slot(resource, type)};
 }
 
 }  // namespace cierzo

@@ -12,4 +12,8 @@ namespace cierzo {
 // appear as `stored_secret` (secrets.hpp). Precondition: `type` is the resource's stored type.
 [[nodiscard]] manifests::Declaration export_declaration(const Resource& resource, const Type& type);
 
+// The form that find_record_errors() parses. It has a mapping for each slot, even in a lab, leaves
+// the definitions of the roles to the type, and hides no secret.
+[[nodiscard]] manifests::Declaration export_by_slot(const Resource& resource, const Type& type);
+
 }  // namespace cierzo

@@ -107,6 +107,59 @@ TEST_F(AccessTest, RequestsForOneInstanceRespectRolesAndScopesAndAreAudited) {
   EXPECT_EQ(std::ranges::count(actions(), "POST /v1/instances/bank-app-1/stop: done"), 1);
 }
 
+using Edit = std::function<void(Resource&)>;
+RoleSpec& app_of(Resource& resource) { return resource.roles.begin()->second; }
+Declarations edited(Declarations request, const Edit& edit) {
+  edit(request.resources[0]);
+  return request;
+}
+
+TEST_F(AccessTest, ARecordPassesTheValidationOfAManifest) {
+  const std::vector<Edit> edits = {
+      [](Resource& r) { r.domain_template = "<domain>\xff</domain>"; },
+      [](Resource& r) { r.vcpus = 513; },
+      [](Resource& r) { r.priority = 1001; },
+      [](Resource& r) { r.disk_format = "vmdk"; },
+      [](Resource& r) { r.timeouts.boot = std::chrono::milliseconds(5500); },
+      [](Resource& r) {
+        r.volumes["data"] = {1 << 30, "/a; reboot"};
+      },
+      [](Resource& r) {
+        r.allowed_addresses = {"any", "10.0.0.5"};
+      },
+      [](Resource& r) { r.attributes["unknown"] = "a"; },
+      [](Resource& r) { r.cloud_init.user_data = "hunter2"; },
+      [](Resource& r) { r.ssh.user = "-oProxyCommand=a"; },
+      [](Resource& r) { app_of(r).slots[0].address = "10.0.0.11-12"; },
+      [](Resource& r) { app_of(r).slots[0].image = "../a.qcow2"; },
+      [](Resource& r) { app_of(r).slots[0].seat = "ana"; },
+      [](Resource& r) { app_of(r).count = 2; },
+      [](Resource& r) { app_of(r).rules.affinity = {RoleName{"app"}}; }};
+  for (std::size_t i = 0; i < edits.size(); ++i) {
+    const auto answer =
+        ask_as(root_, "POST", "/v1/plan", test::json(edited(plain("shop", "10.0.0.11"), edits[i])));
+    EXPECT_EQ(answer.status, 409) << i << answer.body;
+    EXPECT_EQ(answer.body.find("hunter2"), std::string::npos);
+  }
+}
+
+TEST_F(AccessTest, OnlyTheLeaderWritesGrants) {
+  const std::string text = "<domain><devices><hostdev/></devices></domain>";
+  const Grants granted{"template " + sha256(text)};
+  const auto stored = [&] { return leader_->desired().find({"shop"})->instances[0].grants; };
+  Declarations request = plain("shop", "10.0.0.11");
+  request.resources[0].grants = granted;
+  ASSERT_EQ(apply_as(ana_, request), 200);
+  EXPECT_EQ(stored(), Grants{});
+  request.resources[0].domain_template = text;
+  EXPECT_EQ(apply_as(ana_, request), 403);
+  request.resources[0].grants.clear();
+  for (const api::Identity& client : {root_, ana_}) {
+    ASSERT_EQ(apply_as(client, request), 200);
+    EXPECT_EQ(stored(), granted);
+  }
+}
+
 // The retained disk of a VM belongs to its name.
 TEST_F(AccessTest, AScopedTokenCannotTakeTheNameOfAVmThatAnotherResourceHasRemoved) {
   const auto with_vms = [](const std::string& name, const std::string& network,

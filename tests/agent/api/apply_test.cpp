@@ -285,7 +285,7 @@ TEST_F(ChangeTest, RefusesARollbackThatLacksTheSshKey) {
   Resource& resource = request.resources[0];
   resource.network = NetworkBy::image;
   resource.access = GuestAccess::ssh;
-  resource.ssh = {"root", "a key"};
+  resource.ssh = {"root", "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU"};
   apply(request);
   resource.memory_kib = 2097152;
   apply(request);
@@ -311,7 +311,8 @@ TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
   EXPECT_EQ(history().size(), revisions_max);
   EXPECT_EQ(history().at(0).revision(), 15U);
   for (int i = 1; i <= 6; ++i) {
-    request.resources[0].domain_template = std::string(300 * 1024, static_cast<char>('a' + i));
+    request.resources[0].domain_template =
+        "<domain><!--" + std::string(300 * 1024, static_cast<char>('a' + i)) + "--></domain>";
     apply(request);
   }
   std::size_t bytes = 0;

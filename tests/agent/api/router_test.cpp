@@ -226,10 +226,11 @@ TEST_F(RouterTest, ShowsOutputsExceptSecrets) {
 // By default every local user can read these paths on port 7480.
 TEST_F(RouterTest, ReaderRoutesRevealNoSecrets) {
   Declarations request = with_outputs("10.0.0.11");
-  for (const char* secret : {"hush-before", "hush"}) {
+  for (const std::string secret : {"hush-before", "hush"}) {
     request.resources[0].secrets["key"] = secret;
-    request.resources[0].cloud_init.user_data = secret;
-    request.resources[0].ssh.key = secret;
+    request.resources[0].cloud_init.user_data = "#!" + secret;
+    request.resources[0].ssh.key =
+        "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU" + secret;
     ASSERT_EQ(ask("POST", "/v1/apply", test::json(request))->status, 200);
     for (const election::CatalogChange& change : written_.back()) {
       catalog_.entries[change.key] = change.value.value_or("");

@@ -13,6 +13,7 @@
 #include "resources/desired/expand.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/schema/conflicts.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/resources/read.hpp"
@@ -88,6 +89,7 @@ Outcome outcome_of(const std::string& text, const std::string& name) {
     for (const auto& each : all.back().diagnostics) outcome.messages += to_string(each) + "\n";
     if (!all.back().resource) continue;
     const Type& own = all.back().own_type ? *all.back().own_type : type;
+    EXPECT_EQ(find_record_errors(*all.back().resource, own), std::vector<std::string>{});
     for (const Instance& i : expand(*all.back().resource, own)) {
       outcome.instances += i.name.value + " " + i.address + " " + i.mac + " " + i.image + " " +
                            std::to_string(i.memory_kib) + " KiB\n";

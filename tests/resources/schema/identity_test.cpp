@@ -11,6 +11,7 @@
 #include "resources/lab/seats.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/schema/export/declaration.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test {
@@ -52,6 +53,8 @@ class Identities : public ::testing::Test {
     if (before && !new_disks) errors = find_replaced_stateful(*before, after, cluster_);
     if (!errors.empty()) return errors;
     last_ = (before ? *before : cluster_.desired.emplace_back()) = after;
+    // A catalog import and a restore bring the stored record back.
+    EXPECT_EQ(find_record_errors(*last_.resource, *last_.type), std::vector<std::string>{});
     Texts vms;
     for (const Instance& one : after.instances) {
       vms.push_back(one.name.value + (one.address.empty() ? "" : " " + one.address));
