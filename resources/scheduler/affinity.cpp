@@ -12,11 +12,14 @@ bool has_role(const Who& who, const RoleName& role) {
 
 // True when a rule's name matches the instance. A plain ROLE belongs to the rule's own resource.
 template <class Other>
-bool matches_name(const std::string& name, const ResourceName& own, const Other& other) {
-  if (other.resource.value == name) return true;
+bool matches_name(const std::string& name, const Resource& own, const Other& other) {
+  // A role hides another resource of its name, which a limited token could otherwise repel.
+  if (other.resource.value == name && (other.resource == own.name || !own.roles.contains({name})))
+    return true;
   const std::string& resource = other.resource.value;
   return std::ranges::any_of(other.roles, [&](const RoleName& role) {
-    return (other.resource == own && role.value == name) || resource + "." + role.value == name;
+    return (other.resource == own.name && role.value == name) ||
+           resource + "." + role.value == name;
   });
 }
 
@@ -27,7 +30,7 @@ bool repels(const Resource& resource, const One& one, const Other& other) {
     const RoleRules& rules = resource.role(role).rules;
     if (rules.one_per_host && other.resource == one.resource && has_role(other, role)) return true;
     return std::ranges::any_of(rules.anti_affinity, [&](const std::string& name) {
-      return matches_name(name, resource.name, other);
+      return matches_name(name, resource, other);
     });
   });
 }

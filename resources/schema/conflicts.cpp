@@ -3,10 +3,12 @@
 #include <map>
 #include <utility>
 
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/interfaces.hpp"
+#include "resources/desired/role_overrides.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/resource.hpp"
 
@@ -74,6 +76,37 @@ std::map<std::string, NamedVm> vms_of(const ConflictCandidate& candidate) {
   return vms;
 }
 
+// Resources may share a virtual IP, and a router may be allowed a whole network. A single address
+// that a VM of another resource has is a conflict, whichever of the two was declared first.
+void add_allowed_address_conflicts(const std::vector<ConflictCandidate>& candidates,
+                                   std::vector<std::string>& texts) {
+  std::map<std::string, std::map<ResourceName, const Places*>> allowed;
+  for (const ConflictCandidate& candidate : candidates) {
+    const Resource& resource = *candidate.resource;
+    for (const auto& [role, spec] : resource.roles) {
+      const VmSettings vm = vm_settings_of({role}, resource);
+      for (const std::string& entry : vm.allowed_addresses) {
+        if (const auto prefix = parse_prefix(entry))
+          allowed[prefix->text()].emplace(resource.name, candidate.places);
+      }
+    }
+  }
+  if (allowed.empty()) return;
+  for (const ConflictCandidate& owner : candidates) {
+    for (const auto& [key, vm] : vms_of(owner)) {
+      for (const std::string& address : static_addresses(vm.slot)) {
+        for (const auto& [name, places] : value_or(allowed, address)) {
+          if (name == owner.resource->name || (!places && !owner.places)) continue;
+          const std::string& place = places ? places->title : vm.place;
+          texts.push_back((place.empty() ? "" : place + ": ") + address + ": used by " + vm.name +
+                          " and in the allowed_addresses of " + name.value +
+                          "; change one of them");
+        }
+      }
+    }
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candidates) {
@@ -124,6 +157,7 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
                                     : user);
     }
   }
+  add_allowed_address_conflicts(candidates, uses.texts);
   return std::move(uses.texts);
 }
 

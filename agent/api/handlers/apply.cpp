@@ -24,6 +24,7 @@
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/references.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/check_routes.hpp"
@@ -116,16 +117,6 @@ std::vector<std::string> cluster_warnings(ClusterState cluster,
   return warnings;
 }
 
-// True also for a VM that was removed from the manifest.
-bool has_vm_named(const Resource& resource, const InstanceName& name) {
-  const auto is_it = [&](const LeavingSlot& one) { return one.slot.vm == name; };
-  return std::ranges::any_of(resource.removed, is_it) ||
-         std::ranges::any_of(resource.leaving, is_it) ||
-         resource.any_role([&](const RoleSpec& role) {
-           return std::ranges::count(role.slots, name, &Slot::vm) > 0;
-         });
-}
-
 // One attempt to admit a request. It owns copies of all that it reads, so any thread may run it.
 struct Admission {
   Declarations requested;
@@ -192,8 +183,11 @@ struct Admission {
       requested.manifests[only.resource->name.value] = encode_manifest(manifest);
     }
     questions = storage_to_probe(requested, desired);
-    for (const DesiredResource& resource : made.resources)
+    for (const DesiredResource& resource : made.resources) {
       questions.requirements.merge(route_questions(resource));
+      if (!identity.resources.empty() && !questions.disks.empty())
+        questions.sources.merge(list_read_files(resource, allowed));
+    }
   }
 
   void find_stops() {
@@ -219,24 +213,10 @@ struct Admission {
       return made.errors.push_back(place + error);
     if (identity.role == Role::admin) return;
     const ResourceName& name = resource.resource->name;
-    // The retained disks of a VM belong to its name, even after its resource is gone.
-    const DesiredResource* stored = desired.find(name);
-    for (const Instance* one : resource.instances_and_surplus()) {
-      if (identity.resources.empty() || (stored && has_vm_named(*stored->resource, one->name)))
-        continue;
-      const auto has_had_it = [&](const auto& other) {
-        return !is_in_scope(identity, other.first.value) &&
-               has_vm_named(*other.second.resource, one->name);
-      };
-      if (std::ranges::any_of(desired.resources(), has_had_it)) {
-        forbidden.push_back(place + one->name.value +
-                            ": another resource has had a VM of this name");
-        continue;
-      }
-      if (one->name.value.starts_with(name.value + "-")) continue;
-      forbidden.push_back(place + one->name.value +
-                          ": this token may only add VMs whose names start with " + name.value +
-                          "-");
+    if (!identity.resources.empty()) {
+      for (const std::string& text :
+           find_scope_violations(resource, {identity.resources, cluster, addresses, allowed}))
+        forbidden.push_back(place + name.value + ": " + text);
     }
     for (const auto& [key, text] : find_host_access(resource, desired.find(name), allowed)) {
       forbidden.push_back(place + name.value + ": only an admin may use " + text);

@@ -160,6 +160,73 @@ TEST_F(AccessTest, OnlyTheLeaderWritesGrants) {
   }
 }
 
+Edit with_shared_disk(const std::string& path, const std::string& format = "") {
+  return [=](Resource& r) {
+    r.disk = Disk::shared;
+    r.disk_format = format;
+    app_of(r).slots[0].image = path;
+  };
+}
+Edit with_allowed(const std::string& entry) {
+  return [=](Resource& r) { r.allowed_addresses = {entry}; };
+}
+Edit with_devices(const std::string& devices) {
+  return [=](Resource& r) {
+    r.domain_template = "<domain><devices><disk/>" + devices + "</devices></domain>";
+  };
+}
+
+TEST_F(AccessTest, AScopedTokenRefersToNothingOfAnotherResource) {
+  config_.operator_directories = {"/srv"};
+  addresses_.networks = config_.networks = {{"lan", "10.0.0.0/16", "br0", "10.0.0.1", {}}};
+  Declarations bank = edited(plain("bank", "10.0.0.12"), with_shared_disk("/srv/bank.raw"));
+  bank.resources[0].leases["52:54:00:00:00:99"].address = "10.0.0.99";
+  store(edited(bank, with_allowed("10.0.0.100/32")));
+  const std::string interface = "<interface type='bridge'><source bridge='br0'/></interface>";
+  const std::vector<Edit> edits = {
+      with_allowed("any"),
+      with_allowed("10.0.0.12"),
+      with_allowed("10.0.0.99"),
+      with_allowed("10.0.0.100"),
+      with_allowed("10.0.0.1"),
+      with_allowed("10.0.0.0/24"),
+      with_allowed("192.0.2.1"),
+      with_allowed("52:54:00:00:00:0C"),
+      with_devices(interface + interface),
+      with_devices(
+          "<disk><source file='/srv/bank.raw' startupPolicy='optional'/><readonly/></disk>"),
+      with_shared_disk("/srv/bank.raw"),
+      [](Resource& r) { r.network = NetworkBy::image; },
+      [](Resource& r) { r.former_names = {ResourceName{"bank"}}; },
+      [](Resource& r) { app_of(r).slots[0].address = "10.0.0.100"; },
+      [](Resource& r) { app_of(r).rules.anti_affinity = {"bank.app"}; },
+      [](Resource& r) { app_of(r).rules.anti_affinity = {"future"}; },
+      [](Resource& r) {
+        app_of(r).slots[0].interfaces = {{"", Addressing::fixed, {"10.0.0.11"}},
+                                         {"lan", Addressing::unmanaged}};
+      }};
+  const api::Identity token = token_for_shop();
+  for (std::size_t i = 0; i < edits.size(); ++i)
+    EXPECT_EQ(apply_as(token, edited(plain("shop", "10.0.0.11"), edits[i])), 403) << i;
+  for (const Edit& edit : {with_allowed("10.0.0.101"), with_devices(interface)})
+    EXPECT_EQ(apply_as(token, edited(plain("shop", "10.0.0.11"), edit)), 200);
+}
+
+TEST_F(AccessTest, AScopedTokenKeepsWhatAnOperatorHasStored) {
+  Declarations request = edited(plain("shop", "10.0.0.11"), with_allowed("any"));
+  app_of(request.resources[0]).rules.anti_affinity = {"bank"};
+  ASSERT_EQ(apply_as(ana_, request), 200);
+  request.resources[0].priority = 1;
+  EXPECT_EQ(apply_as(token_for_shop(), request), 200);
+}
+
+TEST_F(AccessTest, NoVmGetsAnAddressThatAnotherResourceIsAllowed) {
+  const Edit virtual_ip = with_allowed("10.0.0.12");
+  ASSERT_EQ(apply_as(token_for_shop(), edited(plain("shop", "10.0.0.11"), virtual_ip)), 200);
+  EXPECT_EQ(apply_as(root_, plain("bank", "10.0.0.12")), 409);
+  EXPECT_EQ(apply_as(root_, edited(plain("bank", "10.0.0.13"), virtual_ip)), 200);
+}
+
 // The retained disk of a VM belongs to its name.
 TEST_F(AccessTest, AScopedTokenCannotTakeTheNameOfAVmThatAnotherResourceHasRemoved) {
   const auto with_vms = [](const std::string& name, const std::string& network,
