@@ -38,6 +38,11 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
     found.emplace(import_key_prefix + "image " + image,
                   "the image " + image + ", which has the data of an imported VM");
   }
+  // It replaces the recorded format, and a guest may have written any header to a raw disk.
+  if (is_written && !instance.disk_format.empty()) {
+    const std::string text = "disk_format: " + instance.disk_format + " for " + image;
+    found.emplace(text, text);
+  }
   const bool is_name = image.find_first_of(std::string("/\0", 2)) == image.npos;
   if (image.empty() ||
       (has_image_suffix(image) &&
@@ -51,7 +56,6 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
 HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowances& allowed) {
   HostAccess found;
   const TemplateAllowances for_templates = template_allowances(allowed);
-  std::set<std::string_view> checked;  // Templates without placeholders.
   const auto add = [&](const Instance& instance) {
     add_image_access(instance, allowed, found);
     // A tag of the manifest's own choice can lead into any VLAN of the host, such as its own.
@@ -61,7 +65,7 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
       found.emplace(vlan + " " + one.network + " " + choose_address({one}), vlan);
     }
     const std::string& text = instance.domain_template;
-    if (text.empty() || (text.find("<%") == text.npos && !checked.insert(text).second)) return;
+    if (text.empty()) return;
     const std::vector<std::string> elements = check_template(instance, for_templates).unlisted;
     const std::string digest = elements.empty() ? "" : sha256(text);
     for (std::size_t i = 0; i < elements.size(); ++i)

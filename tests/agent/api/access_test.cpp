@@ -227,6 +227,18 @@ TEST_F(AccessTest, NoVmGetsAnAddressThatAnotherResourceIsAllowed) {
   EXPECT_EQ(apply_as(root_, edited(plain("bank", "10.0.0.13"), virtual_ip)), 200);
 }
 
+TEST_F(AccessTest, OnlyAnAdminChangesTheFormatOfASharedDisk) {
+  config_.operator_directories = {"/srv"};
+  const auto with_format = [](const std::string& format) {
+    return edited(plain("shop", "10.0.0.11"), with_shared_disk("/srv/shop.img", format));
+  };
+  EXPECT_EQ(apply_as(ana_, with_format("qcow2")), 403);
+  EXPECT_EQ(apply_as(ana_, with_format("")), 200);
+  EXPECT_EQ(apply_as(root_, with_format("raw")), 200);
+  EXPECT_EQ(apply_as(ana_, with_format("raw")), 200);
+  EXPECT_EQ(apply_as(ana_, with_format("qcow2")), 403);
+}
+
 // The retained disk of a VM belongs to its name.
 TEST_F(AccessTest, AScopedTokenCannotTakeTheNameOfAVmThatAnotherResourceHasRemoved) {
   const auto with_vms = [](const std::string& name, const std::string& network,
