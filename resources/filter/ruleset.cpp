@@ -81,7 +81,8 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
 // A host ignores a VLAN tag with the ID 0. Each rule therefore begins with `meta protocol`, because
 // nft would add `ether type`. A second tag would hide the rest of a frame from the rules. A switch
 // may shut its port down when it receives STP. Frames for such link-local groups skip `prerouting`
-// and pass only `input`.
+// and pass only `input`. A router VM forwards packets from the addresses of the hosts, so only
+// those that are also addressed to a host are dropped.
 constexpr std::string_view table_rules = R"(table bridge {table}
 {clear}table bridge {table} {{
 {counters}  chain rejected {{
@@ -89,7 +90,7 @@ constexpr std::string_view table_rules = R"(table bridge {table}
   }}
 {ports}  chain discovery {{
 {limits}  }}
-  chain host_ports {{
+  chain to_hosts {{
 {trusted}    meta protocol ip ip daddr {{ {v4} }} goto rejected
     meta protocol ip6 ip6 daddr {{ {v6} }} goto rejected
   }}
@@ -117,7 +118,9 @@ constexpr std::string_view table_rules = R"(table bridge {table}
     meta protocol ip6 icmpv6 type nd-neighbor-advert @th,64,128 {{ {targets} }} goto rejected
     meta protocol ip6 ip6 saddr :: icmpv6 type 135 @th,64,128 {{ {targets} }} goto rejected
     meta protocol ip6 icmpv6 type 133-137 jump discovery
-    tcp dport {{ {tcp_ports} }} jump host_ports
+    tcp dport {{ {tcp_ports} }} jump to_hosts
+    meta protocol ip ip saddr {{ {v4} }} jump to_hosts
+    meta protocol ip6 ip6 saddr {{ {v6} }} jump to_hosts
 {dhcp}{from}    iifname "{seat}*" drop
   }}
   chain to_seat {{

@@ -126,13 +126,15 @@ def test_crafted_frames_do_not_pass_the_filter(cluster):
     cluster.wait_until(lambda: host_ipv6 in host_of(cluster, ROUTER).run("nft", "list", "ruleset"),
                        40, "the filter knows the host's IPv6 address", poll=0.5)
     attacks = {"arp": frames.arp(mac, host), "agent": frames.ipv4(FOREIGN, host, 6, (9, 7400)),
+               "as a host": frames.ipv4(cluster.host(2).address, host, 6, (9, 22)),
                "target": frames.advertisement("fe80::9", host_ipv6),
                "source": frames.advertisement(host_ipv6, "fe80::9")}
     tags = (b"", frames.vlan(0), frames.vlan(7), frames.vlan(0, 0x88A8), frames.vlan(0) * 2,
             frames.vlan(0, 0x88A8) + frames.vlan(0), frames.vlan(0) * 3)
     sent = {(name, tag): tag + frame for name, frame in attacks.items() for tag in tags}
     sent["own VLAN"] = frames.vlan(7) + frames.arp(mac, FOREIGN)
-    assert frames.passing(ROUTER, mac, sent) == {"own VLAN"}
+    sent["forwarded"] = frames.ipv4(host, FOREIGN, 6, (9, 22))
+    assert frames.passing(ROUTER, mac, sent) == {"own VLAN", "forwarded"}
 
     mac, own_ipv6 = mac_of(cluster, EVIL), "fe80::5054:ff:fe4d:901"
     assert frames.passing(EVIL, mac, {
