@@ -16,8 +16,11 @@
 #include <cstdlib>
 #include <fstream>
 
+#include <sched.h>
+#include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/child.hpp"
+#include "resources/os/confinement.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -25,12 +28,25 @@ namespace cierzo {
 namespace {
 
 constexpr std::size_t streamed_piece_bytes = 1024 * 1024;
+constexpr int fork_not_confined = 125;  // An exit status.
 
 Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 bool is_canceled(int cancel_fd) {
   pollfd asked{cancel_fd, POLLIN, 0};
   return poll(&asked, 1, 0) > 0;
+}
+
+// A fork has the agent's crash handler, and perhaps its protection from other work.
+void reset_signals_and_priority() {
+  for (int number = 1; number < NSIG; ++number) std::signal(number, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  const sched_param ordinary{};
+  ::sched_setscheduler(0, SCHED_OTHER, &ordinary);
+  ::setpriority(PRIO_PROCESS, 0, std::max(::getpriority(PRIO_PROCESS, 0), 5));
+  std::ofstream("/proc/self/oom_score_adj") << 1000;
 }
 
 // The forked side of compute_in_child(). _exit() skips the parent's destructors and buffers.
@@ -41,13 +57,14 @@ bool is_canceled(int cancel_fd) {
   if (output > 0) ::close_range(0, static_cast<unsigned>(output) - 1, 0);
   ::close_range(static_cast<unsigned>(output) + 1, ~0U, 0);
   try {
+    reset_signals_and_priority();
     std::size_t pages = 0;
     std::ifstream("/proc/self/statm") >> pages;
     const rlim_t most = pages * static_cast<std::size_t>(::getpagesize()) + memory_bytes;
     const rlimit memory{most, most}, no_core{0, 0};
     ::setrlimit(RLIMIT_AS, &memory);  // It fails only if a lower limit is in force.
     ::setrlimit(RLIMIT_CORE, &no_core);
-    ::setpriority(PRIO_PROCESS, 0, ::getpriority(PRIO_PROCESS, 0) + 5);
+    if (!confine_fork()) ::_exit(fork_not_confined);
     const std::string result = compute();
     for (std::string_view rest = result; !rest.empty();) {
       const ssize_t count = ::write(output, rest.data(), rest.size());
@@ -127,6 +144,7 @@ void run_checked(const std::vector<std::string>& words, Duration limit, const st
 
 ChildResult compute_in_child(const std::function<std::string()>& compute,
                              const ChildLimits& limits) {
+  (void)sha256({});  // libcrypto reads its configuration at the first use.
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return {};
   const UniqueFd input(ends[0]);
@@ -139,6 +157,7 @@ ChildResult compute_in_child(const std::function<std::string()>& compute,
   int status = -1;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
   }
+  if (WIFEXITED(status) && WEXITSTATUS(status) == fork_not_confined) return {};
   if (result.end == ChildResult::End::done && status != 0) result.end = ChildResult::End::failed;
   return result;
 }

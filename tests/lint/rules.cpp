@@ -163,6 +163,7 @@ constexpr Gate gate_table[] = {
      "resources/providers/openstack/session\\.hpp|"
      "resources/(backup/restic|storage/(import|rbd))/.*\\.cpp"},
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
+    {"seccomp\\.h", "resources/os/confinement\\.cpp"},
     {"libnbd\\.h", "resources/storage/nbd/client\\.cpp"},
     {"libssh/.*", "resources/guest/ssh/session\\.cpp"},
     {"spdlog/.*", "(agent|monitor/metrics)/.*\\.cpp"},

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include <filesystem>
 #include "agent/proto/api.pb.h"
 #include "manifests/ascii.hpp"
 #include "manifests/parse.hpp"
@@ -24,11 +25,16 @@ constexpr ChildLimits manifest_parser_limits{.time = std::chrono::seconds(4),
 constexpr std::size_t manifest_files_max = 256;
 
 // Whether a time zone exists is all that a manifest can learn about the files of this host.
-std::optional<std::string> probe_time_zone(const std::string& path) {
-  if (!path.starts_with(time_zone_directory) || path.find('.') != path.npos) return std::nullopt;
-  std::string magic(time_zone_magic.size(), '\0');
-  std::ifstream(path).read(magic.data(), std::ssize(magic));
-  return magic == time_zone_magic ? std::optional(magic) : std::nullopt;
+std::set<std::string> list_time_zone_files() {
+  std::set<std::string> paths;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator entry(time_zone_directory, error), end;
+       !error && entry != end; entry.increment(error)) {
+    std::string magic(time_zone_magic.size(), '\0');
+    std::ifstream(entry->path()).read(magic.data(), std::ssize(magic));
+    if (magic == time_zone_magic) paths.insert(entry->path());
+  }
+  return paths;
 }
 
 // Catches what is no secret of the resource: variables, comments and ignored attributes.
@@ -39,12 +45,14 @@ bool mentions_secret(const StoredManifest& manifest) {
   return manifests::is_secret_name(all);
 }
 
-// The part that runs in the child process.
+// Only read() runs in the child process, which cannot open files.
 class ManifestRequestReader {
  public:
-  ManifestParse read(const std::string& body, const std::string& name,
-                     const std::vector<std::string>& type_roots) {
-    if (read_body(body)) read_manifest(name, type_roots);
+  explicit ManifestRequestReader(const std::vector<std::string>& type_roots)
+      : types_(load_types(type_roots)) {}
+
+  ManifestParse read(const std::string& body, const std::string& name) {
+    if (read_body(body)) read_manifest(name);
     manifests::sort_and_truncate(diagnostics_);
     for (const manifests::Diagnostic& one : diagnostics_) {
       const bool warns = one.severity == manifests::Severity::warning;
@@ -83,14 +91,17 @@ class ManifestRequestReader {
 
   std::optional<std::string> read_file(const std::string& path, std::string& reason) {
     reason = "is not in the request; send its content in the field `files`";
-    if (path.starts_with(time_zone_directory)) return probe_time_zone(path);
+    if (path.starts_with(time_zone_directory)) {
+      if (!time_zone_files_.contains(path)) return std::nullopt;
+      return std::string(time_zone_magic);
+    }
     const auto found = manifest_.files.find(path);
     if (found == manifest_.files.end()) return std::nullopt;
     used_.insert(path);
     return found->second;
   }
 
-  void read_manifest(const std::string& name, const std::vector<std::string>& type_roots) {
+  void read_manifest(const std::string& name) {
     manifests::Parsed parsed = manifests::parse(manifest_.text, manifest_file_name);
     const bool is_well_formed = parsed.ok();
     diagnostics_ = std::move(parsed.diagnostics);
@@ -104,8 +115,7 @@ class ManifestRequestReader {
             "a request declares one resource; send each resource in a request of its own");
     }
     const manifests::Declaration& declaration = parsed.declarations.front();
-    const TypesRead types = load_types(type_roots);
-    const Type* type = find_declared_type(declaration, types, diagnostics_);
+    const Type* type = find_declared_type(declaration, types_, diagnostics_);
     if (type == nullptr) return;
     ResourceRead read =
         read_resource(declaration, *type, std::bind_front(&ManifestRequestReader::read_file, this));
@@ -140,6 +150,8 @@ class ManifestRequestReader {
     }
   }
 
+  const TypesRead types_;
+  const std::set<std::string> time_zone_files_ = list_time_zone_files();
   StoredManifest manifest_;
   std::set<std::string> used_;  // The files that the manifest has named.
   std::vector<manifests::Diagnostic> diagnostics_;
@@ -150,9 +162,9 @@ class ManifestRequestReader {
 
 std::variant<ParsedManifest, ApiResponse> parse_manifest_request(
     const std::string& body, const std::string& name, const std::vector<std::string>& type_roots) {
+  ManifestRequestReader reader(type_roots);
   const ChildResult child = compute_in_child(
-      [&] { return ManifestRequestReader().read(body, name, type_roots).SerializeAsString(); },
-      manifest_parser_limits);
+      [&] { return reader.read(body, name).SerializeAsString(); }, manifest_parser_limits);
   if (child.end == ChildResult::End::not_started || child.end == ChildResult::End::timed_out) {
     return failure(429, "the leader could not parse the manifest in time; nothing was changed",
                    "try again, or apply it with: agentctl apply FILE");

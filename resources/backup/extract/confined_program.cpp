@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "resources/common/text.hpp"
+#include "resources/os/confinement.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo {
@@ -11,36 +12,17 @@ namespace {
 constexpr Duration confined_silence_limit = std::chrono::minutes(10);
 constexpr std::size_t confined_buffer_bytes = 256 << 10, confined_field_bytes_max = 4096;
 constexpr std::size_t confined_errors_bytes_max = 4096;  // All that Child::errors() returns.
-constexpr int confinement_failed = 125, program_not_found = 127;
-
-// Debian reserves the ID 65533, so no other process of the host has it. Arguments: the root
-// directory, the disk, and the command.
-constexpr const char* confinement_script = R"sh(set -e
-trap 'exit 125' EXIT
-root=$1 disk=$2
-shift 2
-mount -t tmpfs -o mode=755,size=64k confined "$root"
-cd "$root"
-umask 022
-mkdir usr
-mount --bind -o ro,nosuid,nodev /usr usr
-ln -s usr/bin usr/sbin usr/lib usr/lib64 .
-: >disk
-mount --bind "$disk" disk
-chown 65533 disk
-exec chroot . setpriv --reuid=65533 --regid=65533 --clear-groups --no-new-privs \
-  --bounding-set=-all --inh-caps=-all --pdeathsig=KILL \
-  prlimit --nproc=0 --core=0 --as=2147483648 -- "$@"
-)sh";
+constexpr int program_not_found = 127;
 
 Time confined_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
-std::vector<std::string> confined_command(const ConfinedDisk& disk,
+std::vector<std::string> command_for_disk(const ConfinedDisk& disk,
                                           const std::vector<std::string>& words) {
-  std::vector<std::string> all = disk.prefix;
-  all.insert(all.end(), {"unshare", "--mount", "--net", "sh", "-c", confinement_script, "confine",
-                         disk.root, disk.file});
-  all.insert(all.end(), words.begin(), words.end());
+  std::vector<std::string> all =
+      confined_command({Confinement::Kind::single_thread_parser,
+                        {{disk.file, Confinement::File::Access::own, confined_disk_path}}},
+                       words);
+  all.insert(all.begin(), disk.prefix.begin(), disk.prefix.end());
   return all;
 }
 
@@ -51,8 +33,7 @@ ConfinedProgram::ConfinedProgram(const ConfinedDisk& disk, const std::vector<std
     : name_(words.front()),
       root_(disk.root),
       control_(control),
-      child_(confined_command(disk, words),
-             {.environment = {"PATH=/usr/sbin:/usr/bin", "LC_ALL=C"}, .input = input}),
+      child_(command_for_disk(disk, words), {.input = input}),
       buffer_(confined_buffer_bytes) {}
 
 // The error messages are kept in memory, so a flood of them ends the program.
@@ -98,9 +79,7 @@ int ConfinedProgram::finish() {
   while (!(status = child_.wait(Child::pipe_wait))) watch(since);
   if (*status == program_not_found)
     refuse(name_ + " is not installed; install the packages e2fsprogs and util-linux");
-  // The error of unshare has the status 1, which a program can also have.
-  if (*status == confinement_failed || errors().starts_with("unshare:"))
-    refuse(name_ + " cannot be confined on this host, and was not run: " + brief(errors()));
+  require_confined(name_, *status, errors());
   return *status;
 }
 

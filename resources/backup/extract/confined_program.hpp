@@ -22,7 +22,7 @@ inline constexpr const char* confined_disk_path = "/disk";  // As the programs s
 // `root` has only the reserve of require_free_space() left.
 struct ConfinedDisk {
   std::string file;
-  std::string root;                   // An empty directory, on which each program mounts its own.
+  std::string root;                   // A directory on the file system that gets those writes.
   std::vector<std::string> prefix{};  // A command that enters the mount namespace of the file.
 };
 

@@ -95,26 +95,72 @@ std::string last_percentage(std::string_view output) {
   return std::string(output.substr(begin + 1, end - begin - 1)) + " %";
 }
 
+// Lets a confined program open a staged file while this object exists. A file that has a name stays
+// private, because other users could reach it too.
+class LentFile {
+ public:
+  LentFile(const std::string& path, mode_t for_others) {
+    struct stat status {};
+    if (::stat(path.c_str(), &status) != 0 || status.st_nlink != 0) return;
+    mode_ = status.st_mode & ACCESSPERMS;
+    if (::chmod(path.c_str(), mode_ | for_others) == 0) path_ = path;
+  }
+  LentFile(const LentFile&) = delete;
+  LentFile& operator=(const LentFile&) = delete;
+  ~LentFile() {
+    if (!path_.empty()) ::chmod(path_.c_str(), mode_);
+  }
+
+ private:
+  std::string path_;
+  mode_t mode_ = 0;
+};
+
+// How qemu-img gets at a disk.
+struct ConfinedSource {
+  Confinement confinement;
+  std::string name;
+};
+
+// A staged file stands alone. The disk of a VM may have extents and backing files anywhere.
+ConfinedSource confine_source(const BackingFile& top,
+                              const std::vector<BackingFile>& backing = {}) {
+  if (StagedFile::is_staged(top.path)) return {{.source = top.path}, confined_source};
+  Confinement confinement{Confinement::Kind::reader, {{top.path}}};
+  for (const BackingFile& file : backing) {
+    if (!file.path.empty()) confinement.files.push_back({file.path});
+  }
+  return {confinement, backing.empty() ? top.path : name_chain(top, backing)};
+}
+
+// tar reads the archive as its standard input, where it detects no compression.
+std::vector<std::string> tar_command(const std::string& archive, std::vector<std::string> words) {
+  const ImageFormat format = detect_image_format(first_bytes(archive, image_header_bytes));
+  if (format.kind == ImageFormat::Kind::compressed) words.insert(words.begin(), "--" + format.name);
+  words.insert(words.begin(), {"tar", "--file=-"});
+  return words;
+}
+
 }  // namespace
 
 // The sink is also called while the program prints nothing.
-ProgramResult ImageImporter::run(std::vector<std::string> words, const Sink& sink,
-                                 const std::string& input, const std::string& input_file) const {
-  const std::string name = words.front();
-  if (!input_file.empty())
-    words.insert(words.begin(), {"sh", "-c", R"(exec "$@" <"$0")", input_file});
-  // The program has a process group of its own, and would outlive a killed caller.
-  words.insert(words.begin(), {"setpriv", "--no-new-privs", "--pdeathsig", "KILL"});
-  ProgramResult ended = stream_program(words, sink, input);
+ProgramResult ImageImporter::run(const Confinement& confinement,
+                                 const std::vector<std::string>& words, const Sink& sink,
+                                 const std::string& input) const {
+  const std::string& name = words.front();
+  const LentFile source(confinement.source, S_IROTH), target(confinement.target, S_IROTH | S_IWOTH);
+  ProgramResult ended = stream_program(confined_command(confinement, words), sink, input);
+  require_confined(name, ended.status, ended.output);
   constexpr int not_found = 127;
   if (ended.status == not_found) refuse(FailureKind::not_found, name + " is not installed");
   return ended;
 }
 
-std::string ImageImporter::output_of(const std::vector<std::string>& words,
+std::string ImageImporter::output_of(const Confinement& confinement,
+                                     const std::vector<std::string>& words,
                                      const std::string& step) const {
   std::string output;
-  const ProgramResult ended = run(words, [&](std::string_view bytes) {
+  const ProgramResult ended = run(confinement, words, [&](std::string_view bytes) {
     output += bytes;
     if (output.size() > listing_bytes_max) refuse(words.front() + " printed too much");
     observer_(step, {});
@@ -123,9 +169,9 @@ std::string ImageImporter::output_of(const std::vector<std::string>& words,
   return output;
 }
 
-HashedFile ImageImporter::capture(const std::vector<std::string>& words, const std::string& step,
-                                  const std::string& input, const std::string& input_file,
-                                  std::uint64_t bytes_max) const {
+HashedFile ImageImporter::capture(const Confinement& confinement,
+                                  const std::vector<std::string>& words, const std::string& step,
+                                  const std::string& input, std::uint64_t bytes_max) const {
   StagedFile file(directory_);
   Sha256 hash;
   const auto keep = [&](std::string_view bytes) {
@@ -134,7 +180,7 @@ HashedFile ImageImporter::capture(const std::vector<std::string>& words, const s
     hash.add(bytes);
     observer_(step, format_bytes(file.size()));
   };
-  const ProgramResult ended = run(words, keep, input, input_file);
+  const ProgramResult ended = run(confinement, words, keep, input);
   if (ended.status != 0) refuse(step + " failed: " + ended.output);
   return {std::move(file), hash.end()};
 }
@@ -157,6 +203,7 @@ void ImageImporter::read(const std::string& path, const std::string& step, const
 HashedFile ImageImporter::download(const std::string& url, bool allow_http) const {
   // The URL may contain a password or a token, so it is no argument. --disable ignores ~/.curlrc.
   return capture(
+      {Confinement::Kind::reader},
       {"curl", "--disable", "--silent", "--show-error", "--fail", "--location", "--globoff",
        "--proto", allow_http ? "=http,https" : "=https", "--connect-timeout", "30", "--speed-limit",
        "1", "--speed-time", "60", "--config", "-"},
@@ -174,13 +221,14 @@ HashedFile ImageImporter::copy(const std::string& path, const std::string& what)
 }
 
 std::string ImageImporter::checksum_of(const StagedFile& file, const std::string& algorithm) const {
-  const std::string line = output_of({algorithm + "sum", file.path()}, "computing the checksum");
+  const std::string line =
+      output_of({.input = file.path()}, {algorithm + "sum"}, "computing the checksum");
   return line.substr(0, line.find(' '));
 }
 
 std::vector<std::string> ImageImporter::list_archive(const std::string& path) const {
   std::istringstream listing(output_of(
-      {"tar", "--list", "--quoting-style=literal", "--force-local", "--file", path}, "unpacking"));
+      {.input = path}, tar_command(path, {"--list", "--quoting-style=literal"}), "unpacking"));
   std::vector<std::string> members;
   for (std::string member; std::getline(listing, member);) members.push_back(member);
   return members;
@@ -188,9 +236,10 @@ std::vector<std::string> ImageImporter::list_archive(const std::string& path) co
 
 HashedFile ImageImporter::extract(const std::string& path, const std::string& member,
                                   std::uint64_t bytes_max) const {
-  return capture({"tar", "--extract", "--to-stdout", "--no-recursion", "--no-wildcards",
-                  "--no-unquote", "--force-local", "--file", path, "--", member},
-                 "unpacking", {}, {}, bytes_max);
+  return capture({.input = path},
+                 tar_command(path, {"--extract", "--to-stdout", "--no-recursion", "--no-wildcards",
+                                    "--no-unquote", "--", member}),
+                 "unpacking", {}, bytes_max);
 }
 
 HashedFile ImageImporter::join(std::size_t count,
@@ -221,22 +270,24 @@ HashedFile ImageImporter::extract_disk(const StagedFile& archive) const {
 // it would open a data file or extents. Every later call does open the backing file.
 void ImageImporter::verify(const StagedFile& file, const std::string& format) const {
   const std::string step = "checking the image";
+  const auto [confinement, source] = confine_source({file.path(), format});
   const auto info = nlohmann::json::parse(
-      output_of({"qemu-img", "info", "-f", format, "--output=json", file.path()}, step));
+      output_of(confinement, {"qemu-img", "info", "-f", format, "--output=json", source}, step));
   const auto details = info.value("/format-specific/data"_json_pointer, nlohmann::json::object());
   std::string other = info.value("backing-filename", details.value("data-file", ""));
   for (const auto& extent : details.value("extents", nlohmann::json::array())) {
-    if (extent.value("filename", "") != file.path()) other = extent.value("filename", "an extent");
+    if (extent.value("filename", "") != source) other = extent.value("filename", "an extent");
   }
   if (!other.empty()) {
     refuse("it needs the file " + json_string(other) +
            ", and only standalone images are imported. If you trust it, make one with: qemu-img "
            "convert -O qcow2 FILE NEW.qcow2");
   }
+  require_standalone(file.path(), format, "it");  // The image may have taken qemu-img over.
   // qemu-img would read the missing end of a truncated image as zeros.
   if (format == "vdi" && is_truncated_vdi(file)) refuse("it is incomplete: its end is missing");
   constexpr int only_leaks = 3, no_checks = 63;
-  const ProgramResult checked = run({"qemu-img", "check", "-f", format, file.path()},
+  const ProgramResult checked = run(confinement, {"qemu-img", "check", "-f", format, source},
                                     [&](std::string_view) { observer_(step, {}); });
   if (checked.status == 0 || checked.status == only_leaks || checked.status == no_checks) return;
   refuse("it is damaged or truncated; fetch it again. qemu-img reports: " + checked.output);
@@ -251,7 +302,8 @@ HashedFile ImageImporter::to_qcow2(HashedFile source) const {
 HashedFile ImageImporter::to_iso(HashedFile source) const {
   ImageFormat format = detect_image_format(first_bytes(source.file.path(), image_header_bytes));
   if (format.kind == ImageFormat::Kind::compressed) {
-    source = capture({format.name, "-d", "-c", "-f"}, "decompressing", {}, source.file.path());
+    source =
+        capture({.input = source.file.path()}, {format.name, "-d", "-c", "-f"}, "decompressing");
     format = detect_image_format(first_bytes(source.file.path(), image_header_bytes));
   }
   if (!format.is_iso)
@@ -269,8 +321,7 @@ CheckedDisk ImageImporter::unpack(HashedFile source) const {
     if (format.kind == Kind::tar) {
       source = extract_disk(source.file);
     } else if (format.kind == Kind::compressed) {
-      // The sandbox of xz 5.6 forbids opening a file through another process's descriptor.
-      source = capture({format.name, "-d", "-c", "-f"}, "decompressing", {}, path);
+      source = capture({.input = path}, {format.name, "-d", "-c", "-f"}, "decompressing");
     } else if (format.name == "raw" && !may_be_raw_disk(source.file)) {
       refuse("it is no disk image in any of the formats qcow2, raw, VMDK, VDI, VHD and VHDX");
     } else {
@@ -290,16 +341,19 @@ StagedFile ImageImporter::flatten(const std::string& path, const std::string& fo
   StagedFile file(directory_);
   const std::string step =
       format == "qcow2" ? "copying the disk" : "converting " + format + " to qcow2";
-  const std::string source = backing.empty() ? path : name_chain({path, format}, backing);
+  auto [confinement, source] = confine_source({path, format}, backing);
+  confinement.target = file.path();
   std::string done;
   const ProgramResult ended =
-      run({"qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", source, file.path()},
+      run(confinement,
+          {"qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", source, confined_target},
           [&](std::string_view output) {
             if (std::string now = last_percentage(output); !now.empty()) done = now;
             require_free_space(directory_);
             observer_(step, done);
           });
   if (ended.status != 0) refuse(step + " failed: " + ended.output);
+  require_standalone(file.path(), "qcow2", "the converted disk");  // qemu-img is not trusted.
   return file;
 }
 
@@ -310,16 +364,20 @@ HashedFile ImageImporter::with_checksum(StagedFile file) const {
 }
 
 std::uint64_t ImageImporter::space_for(const std::string& path, const std::string& format) const {
-  return nlohmann::json::parse(output_of({"qemu-img", "measure", "--force-share", "-f", format,
-                                          "-O", "qcow2", "--output=json", path},
+  const auto [confinement, source] = confine_source({path, format});
+  return nlohmann::json::parse(output_of(confinement,
+                                         {"qemu-img", "measure", "--force-share", "-f", format,
+                                          "-O", "qcow2", "--output=json", source},
                                          "measuring the disk"))
       .at("required")
       .get<std::uint64_t>();
 }
 
 std::uint64_t ImageImporter::size_of(const std::string& path, const std::string& format) const {
+  const auto [confinement, source] = confine_source({path, format});
   return nlohmann::json::parse(
-             output_of({"qemu-img", "info", "--force-share", "-f", format, "--output=json", path},
+             output_of(confinement,
+                       {"qemu-img", "info", "--force-share", "-f", format, "--output=json", source},
                        "reading the size"))
       .at("virtual-size")
       .get<std::uint64_t>();

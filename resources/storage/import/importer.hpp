@@ -1,6 +1,7 @@
 // Makes standalone qcow2 images from downloads, foreign formats and the disks of VMs, with curl,
 // qemu-img and the usual decompressors. All files are staged, so a failure or a kill leaves nothing
 // behind. The calls block and throw Refused. One thread uses it, and the programs end with it.
+// They run without root, and those that parse a staged file or an archive see no other file.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "resources/model/image.hpp"
+#include "resources/os/confinement.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/import/staged_file.hpp"
 
@@ -84,14 +86,15 @@ class ImageImporter {
  private:
   using Sink = std::function<void(std::string_view)>;
 
-  // The standard input of the program is `input`, or the content of `input_file`.
-  ProgramResult run(std::vector<std::string> words, const Sink& sink, const std::string& input = {},
-                    const std::string& input_file = {}) const;
-  [[nodiscard]] std::string output_of(const std::vector<std::string>& words,
+  // `input` is the standard input of the program, unless the confinement names a file for it.
+  ProgramResult run(const Confinement& confinement, const std::vector<std::string>& words,
+                    const Sink& sink, const std::string& input = {}) const;
+  [[nodiscard]] std::string output_of(const Confinement& confinement,
+                                      const std::vector<std::string>& words,
                                       const std::string& step) const;
-  [[nodiscard]] HashedFile capture(const std::vector<std::string>& words, const std::string& step,
+  [[nodiscard]] HashedFile capture(const Confinement& confinement,
+                                   const std::vector<std::string>& words, const std::string& step,
                                    const std::string& input = {},
-                                   const std::string& input_file = {},
                                    std::uint64_t bytes_max = UINT64_MAX) const;
   void read(const std::string& path, const std::string& step, const Sink& sink) const;
   [[nodiscard]] HashedFile extract_disk(const StagedFile& archive) const;

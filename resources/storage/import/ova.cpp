@@ -5,6 +5,7 @@
 
 #include <sstream>
 
+#include <nlohmann/json.hpp>
 #include "manifests/ascii.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/lookup.hpp"
@@ -12,9 +13,33 @@
 #include "resources/os/files.hpp"
 
 namespace cierzo {
+
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ApplianceDisk, file, bytes)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Appliance, error, xml, disks, warnings, file_bytes)
+
 namespace {
 
 constexpr std::uint64_t descriptor_bytes_max = 4 * 1024 * 1024;  // It may contain licenses.
+
+constexpr ChildLimits descriptor_limits{.time = std::chrono::seconds(60),
+                                        .memory_bytes = 512 * 1024 * 1024,
+                                        .output_bytes = 4 * descriptor_bytes_max};
+
+// The result comes as CBOR, because JSON cannot carry names that are not UTF-8.
+Appliance read_ovf_in_child(const std::string& text, const std::string& file) {
+  const ChildResult child = compute_in_child(
+      [&] {
+        std::string bytes;
+        nlohmann::json::to_cbor(read_ovf(text, file), bytes);
+        return bytes;
+      },
+      descriptor_limits);
+  if (child.end == ChildResult::End::not_started)
+    refuse("cannot start a confined process to read " + file);
+  if (child.end != ChildResult::End::done)
+    refuse(file + " cannot be read within the limits on time and memory; export the VM again");
+  return nlohmann::json::from_cbor(child.output).get<Appliance>();
+}
 
 // The descriptor names a file by a URL, so "my%20vm.vmdk" may be "my vm.vmdk" in the archive.
 std::string plain_member(const std::string& member) {
@@ -71,7 +96,7 @@ OvaArchive::OvaArchive(const std::string& path, const ImageImporter& importer)
   if (descriptor.empty())
     refuse("it has no .ovf file, and so is no OVA; import a disk with: agentctl image import");
   if (!listing.empty()) read_checksums(listing, text_of(listing));
-  appliance_ = read_ovf(text_of(descriptor), brief(strip_control_characters(descriptor)));
+  appliance_ = read_ovf_in_child(text_of(descriptor), brief(strip_control_characters(descriptor)));
   if (!appliance_.error.empty()) refuse(appliance_.error);
   if (listing.empty())
     appliance_.warnings.push_back("it has no .mf file, so its checksums cannot be compared");

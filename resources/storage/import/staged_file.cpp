@@ -16,6 +16,8 @@ namespace {
 // Frequent syncs keep the writes of the state database fast, which may share the disk.
 constexpr std::uint64_t staged_sync_bytes = 16 * 1024 * 1024;
 
+std::string own_descriptors() { return "/proc/" + std::to_string(::getpid()) + "/fd/"; }
+
 }  // namespace
 
 StagedFile::StagedFile(std::string directory)
@@ -44,9 +46,9 @@ StagedFile::~StagedFile() {
   if (!hidden_path_.empty()) ::unlink(hidden_path_.c_str());
 }
 
-std::string StagedFile::path() const {
-  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(file_.get());
-}
+std::string StagedFile::path() const { return own_descriptors() + std::to_string(file_.get()); }
+
+bool StagedFile::is_staged(const std::string& path) { return path.starts_with(own_descriptors()); }
 
 std::uint64_t StagedFile::size() const {
   struct stat status {};

@@ -21,6 +21,7 @@ class StagedFile {
 
   // A path by which other programs of this user can open the file.
   [[nodiscard]] std::string path() const;
+  [[nodiscard]] static bool is_staged(const std::string& path);  // True for such a path.
   [[nodiscard]] const std::string& directory() const { return directory_; }
   [[nodiscard]] std::uint64_t size() const;
 

@@ -66,7 +66,10 @@ def test_a_vm_on_block_devices_is_imported(cluster, monkeypatch):
         assert "public.yaml:3:3: lvm: the image lvm.qcow2 would show" in samples.expect_failure(
             cluster, host, "apply", public).errors
 
-        with monkeypatch.context() as patch:  # No lock keeps a writer away from a block device.
+        # No lock keeps a writer away from a block device.
+        with monkeypatch.context() as patch, contextlib.ExitStack() as cleanup:
+            cleanup.callback(vdb.chmod, vdb.stat().st_mode)
+            vdb.chmod(0o602)  # qemu-img runs without root.
             patch.setenv("PATH", str(writing_qemu_img(cluster, vdb)), prepend=":")
             assert "was written to while it was copied" in samples.expect_failure(
                 cluster, host, "apply", manifest).errors

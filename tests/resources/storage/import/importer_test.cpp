@@ -157,6 +157,27 @@ TEST_F(ImporterTest, a_canceled_import_leaves_nothing) {
   EXPECT_TRUE(std::filesystem::is_empty(directory_ + "/images"));
 }
 
+TEST_F(ImporterTest, the_programs_run_without_root_and_read_files_that_only_root_can) {
+  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";  // CI runs as root.
+  shell("truncate -s 32M disk.raw; tar -czf in disk.raw; chmod 600 in disk.raw");
+  bool has_looked = false;
+  const ImageImporter importer(directory_ + "/images", [&](const auto&, const std::string& done) {
+    if (done == format_bytes(0) || std::exchange(has_looked, true)) return;
+    shell("pgrep -u 65533 -x tar");  // It waits for its output to be read.
+  });
+  EXPECT_EQ(importer.extract(directory_ + "/in", "disk.raw").file.size(), 32U << 20);
+  importer_.install(importer_.flatten(directory_ + "/disk.raw", "raw"), "a.qcow2");
+  shell("test $(stat -c %u:%a images/a.qcow2) = 0:600");
+}
+
+TEST_F(ImporterTest, an_image_that_escapes_the_checks_finds_no_file_of_the_host) {
+  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";
+  shell("qemu-img create -f qcow2 -F raw -b /etc/passwd in");
+  const HashedFile staged = importer_.copy(directory_ + "/in");
+  const Outcome outcome = guarded([&] { (void)importer_.flatten(staged.file.path(), "qcow2"); });
+  EXPECT_NE(outcome.text.find("'/etc/passwd': No such file"), std::string::npos) << outcome.text;
+}
+
 TEST(ImageNames, follow_from_the_source) {
   EXPECT_EQ(default_image_name("https://a.example/x/noble.img?token=a/b"), "noble.qcow2");
   EXPECT_EQ(default_image_name("/tmp/My VM.vmdk.xz"), "My-VM.qcow2");
