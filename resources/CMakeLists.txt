@@ -37,9 +37,9 @@ pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET libseccomp)
 cierzo_library(os os DEPENDS common LINKS PkgConfig::SECCOMP)
 cierzo_library(firmware firmware DEPENDS domain_xml os LINKS nlohmann_json::nlohmann_json)
 cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
-cierzo_library(nbd_client storage/nbd DEPENDS os LINKS PkgConfig::LIBNBD)
 cierzo_library(local_storage storage/local storage/local/standby
-  DEPENDS firmware guest os storage LINKS nlohmann_json::nlohmann_json)
+  DEPENDS desired firmware guest os storage LINKS nlohmann_json::nlohmann_json)
+cierzo_library(nbd_client storage/nbd DEPENDS local_storage LINKS PkgConfig::LIBNBD)
 cierzo_library(image_import storage/import DEPENDS domain_xml local_storage LINKS nlohmann_json::nlohmann_json)
 cierzo_library(replica_storage storage/replica DEPENDS local_storage nbd_client
   LINKS nlohmann_json::nlohmann_json Threads::Threads)

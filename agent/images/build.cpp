@@ -7,6 +7,7 @@
 #include "manifests/nearest.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo::images {
@@ -77,8 +78,12 @@ void perform_build(RunningTask& running, const std::string& socket) {
     vm.run(step, number);
   }
   vm.seal();
-  const HashedFile disk = directory.importer().with_checksum(
-      directory.importer().flatten(overlay_path_in(host.state(), {vm.instance()}), "qcow2"));
+  const std::string overlay = overlay_path_in(host.state(), {vm.instance()});
+  std::vector<BackingFile> backing = read_chain(overlay);
+  backing.erase(backing.begin());
+  backing.emplace_back();  // The chain ends here.
+  const HashedFile disk =
+      directory.importer().with_checksum(directory.importer().flatten(overlay, "qcow2", backing));
   const auto kernel = read_sidecar(host.images() + "/" + input.base() + ".yaml");
   set_image_result(running, directory.add(image, origin, disk, kernel), "built");
 }

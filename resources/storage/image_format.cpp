@@ -1,6 +1,7 @@
 #include "resources/storage/image_format.hpp"
 
 #include <algorithm>
+#include <cstdint>
 
 #include "manifests/ascii.hpp"
 #include "resources/common/shell.hpp"
@@ -70,6 +71,28 @@ bool is_zero_field(std::string_view header, std::size_t offset, std::size_t size
   return header_field(header, offset, size).find_first_not_of('\0') == std::string_view::npos;
 }
 
+// Reads a big-endian number. Like QEMU, it finds zeros beyond the end of the file.
+std::uint64_t header_number(std::string_view header, std::size_t offset, std::size_t size) {
+  std::string bytes(header_field(header, offset, size));
+  bytes.resize(size);
+  std::uint64_t value = 0;
+  for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
+  return value;
+}
+
+// Returns the format that exactly one of the extensions of a qcow2 header states.
+std::string stated_backing_format(std::string_view extensions) {
+  constexpr std::uint64_t format_extension = 0xe2792aca;
+  std::optional<std::string> format;
+  while (const std::uint64_t type = header_number(extensions, 0, 4)) {
+    const std::uint64_t size = header_number(extensions, 4, 4);
+    if (8 + size > extensions.size() || (type == format_extension && format)) return {};
+    if (type == format_extension) format = extensions.substr(8, size);
+    extensions = header_field(extensions, 8 + (size + 7) / 8 * 8, extensions.npos);
+  }
+  return format.value_or("");
+}
+
 // Refuses the variants of a disk format that make QEMU open other files as soon as it reads the
 // header, or that it cannot read. The offsets are from QEMU's docs/interop/qcow2.txt, VMware's
 // "Virtual Disk Format 5.0" and Microsoft's "Virtual Hard Disk Image Format Specification".
@@ -78,8 +101,7 @@ ImageFormat check_variant(ImageFormat format, std::string_view header) {
     return ImageFormat{FormatKind::refused, "", description, advice};
   };
   if (format.name == "qcow2" && header.size() >= 80) {
-    constexpr char external_data_file = 4;  // A bit of incompatible_features, since version 3.
-    if (header[7] >= 3 && (header[79] & external_data_file) != 0)
+    if (read_qcow2_links(header)->has_data_file)
       return refuse("a qcow2 image whose data is in another file", flatten_advice);
     if (!is_zero_field(header, 32, 4))
       return refuse("an encrypted qcow2 image", "Decrypt it with: qemu-img convert");
@@ -115,6 +137,23 @@ ImageFormat detect_image_format(std::string_view header) {
     return check_variant({one.kind, one.name, one.description, one.advice}, header);
   }
   return {FormatKind::disk, "raw", "a raw image"};
+}
+
+std::optional<Qcow2Links> read_qcow2_links(std::string_view header) {
+  if (!header.starts_with("QFI\xfb")) return std::nullopt;
+  constexpr std::uint64_t external_data_file = 4;  // A bit of incompatible_features.
+  const bool is_version_3 = header_number(header, 4, 4) >= 3;
+  const std::uint64_t name_at = header_number(header, 8, 8), size = header_number(header, 16, 4);
+  Qcow2Links links{is_version_3 && (header_number(header, 72, 8) & external_data_file) != 0,
+                   name_at != 0};
+  const std::string_view name = header_field(header, name_at, size);
+  if (name_at == 0 || name.size() != size || name.find('\0') != name.npos) return links;
+  links.backing_file = name;
+  // QEMU reads no extension beyond the start of the name.
+  const std::uint64_t extensions_at = is_version_3 ? header_number(header, 100, 4) : 72;
+  links.backing_format =
+      stated_backing_format(header_field(header.substr(0, name_at), extensions_at, header.npos));
+  return links;
 }
 
 std::string import_command(const std::string& path) {

@@ -3,6 +3,7 @@
 // other files that an untrusted image names. Pure.
 #pragma once
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,15 @@ struct ImageFormat {
 };
 
 [[nodiscard]] ImageFormat detect_image_format(std::string_view header);
+
+// The other files that the header of a qcow2 file names.
+struct Qcow2Links {
+  bool has_data_file = false, has_backing_file = false;
+  // Each is empty if the header lacks it, or if QEMU could read another value.
+  std::string backing_file{}, backing_format{};
+};
+// Returns none for any other format.
+[[nodiscard]] std::optional<Qcow2Links> read_qcow2_links(std::string_view header);
 
 // Returns why no VM can boot from the file at `path`, and the command that helps. Empty for raw and
 // qcow2 images, and for an ISO image that is named like one.

@@ -48,8 +48,8 @@ const std::vector<Library>& libraries() {
       {"resources/backup/restic"},
       {"resources/backup/extract"},
       {"resources/guest/ssh"},
-      {"resources/storage/nbd"},
       {"resources/storage/local", false, {"standby"}},
+      {"resources/storage/nbd"},
       {"resources/storage/import"},
       {"resources/storage/rbd"},
       {"resources/storage/replica"},
@@ -327,7 +327,7 @@ std::vector<std::string> format_probes(const File& file) {
   std::vector<std::string> found;
   if (!is_cpp(file.path) || file.path.starts_with("tests/")) return found;
   static const std::regex tool(R"re("qemu-(img|io|nbd)",[^;]*)re");
-  static const std::regex names_format(R"re("-f"|"--image-opts")re");
+  static const std::regex names_format(R"re("-f"|"--image-opts"|without_image)re");
   for (std::sregex_iterator call(file.text.begin(), file.text.end(), tool), end; call != end;
        ++call) {
     const std::string words = call->str();

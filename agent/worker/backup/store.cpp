@@ -9,6 +9,7 @@
 #include "resources/desired/script_input.hpp"
 #include "resources/guest/scripts.hpp"
 #include "resources/os/files.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
@@ -75,8 +76,9 @@ class PartWriter {
     context_.control.begin_step("merging the image " + name + " with its backing files");
     require_free_space(directory_.path, virtual_size(image.path));
     write_whole_file(flat, "");
-    run_to_end({"qemu-img", "convert", "-f", "qcow2", "-O", "qcow2", image.path, flat},
-               context_.control, directory_.path);
+    run_to_end(
+        {"qemu-img", "convert", "-f", "qcow2", "-O", "qcow2", chain_name(image.chain()), flat},
+        context_.control, directory_.path);
     entry.set_path(add_file(flat));
   }
 

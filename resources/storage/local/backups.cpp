@@ -8,6 +8,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
@@ -52,7 +53,7 @@ void rebase_raw(const std::string& raw, const Image& image, const std::string& t
     (void)::fallocate(file.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
                       static_cast<off_t>(covered));
     run_to_end({"qemu-img", "convert", "-n", "--target-is-zero", "-t", "writeback", "-f", "raw",
-                "-O", "qcow2", raw, to},
+                "-O", "qcow2", raw, chain_name(read_chain(to))},
                control, directory);
   }
   sync_with_mode(to, 0600);

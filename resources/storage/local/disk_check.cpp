@@ -14,10 +14,10 @@
 #include <sstream>
 
 #include "resources/common/digest.hpp"
-#include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
@@ -181,9 +181,7 @@ bool check_structure(const VolumePaths& files, Duration limit) {
   bool is_complete = true;
   for (const auto& [volume, path] : files) {
     // A missing image is no damage of the disk, so it is not opened.
-    const std::string alone =
-        R"(json:{"driver":"qcow2","backing":null,"file":{"driver":"file","filename":)" +
-        json_string(path) + "}}";
+    const std::string alone = without_image(path);
     const ProgramResult ended = is_complete
                                     ? run_program({"qemu-img", "check", "-q", "-f", "qcow2", alone},
                                                   until - std::chrono::steady_clock::now())

@@ -1,10 +1,13 @@
 #include "resources/storage/local/disk_format.hpp"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <filesystem>
+#include <functional>
 
 #include "resources/common/json.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/os/files.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
@@ -12,43 +15,11 @@
 namespace cierzo {
 namespace {
 
-constexpr std::string_view qcow2_magic{"QFI\xfb", 4};
 constexpr std::size_t backing_files_max = 32;
 
-// The offsets are those of docs/interop/qcow2.txt in QEMU.
-class Qcow2Header {
- public:
-  explicit Qcow2Header(const std::string& path) : bytes_(first_bytes(path, image_header_bytes)) {}
-
-  [[nodiscard]] bool is_valid() const { return bytes_.starts_with(qcow2_magic); }
-  [[nodiscard]] bool has_backing_file() const { return is_valid() && number(8, 8) != 0; }
-  [[nodiscard]] bool has_data_file() const { return number(4, 4) >= 3 && (number(72, 8) & 4) != 0; }
-  // It is empty if the name does not lie in the part that was read.
-  [[nodiscard]] std::string backing_file() const {
-    return has_backing_file() ? text(number(8, 8), number(16, 4)) : "";
-  }
-  // It is empty if the header does not say.
-  [[nodiscard]] std::string backing_format() const {
-    constexpr std::uint64_t format_extension = 0xe2792aca;
-    for (std::uint64_t at = number(4, 4) >= 3 ? number(100, 4) : 72; number(at, 4) != 0;
-         at += 8 + (number(at + 4, 4) + 7) / 8 * 8) {
-      if (number(at, 4) == format_extension) return text(at + 8, number(at + 4, 4));
-    }
-    return {};
-  }
-
- private:
-  [[nodiscard]] std::string text(std::uint64_t at, std::uint64_t size) const {
-    return at > bytes_.size() || size > bytes_.size() - at ? "" : bytes_.substr(at, size);
-  }
-  [[nodiscard]] std::uint64_t number(std::uint64_t at, std::uint64_t size) const {
-    std::uint64_t value = 0;
-    for (const char byte : text(at, size)) value = value << 8 | static_cast<unsigned char>(byte);
-    return value;
-  }
-
-  std::string bytes_;
-};
+std::optional<Qcow2Links> links_of(const std::string& path) {
+  return read_qcow2_links(first_bytes(path, image_header_bytes));
+}
 
 // Every name of a disk must lead to the same record.
 std::string format_record_of(const std::string& path) {
@@ -77,6 +48,52 @@ bool is_plain_path(const std::string& name, const std::filesystem::path& beside,
          "make a standalone image with: qemu-img convert -f qcow2 -O qcow2 FILE NEW.qcow2");
 }
 
+// Gets a file, the name in its header, and the path for which that name stands.
+using LinkCheck = std::function<void(const std::string& above, const std::string& name,
+                                     const std::filesystem::path& below)>;
+
+// Returns `top` and the files below it. It reads none of those before `check` has accepted it.
+std::vector<BackingFile> follow_headers(const BackingFile& top, const LinkCheck& check) {
+  std::vector<BackingFile> chain{top};
+  while (chain.back().format == "qcow2") {
+    const std::string path = chain.back().path;
+    const auto links = links_of(path);
+    if (!links && ::access(path.c_str(), R_OK) != 0) refuse_errno(path);
+    // The guest of a raw disk may have written the header.
+    if (!links || (links->has_backing_file && recorded_format(path) == "raw")) {
+      refuse(path +
+             " is not a qcow2 file. If you have converted it, correct disk_format, or delete " +
+             format_record_of(path));
+    }
+    if (links->has_data_file) refuse_other_file(path, "an external data file");
+    if (!links->has_backing_file) break;
+    if (chain.size() > backing_files_max) refuse_other_file(top.path, "too many backing files");
+    const std::filesystem::path below =
+        (std::filesystem::path(path).parent_path() / links->backing_file).lexically_normal();
+    if (check) check(path, links->backing_file, below);
+    const std::string stated = links->backing_format, recorded = recorded_format(below);
+    if ((stated != "raw" && stated != "qcow2") || (!recorded.empty() && recorded != stated))
+      refuse_other_file(path, below.string() + ", and does not state its format correctly");
+    chain.push_back({below, stated});
+  }
+  return chain;
+}
+
+// The leader has authorized only the name `top`, so a file below it must belong to no resource.
+void require_unowned(const std::string& top, const std::string& below) {
+  if (is_imported_image(below) && !is_imported_image(top)) {
+    refuse(top + " needs " + below +
+           ", which has the data of an imported VM. If you trust it, add " +
+           std::string(imported_image_mark) + " to its name");
+  }
+  if (!recorded_format(below).empty()) {
+    refuse(top + " needs " + below +
+           ", which is the shared disk of a VM. If that disk has become an image for every "
+           "resource, delete " +
+           format_record_of(below));
+  }
+}
+
 }  // namespace
 
 std::string recorded_format(const std::string& path) {
@@ -100,50 +117,58 @@ void record_format(const std::string& path, const std::string& format) {
 std::string format_of(const std::string& path) {
   const std::string recorded = recorded_format(path);
   if (!recorded.empty()) return recorded;
-  return Qcow2Header(path).is_valid() ? "qcow2" : "raw";
+  return links_of(path) ? "qcow2" : "raw";
 }
 
 std::vector<BackingFile> backing_chain(const std::string& path, const std::string& format,
                                        const std::string& images_directory) {
-  std::vector<BackingFile> chain;
-  for (BackingFile at{path, format}; at.format == "qcow2"; at = chain.back()) {
-    const Qcow2Header header(at.path);
-    if (!header.is_valid()) {
-      refuse(at.path +
-             " is not a qcow2 file. If you have converted it, correct disk_format, or delete " +
-             format_record_of(at.path));
-    }
-    if (header.has_data_file()) refuse_other_file(at.path, "an external data file");
-    if (!header.has_backing_file()) break;
-    const std::string name = header.backing_file();
-    const std::filesystem::path directory = std::filesystem::path(at.path).parent_path();
-    const std::filesystem::path below = (directory / name).lexically_normal();
+  const auto check = [&](const std::string& above, const std::string& name,
+                         const std::filesystem::path& below) {
+    const std::filesystem::path directory = std::filesystem::path(above).parent_path();
     // QEMU takes a name with a colon for a protocol, such as json: or nbd:.
-    const bool is_image = name.find_first_of(std::string(":\0", 2)) == name.npos &&
-                          is_image_name(below.filename()) &&
+    const bool is_image = name.find(':') == name.npos && is_image_name(below.filename()) &&
                           is_plain_path(name, directory, images_directory) &&
                           (is_directly_in(below, images_directory) ||
-                           (at.path.ends_with(".qcow2") && is_directly_in(below, directory)));
-    if (!is_image || chain.size() == backing_files_max) {
-      refuse_other_file(at.path, "the backing file " + json_string(name) +
-                                     ", which is not an image in " + images_directory);
+                           (above.ends_with(".qcow2") && is_directly_in(below, directory)));
+    if (!is_image) {
+      refuse_other_file(above, "the backing file " + json_string(name) +
+                                   ", which is not an image in " + images_directory);
     }
-    // QEMU's tools follow the header, so it must not lead them to probe or to misread that file.
-    const std::string stated = header.backing_format(), recorded = recorded_format(below);
-    if ((stated != "raw" && stated != "qcow2") || (!recorded.empty() && recorded != stated))
-      refuse_other_file(at.path, below.string() + ", and does not state its format correctly");
-    chain.push_back({below, stated});
-  }
-  return chain;
+    require_unowned(path, below);
+  };
+  const std::vector<BackingFile> chain = follow_headers({path, format}, check);
+  return {chain.begin() + 1, chain.end()};
+}
+
+std::vector<BackingFile> read_chain(const std::string& path, const std::string& format) {
+  return follow_headers({path, format}, {});
+}
+
+std::string chain_options(std::span<const BackingFile> chain) {
+  if (chain.empty()) return "null";
+  const auto& [path, format] = chain.front();
+  return R"({"driver":)" + json_string(format) + R"(,"file":{"driver":"file","filename":)" +
+         json_string(path) + "}" +
+         (format == "raw" ? "" : R"(,"backing":)" + chain_options(chain.subspan(1))) + "}";
+}
+
+std::string chain_name(const std::vector<BackingFile>& chain, const std::string& option) {
+  return "json:" + chain_options(chain).insert(1, option.empty() ? "" : option + ",");
+}
+
+std::string without_image(const std::string& path, const std::string& option) {
+  return chain_name({{path, "qcow2"}}, option);
 }
 
 void require_standalone(const std::string& path, const std::string& format, const std::string& what,
                         FailureKind kind) {
-  const Qcow2Header header(path);
-  if (format == "qcow2" && (header.has_backing_file() || header.has_data_file()))
+  const Qcow2Links links = links_of(path).value_or(Qcow2Links{});
+  if (format == "qcow2" && (links.has_backing_file || links.has_data_file))
     refuse(kind, what + " names other files, and only standalone images are accepted");
 }
 
-std::string backing_file(const std::string& path) { return Qcow2Header(path).backing_file(); }
+std::string backing_file(const std::string& path) {
+  return links_of(path).value_or(Qcow2Links{}).backing_file;
+}
 
 }  // namespace cierzo

@@ -4,6 +4,7 @@
 //
 // All functions throw Refused, and may be called from any thread.
 #pragma once
+#include <span>
 #include <string>
 #include <vector>
 
@@ -21,10 +22,25 @@ void record_format(const std::string& path, const std::string& format);
 [[nodiscard]] std::string format_of(const std::string& path);
 
 // Returns the files below a disk of that format. Refuses an external data file, and a backing file
-// that is neither an image in `images_directory` nor one beside a file named *.qcow2.
+// that is neither an image in `images_directory` nor one beside a file named *.qcow2. Also refuses
+// one that belongs to a resource: a shared disk, or an imported image below a file that is none.
 [[nodiscard]] std::vector<BackingFile> backing_chain(const std::string& path,
                                                      const std::string& format,
                                                      const std::string& images_directory);
+
+// Returns a file and those below it, wherever they lie. It is for a disk of Cierzo's own, or a file
+// that has passed backing_chain(). Refuses a header that is ambiguous or contradicts a record.
+[[nodiscard]] std::vector<BackingFile> read_chain(const std::string& path,
+                                                  const std::string& format = "qcow2");
+
+// Returns the JSON options with which QEMU opens exactly these files, whatever their headers name.
+// The top file is first. Without a file, the result is "null".
+[[nodiscard]] std::string chain_options(std::span<const BackingFile> chain);
+// The same as a file name for QEMU's tools. `option` is a further JSON member for the top file.
+[[nodiscard]] std::string chain_name(const std::vector<BackingFile>& chain,
+                                     const std::string& option = {});
+// Names a qcow2 file for a tool that needs only its metadata. Its image may be missing.
+[[nodiscard]] std::string without_image(const std::string& path, const std::string& option = {});
 
 // Refuses unless QEMU opens no other file for this one. `what` names it in the error.
 void require_standalone(const std::string& path, const std::string& format, const std::string& what,

@@ -280,9 +280,10 @@ Image Disks::find_shared(const Instance& instance) const {
   const std::string path = image_path(name);
   const std::string& declared = instance.disk_format;
   if (declared == "raw" || declared == "qcow2") {
+    const Image image = find(name, declared);  // It needs the previous record.
     // The record only serves other uses of the file, so a read-only directory is no obstacle.
-    if (path_exists(path)) (void)guarded([&] { record_format(path, declared); });
-    return find(name, declared);
+    (void)guarded([&] { record_format(path, declared); });
+    return image;
   }
   const Image image = find(name);
   if (image.format == "qcow2" && path.ends_with(".raw") && recorded_format(path).empty())

@@ -12,7 +12,6 @@
 #include <thread>
 #include <utility>
 
-#include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -38,21 +37,13 @@ std::string qcow2_header(const std::string& path) {
   return is_ours ? header : std::string(autoclear_byte + 1, '\0');
 }
 
-// Names the file so that QEMU opens it even if its image is missing.
-std::string without_image(const std::string& path) {
-  return R"(json:{"driver":"qcow2","backing":null,"file":{"driver":"file","filename":)" +
-         json_string(path) + "}}";
-}
-
 // See PITFALLS.md, L22, for what it costs to return the space.
 void change_snapshot(const std::string& path, const char* option, const std::string& name,
                      bool returns_space = false) {
-  std::string file = "driver=qcow2,pass-discard-snapshot=";
-  file += returns_space ? "on" : "off";
-  file += ",file.driver=file,file.filename=";
-  for (const char letter : path) file.append(letter == ',' ? 2 : 1, letter);
-  run_checked({"qemu-img", "snapshot", option, name, "--image-opts", file}, snapshot_change_limit,
-              "cannot change the snapshot " + name + " of " + path);
+  const std::string discard = returns_space ? "true" : "false";
+  run_checked({"qemu-img", "snapshot", option, name,
+               without_image(path, R"("pass-discard-snapshot":)" + discard)},
+              snapshot_change_limit, "cannot change the snapshot " + name + " of " + path);
 }
 
 // The exclusive right to change the snapshots of a disk, or to repair it. It need not reach beyond
@@ -134,16 +125,18 @@ Qcow2Metadata read_metadata_of(const std::string& path) {
 }
 
 void add_bitmap(const std::string& path, const std::string& name) {
-  run_checked({"qemu-img", "bitmap", "--add", "-g", "64k", "-f", "qcow2", path, name},
-              qemu_img_limit, "cannot add a bitmap to " + path);
+  run_checked(
+      {"qemu-img", "bitmap", "--add", "-g", "64k", "-f", "qcow2", without_image(path), name},
+      qemu_img_limit, "cannot add a bitmap to " + path);
 }
 
 void remove_bitmaps(const std::string& path) {
   if ((qcow2_header(path)[autoclear_byte] & 1) == 0) return;
   (void)guarded([&] {
     for (const auto& [name, is_valid] : read_metadata_of(path).bitmaps) {
-      run_checked({"qemu-img", "bitmap", "--remove", "-f", "qcow2", "--", path, name},
-                  qemu_img_limit, "cannot remove a bitmap");
+      run_checked(
+          {"qemu-img", "bitmap", "--remove", "-f", "qcow2", "--", without_image(path), name},
+          qemu_img_limit, "cannot remove a bitmap");
     }
   });
   disown_bitmaps(path);
@@ -154,8 +147,9 @@ void remove_invalid_backup_bitmaps(const std::string& path) {
   const Outcome removed = guarded([&] {
     for (const auto& [name, is_valid] : read_metadata_of(path).bitmaps) {
       if (is_valid || !name.starts_with(backup_bitmap_prefix)) continue;
-      run_checked({"qemu-img", "bitmap", "--remove", "-f", "qcow2", "--", path, name},
-                  qemu_img_limit, "cannot remove a bitmap");
+      run_checked(
+          {"qemu-img", "bitmap", "--remove", "-f", "qcow2", "--", without_image(path), name},
+          qemu_img_limit, "cannot remove a bitmap");
     }
   });
   // Only QEMU's text tells. An error costs a full backup and a comparison with the replicas.

@@ -5,6 +5,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
@@ -41,7 +42,8 @@ void commit_snapshots(const std::string& disk) {
   for (; !left.empty(); left.pop_back()) {
     const std::string& last = left.back();
     const auto ended =
-        run_program({"qemu-img", "commit", "-q", "-d", "-f", "qcow2", last}, commit_timeout);
+        run_program({"qemu-img", "commit", "-q", "-d", "-f", "qcow2", chain_name(read_chain(last))},
+                    commit_timeout);
     std::error_code error;
     if (ended.ok) fs::remove(last, error);
     if (ended.ok && !error) continue;

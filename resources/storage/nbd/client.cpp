@@ -9,10 +9,10 @@
 #include <filesystem>
 #include <utility>
 
-#include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/unix_socket.hpp"
+#include "resources/storage/local/disk_format.hpp"
 
 namespace cierzo {
 namespace {
@@ -85,9 +85,7 @@ NbdClient::NbdClient(const File& file, const TaskControl& control)
   remove_file(path);
   std::vector<std::string> words{"sh", "-c", R"(LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd -r "$@")",
                                  "qemu-nbd"};
-  words.push_back(R"(json:{"driver":"qcow2","force-share":)" +
-                  std::string(file.in_use ? "true" : "false") +
-                  R"(,"file":{"driver":"file","filename":)" + json_string(file.path) + "}}");
+  words.push_back(chain_name(read_chain(file.path), file.in_use ? R"("force-share":true)" : ""));
   if (!file.bitmap.empty()) {
     words.push_back("--bitmap=" + file.bitmap);
     request_bitmap(file.bitmap);

@@ -16,6 +16,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo::rbd {
@@ -153,7 +154,8 @@ class CephTools final : public Pool {
     // Unlike the default cache mode, `writeback` ends with a flush and reports its errors.
     check("qemu-img convert",
           run({"qemu-img", "convert", "-n", "-W", "-t", "writeback", "--target-is-zero", "-f",
-               file.format, file.path, "--target-image-opts", target},
+               file.format, chain_name(read_chain(file.path, file.format)), "--target-image-opts",
+               target},
               bulk_limit));
   }
   std::string read(const std::string& image) override {

@@ -10,6 +10,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/local/disk_check.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/snapshots.hpp"
 #include "resources/storage/local/volume_files.hpp"
@@ -42,7 +43,8 @@ void plant_seed(const ReplicaDirectory& replica, const std::string& volume,
     rename_file(duplicate, seed);
   }
   prepare_for_repair(seed);
-  run_to_end({"qemu-img", "check", "-q", "-r", "leaks", "-f", "qcow2", seed}, control);
+  run_to_end({"qemu-img", "check", "-q", "-r", "leaks", "-f", "qcow2", without_image(seed)},
+             control);
   delete_snapshot(seed, outdated_snapshot);
   grow_disk(seed, virtual_size(file));
   rename_file(seed, file);

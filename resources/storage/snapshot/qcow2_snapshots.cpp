@@ -102,8 +102,8 @@ class Qcow2Reader {
 };
 
 void copy_bitmap(const std::string& name, const std::string& from, const std::string& to) {
-  run_checked({"qemu-img", "bitmap", "--add", "-g", "64k", "--merge", name, "-b", from, "-F",
-               "qcow2", "-f", "qcow2", "--", to, name},
+  run_checked({"qemu-img", "bitmap", "--add", "-g", "64k", "--merge", name, "-b",
+               without_image(from), "-F", "qcow2", "-f", "qcow2", "--", without_image(to), name},
               qemu_img_limit, "cannot copy the bitmap " + name);
 }
 

@@ -65,5 +65,54 @@ TEST_F(DiskFormatTest, OnlyAnImageMayLieBelowADisk) {
   EXPECT_EQ(start().backing.size(), 1U);
 }
 
+TEST_F(DiskFormatTest, AHeaderThatQemuReadsDifferentlyIsRefused) {
+  using namespace std::string_literals;
+  const std::string raw = "\xe2\x79\x2a\xca\0\0\0\3raw\0\0\0\0\0"s;
+  const std::string qcow2 = "\xe2\x79\x2a\xca\0\0\0\5qcow2\0\0\0"s;
+  const auto starts_with_extensions = [&](const std::string& extensions) {
+    forge_disk("-o compat=0.10");
+    const std::string name = directory_ + "/images/base.raw";
+    std::string disk = file_text(instance_.image);
+    disk.replace(72, extensions.size(), extensions).replace(256, name.size(), name);
+    disk[14] = 1;  // The offset and the size of the name.
+    disk[19] = static_cast<char>(name.size());
+    write_whole_file(instance_.image, disk);
+    return guarded([&] { (void)start(); }).ok();
+  };
+  EXPECT_TRUE(starts_with_extensions(raw));
+  EXPECT_FALSE(starts_with_extensions(raw + qcow2)) << "QEMU takes the last";
+  EXPECT_FALSE(starts_with_extensions("skip\0\0\2\0"s + std::string(512, '\0') + raw))
+      << "QEMU stops at the name";
+}
+
+TEST_F(DiskFormatTest, AFileOfAnotherResourceMayNotLieBelowADisk) {
+  shell(
+      "truncate -s 1M images/db-imported.raw; echo raw >images/base.raw.format;"
+      "qemu-img create -q -f qcow2 -F raw -b db-imported.raw images/between.qcow2");
+  for (const std::string below :
+       {"base.raw -F raw", "between.qcow2 -F qcow2", "db-imported.raw -F raw"}) {
+    forge_disk("-b $PWD/images/" + below);
+    EXPECT_THROW((void)start(), Refused) << below;
+  }
+  shell("mv disk.img own-imported.img");
+  instance_.image = directory_ + "/own-imported.img";
+  EXPECT_EQ(start().backing.size(), 1U);
+}
+
+TEST_F(DiskFormatTest, ARawDiskGetsNoBackingFileByAChangeOfItsFormat) {
+  EXPECT_EQ(start().format, "raw");
+  forge_disk("-b $PWD/images/base.raw -F raw");
+  instance_.disk_format = "qcow2";
+  EXPECT_THROW((void)start(), Refused);
+  EXPECT_EQ(recorded_format(instance_.image), "raw");
+}
+
+TEST_F(DiskFormatTest, AToolIgnoresAHeaderThatChangesAfterTheCheck) {
+  forge_disk("-b $PWD/images/base.raw -F raw");
+  const std::string checked = chain_name(start().chain());
+  forge_disk("-b $PWD/secret -F raw");
+  shell("echo word >secret; qemu-img compare images/base.raw '" + checked + "'");
+}
+
 }  // namespace
 }  // namespace cierzo
