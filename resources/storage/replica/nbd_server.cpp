@@ -12,12 +12,14 @@
 #include <sstream>
 #include <vector>
 
+#include "resources/os/confinement.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/tcp_socket.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/os/unix_socket.hpp"
+#include "resources/storage/local/disk_format.hpp"
 
 namespace cierzo {
 namespace {
@@ -64,13 +66,9 @@ bool signal_and_wait(int process, int signal, int milliseconds) {
 
 // The server listens on descriptor 3, and its monitor on descriptor 4.
 std::vector<std::string> server_command(const std::string& directory, const VolumePaths& files) {
-  std::vector<std::string> words =
-      own_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
-  // The server needs none of root's capabilities but reading images that libvirt has given away.
-  if (::geteuid() == 0) {
-    words.insert(words.end(), {"setpriv", "--no-new-privs", "--inh-caps=-all",
-                               "--bounding-set=-all,+dac_read_search"});
-  }
+  Confinement confinement{Confinement::Kind::server,
+                          {{directory, Confinement::File::Access::write}}};
+  std::vector<std::string> words;
   using Json = nlohmann::json;
   const auto add = [&](const char* option, const Json& value) {
     words.insert(words.end(), {option, value.dump()});
@@ -87,11 +85,15 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
   std::size_t position = 0;
   for (const auto& [volume, path] : files) {
     const std::string node = nbd_node_name(position++), digests = node + "-digests";
+    const std::vector<BackingFile> chain = read_chain(path);
+    const auto images = std::span(chain).subspan(1);
+    for (const BackingFile& image : images) confinement.files.push_back({image.path});
     // The deletion of a snapshot would punch a hole for each changed block, while the guest waits.
     add("--blockdev", {{"driver", "qcow2"},
                        {"node-name", node},
                        {"discard", "unmap"},
                        {"pass-discard-snapshot", false},
+                       {"backing", Json::parse(chain_options(images))},
                        {"file", {{"driver", "file"}, {"discard", "unmap"}, {"filename", path}}}});
     add("--export", {{"type", "nbd"},
                      {"id", node},
@@ -114,6 +116,10 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
                    {"id", flush_count_name},
                    {"node-name", flush_count_name},
                    {"writable", true}});
+  words = confined_command(confinement, words);
+  const auto scope =
+      own_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
+  words.insert(words.begin(), scope.begin(), scope.end());
   return words;
 }
 

@@ -292,7 +292,7 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
 
 void ReplicaStore::start_server(const ReplicaDirectory& replica, ReplicaMarker marker,
                                 const std::string& client) {
-  // libvirt may have left a file to QEMU's user, and the server cannot override permissions.
+  // libvirt may have left a file to QEMU's user, who has no business with a replica.
   for (const auto& [volume, path] : replica.files()) {
     if (::chown(path.c_str(), ::geteuid(), ::getegid()) != 0) refuse_errno(path);
   }

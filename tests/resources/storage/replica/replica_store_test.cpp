@@ -358,6 +358,9 @@ TEST_F(ReplicaStoreTest, only_a_server_that_stays_frozen_is_killed) {
   store_->serve(name_, serving(2));
   const std::string replica = directory_ / "state/disks/replicas/db-main-1.2";
   const int pid = std::stoi(file_text(replica + "/server.pid"));
+  const std::string proc = "/proc/" + std::to_string(pid);
+  EXPECT_EQ(file_text(proc + "/status").find("Uid:\t0"), std::string::npos);
+  EXPECT_EQ(path_exists(proc + "/root/etc"), ::geteuid() != 0) << "root confines the server";
   const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
   pollfd ended{process.get(), POLLIN, 0};
   FrozenServers frozen;
