@@ -76,18 +76,15 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                    {deps_.clouds, [this] { return deps_.process.random_id(); },
                     deps_.autoscale.wall_seconds},
                    {&notifier_.outlet(),
-                    [this](const auto& done) {
-                      observe_problems(
-                          {deps_.executor, api_backend_, catalog_, api_backend_, events_}, done);
-                    }}},
+                    [this](const auto& done) { observe_problems(router_.dependencies(), done); }}},
                   deps_.run_fence_agent, deps_.autoscale, election::disabled_clause(mutations_)),
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
                     address_tester_}),
-      router_(
-          {deps_.executor, api_backend_, catalog_, api_backend_, events_,
-           deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_, &usage_, deps_.logins},
-          deps_.network),
+      router_({deps_.executor, api_backend_, catalog_, api_backend_, events_,
+               deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_, &usage_,
+               deps_.logins, deps_.may_fork},
+              deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
 // The compute driver outlives the agent, and its threads keep reporting events.

@@ -213,6 +213,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         {{"ec2", &ec2_}, {"openstack", &openstack_}}, wireguard::make_key_pair, make_ssh_key_pair};
     made.drivers.checks = &check_probe_;
     made.gateway = gateway_.get();
+    made.may_fork = true;
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
     made.logins = &logins_;

@@ -72,6 +72,7 @@ struct AgentDependencies {
   TaskRunner* tasks = nullptr;            // Without it this host runs no task of a job.
   PerformUpgradeOrder upgrade{};          // Without it this host cannot be upgraded.
   notify::Send send_notification{};       // Without it every notification fails.
+  bool may_fork = false;  // Without it admission runs in this process, and has no limits.
 };
 
 }  // namespace cierzo

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include <memory>
 #include <tuple>
 #include <type_traits>
 #include "agent/api/dependencies.hpp"
@@ -14,15 +15,43 @@
 
 namespace cierzo::api {
 
+// Calls `step` in the WorkScope of the route, which may be null. An exception is logged, and
+// answered with status 500.
+void run_guarded(const Route* route, const Answer& answer, const std::function<void()>& step);
+// Logs a bug in the work for the route, and returns the response with status 500.
+[[nodiscard]] ApiResponse report_bug(const Route* route, const std::string& text);
+// Returns the subject of the route's WorkScope.
+[[nodiscard]] std::string work_name(const Route* route);
+
+// The body of a request, as the message that its route takes.
+struct ParsedBody {
+  std::shared_ptr<const google::protobuf::Message> message{};  // Null if the body is invalid.
+  std::string error{};
+};
+
 // One request. A handler must call `answer` or reply(), now or later. It may copy the Call for
 // that, but it must not keep the Leader, whose term may end.
 struct Call : Dependencies {
   ApiRequest request;
   Target target;
   Answer answer;
+  ParsedBody parsed{};
 
-  // Answers with status 200.
-  void reply(const google::protobuf::Message& view) const { answer({200, to_json(view)}); }
+  // Returns `step` as a callback that runs in run_guarded(). Use it for each later step.
+  template <class Step>
+  [[nodiscard]] auto guard(Step step) const {
+    return [route = target.route, to = answer,
+            step = std::move(step)]<class... Values>(Values&&... values) {
+      run_guarded(route, to, [&] { step(std::forward<Values>(values)...); });
+    };
+  }
+  // Answers with status 200. For a read, a large view is rendered on another thread.
+  void reply(const google::protobuf::Message& view) const;
+  [[nodiscard]] bool mutates() const {
+    return target.route != nullptr && target.route->mutates == Mutates::yes;
+  }
+  // Returns whether a change must wait, because it would be computed from an outdated catalog.
+  [[nodiscard]] bool awaits_catalog() const;
   // Answers for a helper, which then returns an empty optional so that its handler stops.
   [[nodiscard]] std::nullopt_t finish(const ApiResponse& response) const {
     answer(response);
@@ -41,24 +70,43 @@ struct InstanceHost {
 // Whether an empty body is an error or stands for an empty message.
 enum class Body { required, optional };
 
-// Parses the body as a message. On an error it answers the call with status 400.
+// A larger body or view takes too long on the main loop.
+inline constexpr std::size_t inline_bytes_max = 32 * 1024;
+
+// Calls `then` with a call that has `parsed`, unless its handler parses the body itself.
+void parse_body(Call call, std::function<void(Call)> then);
+
+// Returns the message that the route takes. On an error it answers the call with status 400.
 template <class Request>
 [[nodiscard]] std::optional<Request> read_body(const Call& call, Body body = Body::required) {
-  const std::string& text = call.request.body;
-  if (text.empty() && body == Body::optional) return Request();
-  auto parsed = from_json<Request>(text, UnknownFields::refuse);
-  if (auto* request = std::get_if<Request>(&parsed)) return std::move(*request);
-  return call.finish(usage("invalid request body: " + std::get<JsonError>(parsed).text));
+  if (call.request.body.empty() && body == Body::optional) return Request();
+  if (call.parsed.message) return dynamic_cast<const Request&>(*call.parsed.message);
+  return call.finish(usage("invalid request body: " + call.parsed.error));
 }
 
-// Calls `work`, and then `then` on the main loop, with the leader if its term has lasted. The call
-// is refused if it has not, or if `give_up` passes first. `work` runs on another thread, so it
-// may use only what it owns; see Executor::compute(). Its failure answers the call with status 500.
+// Calls `then` with the leader of `term`, or else refuses the call. A call that mutates first waits
+// for the catalog, and is refused once `give_up` has passed. (rule 10)
+void resume_on_leader(const Call& call, std::optional<Term> term, Time give_up,
+                      std::function<void(Leader&)> then);
+
+// Calls `work` on another thread, and then resume_on_leader(). `work` may use only what it owns,
+// and stored state must decide its cost; see Executor::compute(). Its failure answers the call.
+// The catalog may have changed by the time of `then`.
 void compute_aside(const Call& call, Leader& leader, Lane lane, Time give_up,
                    std::function<void()> work, std::function<void(Leader&)> then);
 // The same for work that makes the JSON of the response.
 void reply_aside(const Call& call, Leader& leader, Lane lane, Time give_up,
                  std::function<std::string()> make_json);
+// The same for a read, which needs no leader once it has its input.
+void answer_aside(const Call& call, Lane lane, std::function<ApiResponse()> make);
+// The same for a read of files, which can block.
+void answer_from_files(const Call& call, std::function<std::string()> make_json);
+// Calls `work` on another thread, and `then` with whether it has succeeded. It is for a part that
+// the response can do without, so a failure suspends only that part.
+void try_aside(const Call& call, Lane lane, std::function<void()> work,
+               std::function<void(bool)> then);
+// Returns status 429, for work that has not begun or ended in time.
+[[nodiscard]] ApiResponse too_busy();
 // The time for such work. A forwarded change must begin before its sender gives up. (rule 10)
 inline constexpr Duration planning_limit = std::chrono::seconds(7);
 

@@ -33,6 +33,7 @@ class HostNotifier;
 namespace cierzo::api {
 
 class ConsoleRequest;
+class Containment;
 class ExecRequest;
 class HostRow;
 class LogsRequest;
@@ -147,6 +148,8 @@ struct Dependencies {
   const notify::HostNotifier* notifier = nullptr;  // Without it no target can be tested.
   UsageService* usage = nullptr;                   // Without it there are no usage figures.
   Logins* logins = nullptr;                        // Without it nobody can log in.
+  bool may_fork = false;                           // See AgentDependencies.
+  Containment* containment = nullptr;              // The Router sets it.
 };
 
 }  // namespace cierzo::api

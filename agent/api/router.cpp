@@ -17,18 +17,29 @@ constexpr std::size_t forwards_remembered = 4096;
 constexpr Route hold_route{"HOLD",           "/v1/hosts/self", "", Role::admin,
                            ServedBy::leader, Mutates::yes,     {}};
 
-bool mutates(const Call& call) { return call.target.route->mutates == Mutates::yes; }
+Answer at_most_once(Answer answer) {
+  return [pending = std::make_shared<Answer>(std::move(answer))](ApiResponse response) {
+    if (const Answer first = std::exchange(*pending, nullptr)) first(std::move(response));
+  };
+}
+
+void run_unless_suspended(const Call& call, const std::function<void()>& step) {
+  const Route* route = call.target.route;
+  if (auto refusal = call.containment->refuse_if_suspended(route->name(), call.executor.now()))
+    return call.answer(*refusal);
+  run_guarded(route, call.answer, step);
+}
+
+void run_handler(const Call& call, Leader* leader) {
+  run_unless_suspended(call, [&] { call.target.route->handler.run(call, leader); });
+}
 
 // Some reads show what this host knows, labeled as such. Everything else is refused. (rule 21)
 void serve_without_leader(const Call& call) {
   const Route& route = *call.target.route;
   if (route.served_by != ServedBy::leader_or_local) return call.refuse_without_leader();
   if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);
-  route.handler.run(call, nullptr);
-}
-
-ApiResponse too_busy() {
-  return failure(429, "the leader is busy with other requests; nothing was changed", "try again");
+  run_handler(call, nullptr);
 }
 
 // The response to a change that will never begin. Its sender retries while it has time.
@@ -48,25 +59,33 @@ void Router::handle(const ApiRequest& request, const Answer& answer) {
   const auto parsed = parse_target(request.method, request.target);
   if (const auto* refusal = std::get_if<ApiResponse>(&parsed)) return answer(*refusal);
   Call call{deps_, request, std::get<Target>(parsed), answer};
-  call.answer = checker_.watch(call);
+  call.answer = at_most_once(checker_.watch(call));
+  const Time give_up = deps_.executor.now() + leader_timeout;
+  parse_body(std::move(call), [this, give_up](Call complete) {
+    if (deps_.executor.now() > give_up) return complete.answer(too_busy());
+    begin(std::move(complete), give_up);
+  });
+}
+
+void Router::begin(Call call, Time give_up) {
   call.answer = auditor_.record(call);
   if (call.target.route->served_by == ServedBy::any_host) {
     if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);
-    return call.target.route->handler.run(call, nullptr);
+    return run_handler(call, nullptr);
   }
-  const std::string& user = request.identity.user;
+  const std::string& user = call.request.identity.user;
   call.request.user = user + (user.empty() ? "on " : " on ") + deps_.host.config().name;
-  route(call, deps_.executor.now() + leader_timeout);
+  route(call, give_up);
 }
 
 // A change is computed from the committed catalog, so it waits for pending writes.
 bool Router::must_wait(const Call& call) const {
-  return (mutates(call) && call.catalog.is_writing()) || deps_.executor.now() < rests_until_;
+  return call.awaits_catalog() || deps_.executor.now() < rests_until_;
 }
 
 void Router::route(const Call& call, Time give_up) {
   // The main loop may have stalled, and the client may have given up by now.
-  if (mutates(call) && deps_.executor.now() > give_up) return serve_without_leader(call);
+  if (call.mutates() && deps_.executor.now() > give_up) return serve_without_leader(call);
   if (Leader* leader = deps_.cluster.active_leader()) {
     if (!must_wait(call)) return serve_on_leader(call, *leader);
     if (const Time now = deps_.executor.now();
@@ -93,7 +112,7 @@ void Router::forward_to(HostId leader, const Call& call, Time give_up) {
     }
     const bool timeout =
         std::get<LeaderForwarder::Failure>(result) == LeaderForwarder::Failure::timeout;
-    if (mutates(call)) {
+    if (call.mutates()) {
       return call.answer(outcome_unknown(timeout ? "the leader did not respond"
                                                  : "the leader changed before it responded"));
     }
@@ -111,14 +130,14 @@ void Router::forwarded(HostId from, const Forward& forward) {
   const Call call{deps_,
                   {forward.method, forward.target, forward.body, forward.user, identity},
                   target != nullptr ? *target : Target{},
-                  [this, from, id = forward.id](const ApiResponse& response) {
+                  at_most_once([this, from, id = forward.id](const ApiResponse& response) {
                     forwarder_.send_response(from, id, response);
-                  }};
+                  })};
   if (deps_.cluster.active_leader() == nullptr) {
     const bool for_instance =
         target != nullptr && target->route->served_by == ServedBy::instance_host;
     if (for_instance && from == leader_elsewhere())
-      return target->route->handler.run(call, nullptr);
+      return parse_body(call, [](const Call& complete) { run_handler(complete, nullptr); });
     return call.refuse_without_leader();
   }
   if (forward.method == hold_route.method) {
@@ -126,7 +145,7 @@ void Router::forwarded(HostId from, const Forward& forward) {
     return record_stopped_host(call, from, forward.body);
   }
   if (target == nullptr) return call.answer(std::get<ApiResponse>(parsed));
-  begin_forwarded(call, forward);
+  parse_body(call, [this, forward](const Call& complete) { begin_forwarded(complete, forward); });
 }
 
 // A request that arrives twice could undo later changes: a repeated delete would remove what was
@@ -146,7 +165,7 @@ bool Router::remember(HostId from, const std::string& id) {
 void Router::begin_forwarded(const Call& call, const Forward& forward) {
   Leader* leader = deps_.cluster.active_leader();
   if (leader == nullptr) return call.refuse_without_leader();
-  if (mutates(call) && !deps_.cluster.is_in_time(forward)) return call.answer(too_late());
+  if (call.mutates() && !deps_.cluster.is_in_time(forward)) return call.answer(too_late());
   if (call.target.route->served_by == ServedBy::any_host) {
     return call.answer(not_found("this request cannot be forwarded to the leader"));
   }
@@ -159,7 +178,7 @@ void Router::serve_on_leader(Call call, Leader& leader) {
   if (!refusal) refusal = refuse_outside_scope(call, &leader);
   if (refusal) return call.answer(*refusal);
   const Time began = deps_.executor.now();
-  dispatch_on_leader(call, leader);
+  run_unless_suspended(call, [&] { dispatch_on_leader(call, leader); });
   const Time ended = deps_.executor.now();
   if (ended - began > slow_handler) rests_until_ = ended + (ended - began);
 }

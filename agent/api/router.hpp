@@ -15,6 +15,7 @@
 
 #include "agent/api/access/audit.hpp"
 #include "agent/api/call.hpp"
+#include "agent/api/containment.hpp"
 #include "agent/api/leader_forwarder.hpp"
 #include "agent/api/openapi/conformance.hpp"
 
@@ -25,7 +26,9 @@ class Router {
   Router(const Dependencies& dependencies, PeerSender& peers)
       : deps_(dependencies),
         forwarder_(dependencies, peers),
-        auditor_(dependencies.executor, dependencies.audit) {}
+        auditor_(dependencies.executor, dependencies.audit) {
+    deps_.containment = &containment_;
+  }
 
   // Serves a request from the HTTP server, which has checked the client's role.
   void handle(const ApiRequest& request, const Answer& answer);
@@ -40,6 +43,14 @@ class Router {
   // Sends pending reads to the new leader. Pending changes end with an unknown outcome. (rule 10)
   void leader_changed() { forwarder_.leader_changed(); }
 
+  // Makes a route, such as "GET /v1/jobs/{job}", answer with status 500 instead of running its
+  // handler on this host. Requests that another host serves are still forwarded.
+  void suspend(std::string route, Duration time) {
+    containment_.suspend(route, deps_.executor.now() + time);
+  }
+  // Returns what a Call needs.
+  [[nodiscard]] const Dependencies& dependencies() const { return deps_; }
+
   // Returns the number of requests that wait for the leader.
   [[nodiscard]] std::size_t waiting() const { return forwarder_.pending(); }
 
@@ -48,6 +59,7 @@ class Router {
   void hold_self(std::function<void(Hold)> done);
 
  private:
+  void begin(Call call, Time give_up);
   // Finds the leader, waiting for one until `give_up`.
   void route(const Call& call, Time give_up);
   void retry(const Call& call, Time give_up);
@@ -60,7 +72,8 @@ class Router {
   [[nodiscard]] bool remember(HostId from, const std::string& id);
   [[nodiscard]] std::optional<HostId> leader_elsewhere() const;
 
-  const Dependencies deps_;
+  Containment containment_;
+  Dependencies deps_;
   LeaderForwarder forwarder_;
   Auditor auditor_;
   ResponseChecker checker_;

@@ -28,18 +28,20 @@ void ElectionDriver::connection_broken(HostId peer) {
 }
 
 void ElectionDriver::propose(election::WriteId write,
-                             std::vector<election::CatalogChange> changes) {
+                             std::vector<election::CatalogChange> changes) noexcept {
   perform(node_.propose(now(), write, std::move(changes)));
 }
 
 void ElectionDriver::change_members(election::WriteId write,
-                                    std::vector<election::Member> members) {
+                                    std::vector<election::Member> members) noexcept {
   perform(node_.change_members(now(), write, std::move(members)));
 }
 
-void ElectionDriver::hand_over(HostId successor) { perform(node_.hand_over(now(), successor)); }
+void ElectionDriver::hand_over(HostId successor) noexcept {
+  perform(node_.hand_over(now(), successor));
+}
 
-void ElectionDriver::recover(const election::Recovery& recovery) {
+void ElectionDriver::recover(const election::Recovery& recovery) noexcept {
   perform(node_.recover(now(), recovery));
 }
 

@@ -42,11 +42,11 @@ class ElectionDriver {
   void tick();
   void receive(HostId from, const election::Message& message);
   void connection_broken(HostId peer);
-  void propose(election::WriteId write, std::vector<election::CatalogChange> changes);
-  void change_members(election::WriteId write, std::vector<election::Member> members);
-  void hand_over(HostId successor);
-  void recover(const election::Recovery& recovery);
-  [[nodiscard]] bool use_key(const std::string& key) { return node_.use_key(key); }
+  void propose(election::WriteId write, std::vector<election::CatalogChange> changes) noexcept;
+  void change_members(election::WriteId write, std::vector<election::Member> members) noexcept;
+  void hand_over(HostId successor) noexcept;
+  void recover(const election::Recovery& recovery) noexcept;
+  [[nodiscard]] bool use_key(const std::string& key) noexcept { return node_.use_key(key); }
   void set_guarded(bool guarded) { node_.set_guarded(guarded); }
   void set_inventory_digest(const std::string& digest) { node_.set_inventory_digest(digest); }
 

@@ -192,6 +192,22 @@ std::string select_fields(std::string_view json, const std::vector<std::string>&
   return text;
 }
 
+int count_elements(const pb::Message& message) {
+  const pb::Reflection& access = *message.GetReflection();
+  std::vector<const pb::FieldDescriptor*> fields;
+  access.ListFields(message, &fields);
+  int count = 0;
+  for (const pb::FieldDescriptor* field : fields) {
+    const int size = field->is_repeated() ? access.FieldSize(message, field) : 0;
+    count += size;
+    if (field->message_type() == nullptr) continue;
+    if (!field->is_repeated()) count += count_elements(access.GetMessage(message, field));
+    for (int i = 0; i < size; ++i)
+      count += count_elements(access.GetRepeatedMessage(message, field, i));
+  }
+  return count;
+}
+
 std::string to_json(const pb::Message& message) {
   pb::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;

@@ -39,6 +39,9 @@ void strip_texts(google::protobuf::Message& message);
 [[nodiscard]] std::string select_fields(std::string_view json,
                                         const std::vector<std::string>& names);
 
+// Returns the number of elements in the lists and maps of the message, at any depth.
+[[nodiscard]] int count_elements(const google::protobuf::Message& message);
+
 // Read and set a text field by its name. It must exist to be read. One that is not repeated has one
 // value.
 [[nodiscard]] std::vector<std::string> get_texts(const google::protobuf::Message& message,

@@ -21,10 +21,18 @@ Role role_named(const std::string& name) {
 
 ApiResponse failure(int status, const std::string& error, const std::string& hint,
                     const std::vector<std::string>& errors) {
+  // An error can quote the request, and every address of a manifest can have one.
+  constexpr std::size_t text_bytes_max = 16 * 1024, errors_max = 1000,
+                        errors_bytes_max = 256 * 1024;
   ErrorView view;
-  view.set_error(error);
-  append(*view.mutable_errors(), errors);
-  view.set_hint(hint);
+  view.set_error(error.substr(0, text_bytes_max));
+  std::size_t shown = 0;
+  for (std::size_t bytes = 0;
+       shown < std::min(errors.size(), errors_max) && bytes < errors_bytes_max; ++shown)
+    bytes += view.add_errors()->assign(errors[shown], 0, text_bytes_max).size();
+  if (shown < errors.size())
+    view.add_errors(std::to_string(errors.size() - shown) + " more errors are not shown");
+  view.set_hint(hint.substr(0, text_bytes_max));
   return {status, to_json(view)};
 }
 

@@ -60,7 +60,8 @@ void log_in_with_code(const Call& call, const std::string& code) {
 // one student lock out the others, who often share an address.
 void log_in_to_seat(const Call& call, const LoginRequest& request) {
   const Identity claim{Role::seat, {}, {}, seat_proof(request.seat(), request.password())};
-  call.logins->ask({"GET", "/v1/seat", "", {}, claim}, [call, claim](const ApiResponse& response) {
+  call.logins->ask({"GET", "/v1/seat", "", {}, claim}, call.guard([call, claim](
+                                                                      const ApiResponse& response) {
     if (response.status == 401) {
       return call.answer(failure(401, "the user or the password is wrong, or the lab has ended",
                                  "type both as they are on your card"));
@@ -71,7 +72,7 @@ void log_in_to_seat(const Call& call, const LoginRequest& request) {
           failure(status_unavailable, "lab cards cannot be checked now", "try again in a minute"));
     }
     begin_session(call, {Role::seat, "seat " + seat.lab() + "/" + seat.user(), {}, claim.token});
-  });
+  }));
 }
 
 void finish_account_login(const Call& call, const std::string& typed_name,
@@ -122,8 +123,8 @@ void log_in_to_account(const Call& call, const LoginRequest& request) {
       std::bind_front(logins.check_password, given),
       [call, name = given.user, began](const std::optional<login::PasswordCheck>& check) {
         --call.logins->pending_checks;
-        finish_account_login(call, name,
-                             check.value_or(login::PasswordCheck{.reason = "timed out"}), began);
+        call.guard(finish_account_login)(
+            call, name, check.value_or(login::PasswordCheck{.reason = "timed out"}), began);
       });
 }
 
@@ -178,11 +179,12 @@ void get_session(const Call& call) {
   const Identity& client = call.request.identity;
   const SessionView view = session_view(call, client);
   if (client.role != Role::seat || call.logins == nullptr) return call.reply(view);
-  call.logins->ask({"GET", "/v1/seat", "", {}, client}, [call, view](const ApiResponse& response) {
-    if (response.status != 401) return call.reply(view);
-    call.logins->sessions.end(call.request.identity.session);
-    call.answer(response);
-  });
+  call.logins->ask({"GET", "/v1/seat", "", {}, client},
+                   call.guard([call, view](const ApiResponse& response) {
+                     if (response.status != 401) return call.reply(view);
+                     call.logins->sessions.end(call.request.identity.session);
+                     call.answer(response);
+                   }));
 }
 
 void log_out(const Call& call) {

@@ -243,7 +243,7 @@ void verify_cloud(const Call& call, Leader& leader, const CloudRequest& request)
        is_failing = cluster.cloud.cloud_errors.contains(cloud->name)] {
         return check_same_account(driver->verify(*cloud, owner), running, is_failing);
       },
-      [answer = call.answer, cloud](const std::optional<CloudReply>& reply) {
+      call.guard([answer = call.answer, cloud](const std::optional<CloudReply>& reply) {
         if (!reply || !reply->ok()) {
           const std::string late = cloud->endpoint + " did not answer in time";
           return answer(
@@ -258,7 +258,7 @@ void verify_cloud(const Call& call, Leader& leader, const CloudRequest& request)
               "the endpoint is not encrypted, so others can read the tunnel keys");
         }
         answer({200, to_json(verified)});
-      });
+      }));
 }
 
 void add_cloud(const Call& call, Leader& leader, const CloudRequest& request) {
@@ -291,13 +291,14 @@ void remove_cloud(const Call& call, Leader& leader) {
         if (driver) return driver->list(*cloud, owner);
         return CloudReply{CloudError::refused, "the leader has no driver for " + cloud->provider};
       },
-      [call, cloud, term = call.cluster.leader_term()](const std::optional<CloudReply>& listing) {
+      call.guard([call, cloud,
+                  term = call.cluster.leader_term()](const std::optional<CloudReply>& listing) {
         Leader* still = call.cluster.active_leader();
         if (!still || call.cluster.leader_term() != term)
           return call.answer(no_leader("the leader has changed; nothing was changed"));
         const CloudReply late{CloudError::unknown, "it did not answer in time"};
         remove_cloud_if_empty(call, still->cluster(), *cloud, listing.value_or(late));
-      });
+      }));
 }
 
 void forget_cloud(const Call& call, Leader& leader) {

@@ -143,12 +143,13 @@ void list_disks(const Call& call, Leader& leader) {
 }
 
 void purge_retained_disk(const Call& call, const DiskRequest& request) {
-  call.host.purge_disk({request.instance()}, request.id(), [call, request](const Outcome& outcome) {
-    if (outcome.ok()) return call.answer(purged(request));
-    if (outcome.kind == FailureKind::not_found) return call.answer(not_found(outcome.text));
-    if (outcome.kind == FailureKind::timeout) return call.answer(outcome_unknown(outcome.text));
-    call.answer(refused("disk " + request.id() + " cannot be deleted: " + outcome.text, {}));
-  });
+  call.host.purge_disk(
+      {request.instance()}, request.id(), call.guard([call, request](const Outcome& outcome) {
+        if (outcome.ok()) return call.answer(purged(request));
+        if (outcome.kind == FailureKind::not_found) return call.answer(not_found(outcome.text));
+        if (outcome.kind == FailureKind::timeout) return call.answer(outcome_unknown(outcome.text));
+        call.answer(refused("disk " + request.id() + " cannot be deleted: " + outcome.text, {}));
+      }));
 }
 
 void restore_retained_disk(const Call& call, Leader& leader, const DiskRequest& request) {

@@ -54,7 +54,7 @@ void get_events(const Call& call) {
   // All waiting clients wake at once, so they must not search the old events again.
   later.target.after = std::max(call.target.after, to_integer(view.last()));
   // The next event and the timeout both answer, and the second answer is ignored.
-  const auto now = [later] { later.reply(list_events(later, later.target.subject)); };
+  const auto now = call.guard([later] { later.reply(list_events(later, later.target.subject)); });
   const std::uint64_t waiting = call.events.on_next(now);
   call.executor.after(call.target.wait, [&events = call.events, waiting, now] {
     events.forget(waiting);

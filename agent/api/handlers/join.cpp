@@ -35,11 +35,11 @@ std::vector<MemberRow> rows(const election::Members& members) {
 
 // Returns a callback that calls `then` once a write is committed, or else answers with an error.
 WriteDone when_committed(const Call& call, std::function<void()> then) {
-  return
+  return call.guard(
       [answer = call.answer, then = std::move(then)](WriteOutcome outcome, const std::string& why) {
         if (outcome == WriteOutcome::committed) return then();
         answer(outcome == WriteOutcome::unknown ? outcome_unknown(why) : no_leader(why));
-      };
+      });
 }
 
 // An invitation that a host has used stays, because that host may be a member by now.
@@ -119,7 +119,8 @@ void invite_host(const Call& call, const InviteRequest& request) {
 void admit_host(const Call& call, const JoinRequest& request) {
   if (call.cluster.active_leader() == nullptr) return call.refuse_without_leader();
   if (call.catalog.is_writing()) {
-    return call.executor.after(join_poll_interval, [call, request] { admit_host(call, request); });
+    return call.executor.after(join_poll_interval,
+                               call.guard([call, request] { admit_host(call, request); }));
   }
   JoinDecision judged = decide_join(request, call.cluster.committed(), call.cluster.members(),
                                     call.host.wall_seconds());

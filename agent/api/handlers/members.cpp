@@ -102,20 +102,22 @@ void resume_host_change(const Call& call, const HostChange& change, const Addres
                                "try again"));
   }
   if (!call.catalog.is_writing()) return make_host_change(call, *leader, change, &verdict);
-  call.executor.after(tested_change_retry, [call, change, verdict, term, give_up] {
+  call.executor.after(tested_change_retry, call.guard([call, change, verdict, term, give_up] {
     resume_host_change(call, change, verdict, term, give_up);
-  });
+  }));
 }
 
 void test_new_addresses(const Call& call, const HostChange& change,
                         const election::Member& changed) {
   const auto term = call.cluster.leader_term();
   const Time give_up = call.executor.now() + tested_change_timeout;
-  call.host.test_addresses(changed, [call, change, term, give_up](const AddressVerdict& verdict) {
-    if (verdict.errors.empty()) return resume_host_change(call, change, verdict, term, give_up);
-    call.answer(
-        refused("set " + change.name() + ": nothing was changed", verdict.errors, verdict.next));
-  });
+  call.host.test_addresses(changed,
+                           call.guard([call, change, term, give_up](const AddressVerdict& verdict) {
+                             if (verdict.errors.empty())
+                               return resume_host_change(call, change, verdict, term, give_up);
+                             call.answer(refused("set " + change.name() + ": nothing was changed",
+                                                 verdict.errors, verdict.next));
+                           }));
 }
 
 void make_host_change(const Call& call, Leader& leader, const HostChange& change,
@@ -127,13 +129,14 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
     const bool denies_vote =
         change.action() == "set" && change.voter() == "no" && member.name == change.name();
     if (!denies_vote || !call.cluster.committed().entries.contains(promotion)) continue;
-    return call.catalog.write({{promotion, std::nullopt}},
-                              [call, change](WriteOutcome outcome, const std::string& why) {
-                                Leader* still = call.cluster.active_leader();
-                                const bool stored = outcome == WriteOutcome::committed && still;
-                                if (stored) return change_host(call, *still, change);
-                                call.answer(outcome_unknown(why));
-                              });
+    return call.catalog.write(
+        {{promotion, std::nullopt}},
+        call.guard([call, change](WriteOutcome outcome, const std::string& why) {
+          Leader* still = call.cluster.active_leader();
+          const bool stored = outcome == WriteOutcome::committed && still;
+          if (stored) return change_host(call, *still, change);
+          call.answer(outcome_unknown(why));
+        }));
   }
   MemberChange judged = validate_member_change(change, call.cluster.members(), [&](HostId host) {
     return usage_of(leader, call.cluster.hosts(), host);

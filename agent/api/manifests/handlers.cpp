@@ -36,15 +36,10 @@ DiagnosticRow diagnostic_row(const std::string& error) {
 
 // Returns an Answer that turns each ErrorView into a ManifestErrorView.
 Answer with_diagnostics(Answer answer) {
-  constexpr int errors_max = 1000;  // Every address of a manifest can have one.
   return [answer = std::move(answer)](ApiResponse response) {
     ManifestErrorView view;
     if (response.status == 200 || parse_json(response.body, view))
       return answer(std::move(response));
-    if (const int surplus = view.errors_size() - errors_max; surplus > 0) {
-      view.mutable_errors()->DeleteSubrange(errors_max, surplus);
-      view.add_errors(std::to_string(surplus) + " more errors are not shown");
-    }
     for (const std::string& error : view.errors()) *view.add_diagnostics() = diagnostic_row(error);
     if (response.status == 409 && view.hint().empty()) {
       view.set_hint(

@@ -76,13 +76,13 @@ void test_notify_target(const Call& call) {
   view.set_server(notify::public_url(*target));
   call.notifier->outlet().deliver(
       *target, {.is_test = true}, notify::Delivery::Skips::none,
-      [call, view](const Outcome& outcome) {
+      call.guard([call, view](const Outcome& outcome) {
         if (outcome.ok()) return call.reply(view);
         call.answer(refused(view.host() + " cannot send to " + view.server() + ": " + outcome.text,
                             {},
                             "check the server, or change the target: agentctl notify add " +
                                 view.name() + " URL ..."));
-      });
+      }));
 }
 
 }  // namespace cierzo::api

@@ -58,11 +58,9 @@ void collect_usage(const Call& call, const std::vector<HostFacts>& hosts, UsageQ
     return ApiResponse{200, to_json(view)};
   };
   question.id = call.host.random_id();
-  const auto done = [call, respond, busy](UsageService::Answers answers) {
-    offload<ApiResponse>(call.executor, {Pool::usage, "usage response"}, planning_limit,
-                         std::bind_front(respond, std::move(answers)),
-                         [call, busy](const auto& made) { call.answer(made.value_or(busy)); });
-  };
+  const auto done = call.guard([call, respond](UsageService::Answers answers) {
+    answer_aside(call, Lane::status, std::bind_front(respond, std::move(answers)));
+  });
   if (!call.usage->ask(online, question, done)) call.answer(busy);
 }
 
