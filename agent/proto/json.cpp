@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 #include <google/protobuf/message.h>
-#include <google/protobuf/struct.pb.h>
+#include <google/protobuf/text_format.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -137,16 +137,30 @@ manifests::Value value_of(const pb::Message& message) {
   return {std::move(hash), {}};
 }
 
-std::string plain_text(const pb::Value& value) {
-  if (value.has_list_value()) return manifests::join(value.list_value().values(), ",", plain_text);
-  if (value.has_struct_value()) {
-    std::set<std::string> members;
-    for (const auto& [name, member] : value.struct_value().fields())
-      members.insert(name + ":" + plain_text(member));
-    return manifests::join(members, ",");
+// A long value must not push the others out of a record.
+constexpr std::size_t selected_bytes_max = 200;
+
+// `index` is -1 unless the field is repeated.
+std::string plain_text(const pb::Message& message, const pb::FieldDescriptor* field, int index) {
+  const pb::Reflection& access = *message.GetReflection();
+  std::string text;
+  if (field->cpp_type() == pb::FieldDescriptor::CPPTYPE_STRING) {
+    text = index < 0 ? access.GetString(message, field)
+                     : access.GetRepeatedString(message, field, index);
+  } else if (const pb::Descriptor* type = field->message_type()) {
+    const pb::Message& inner = index < 0 ? access.GetMessage(message, field)
+                                         : access.GetRepeatedMessage(message, field, index);
+    for (int i = 0; i < type->field_count(); ++i) {
+      if (!type->field(i)->is_repeated())
+        text += (i > 0 ? ":" : "") + plain_text(inner, type->field(i), -1);
+    }
+  } else {
+    pb::TextFormat::PrintFieldValueToString(message, field, index, &text);
   }
-  if (value.kind_case() == pb::Value::kNumberValue) return fmt::format("{}", value.number_value());
-  return value.bool_value() ? "true" : value.string_value();
+  // The end stays, because a path can be padded with slashes.
+  if (text.size() > selected_bytes_max)
+    text.replace(selected_bytes_max / 2, text.size() - selected_bytes_max, "...");
+  return text;
 }
 
 // Protobuf does not limit the depth of arrays, and its time grows with the square of that depth.
@@ -174,20 +188,23 @@ void strip_texts(pb::Message& message) {
   repair_texts(message, strip_control_characters, "password");
 }
 
-std::string select_fields(std::string_view json, const std::vector<std::string>& names) {
-  constexpr std::size_t value_max = 200;  // A long value must not push the others out of a record.
-  pb::Struct object;
+std::string select_fields(const pb::Message& message, const std::vector<std::string>& names) {
+  const pb::Reflection& access = *message.GetReflection();
   std::string text;
-  if (parse_json(json, object)) return text;
   for (const std::string& name : names) {
-    // Protobuf accepts both spellings.
-    auto found = object.fields().find(name);
-    if (found == object.fields().end() && name == "dry_run") found = object.fields().find("dryRun");
-    if (found == object.fields().end()) continue;
-    const pb::ListValue& list = found->second.list_value();
-    const std::string value =
-        plain_text(name == "command" && list.values_size() > 0 ? list.values(0) : found->second);
-    if (!value.empty()) text += " " + name + "=" + value.substr(0, value_max);
+    const pb::FieldDescriptor* field = message.GetDescriptor()->FindFieldByName(name);
+    if (field == nullptr) continue;
+    std::vector<std::string> values;
+    if (field->is_repeated()) {
+      const int size = access.FieldSize(message, field);
+      std::size_t bytes = 0;
+      for (int i = 0; i < size && bytes < selected_bytes_max && (i == 0 || name != "command"); ++i)
+        bytes += values.emplace_back(plain_text(message, field, i)).size() + 1;
+      if (field->is_map()) std::ranges::sort(values);
+    } else if (access.HasField(message, field)) {
+      values.push_back(plain_text(message, field, -1));
+    }
+    if (!values.empty()) text += " " + name + "=" + manifests::join(values, ",");
   }
   return text;
 }

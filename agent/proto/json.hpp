@@ -34,9 +34,9 @@ namespace cierzo::api {
 // from a guest, and would otherwise command the terminal that shows them.
 void strip_texts(google::protobuf::Message& message);
 
-// Returns " NAME=VALUE" for each of these members of a JSON object that is set. Only the first
-// element of `command` is included. Returns an empty string for any other text.
-[[nodiscard]] std::string select_fields(std::string_view json,
+// Returns " NAME=VALUE" for each of these fields that is set. Only the first element of
+// `command` is included, and a long value is shortened.
+[[nodiscard]] std::string select_fields(const google::protobuf::Message& message,
                                         const std::vector<std::string>& names);
 
 // Returns the number of elements in the lists and maps of the message, at any depth.

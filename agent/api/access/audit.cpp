@@ -13,7 +13,7 @@ namespace {
 
 constexpr Duration audit_result_wait = std::chrono::milliseconds(500);
 constexpr Duration audit_repeat_window = std::chrono::minutes(1);
-constexpr std::size_t audited_body_max = 256 * 1024, audited_text_max = 900;  // Bytes.
+constexpr std::size_t audited_text_max = 900;  // Bytes.
 
 // No secret has one of these names. Of a command, only the program is recorded.
 const std::vector<std::string> audited_fields = {
@@ -31,6 +31,7 @@ std::string audited_text(const std::string& text) {
 // A manifest is too large to be parsed here, so the response of an apply names its resources.
 std::string describe_result(const Route& route, const ApiResponse& response) {
   if (response.status == status_outcome_unknown) return "outcome unknown";
+  if (response.status == 500) return "internal error";
   if (response.status != 200) return "refused with status " + std::to_string(response.status);
   ApplyAnswer answer;
   if (route.audit != Audit::changes || parse_json(response.body, answer)) return "done";
@@ -52,13 +53,11 @@ Answer Auditor::record(const Call& call) {
   const ApiRequest& request = call.request;
   const Role role = request.identity.role;
   std::string action = request.method + " " + request.target.substr(0, request.target.find('?'));
-  // The path of a request to a guest names its target, and its input can be a file.
-  const bool is_upload = route.path.ends_with("/exec") && request.body.size() > audited_body_max;
   if (call.target.new_disks) action += " new_disks=true";
   if (call.target.allow_restart) action += " allow_restart=true";
-  // Parsing an arbitrary body is work that only an operator may cause.
-  if (route.audit != Audit::changes && !is_upload && role >= Role::operating)
-    action += select_fields(request.body, audited_fields);
+  // Strangers and students do not get to write into the log.
+  if (call.parsed.message && role >= Role::operating)
+    action += select_fields(*call.parsed.message, audited_fields);
   action = audited_text(action);
   const Client client{request.identity.user, request.identity.source};
   const auto is_answered = std::make_shared<bool>(false);
@@ -69,17 +68,27 @@ Answer Auditor::record(const Call& call) {
     });
   }
   // A session is recorded when it opens and closes. A viewer makes dozens of requests a second.
-  ConsoleRequest console;
-  const bool is_relay = route.audit == Audit::console && !parse_json(request.body, console) &&
-                        !console.session().empty() && !console.close();
+  const auto* console = dynamic_cast<const ConsoleRequest*>(call.parsed.message.get());
+  const bool is_relay = console && !console->session().empty() && !console->close();
   return [this, &route, client, role, action, is_answered, is_relay,
           answer = call.answer](ApiResponse response) {
     // Status 409 ends the request that was waiting for output when its session closed.
     if (is_relay && (response.status == 200 || response.status == 409))
       return answer(std::move(response));
-    if (!std::exchange(*is_answered, true))
+    if (std::exchange(*is_answered, true)) return;
+    if (route.audit == Audit::changes && response.status == 200 &&
+        response.body.size() > inline_bytes_max) {
+      const auto result = std::make_shared<std::string>();
+      executor_.compute(
+          Lane::change, planning_limit,
+          [result, &route, response] { *result = describe_result(route, response); },
+          [this, client, action, result](const std::optional<InternalError>& error) {
+            add(client, action + ": " + (error ? "done" : audited_text(*result)));
+          });
+    } else {
       add_result(client, role, action + ": " + audited_text(describe_result(route, response)),
                  response);
+    }
     answer(std::move(response));
   };
 }
