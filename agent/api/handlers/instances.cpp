@@ -1,5 +1,6 @@
 // Requests for the guest of an instance. The leader finds its host, and the handlers run there.
 
+#include "agent/api/access/scope.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "manifests/nearest.hpp"
@@ -36,7 +37,8 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
   for (const ResourceStatus& resource : leader.status()) {
     for (const InstanceStatus& instance : resource.instances) {
       if (instance.name.value == name) found = instance;
-      names.push_back(instance.name.value);
+      if (is_in_scope(call.request.identity, resource.name.value))
+        names.push_back(instance.name.value);
     }
   }
   if (!found) {

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "agent/api/access/login.hpp"
+#include "agent/api/access/scope.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/login/urls.hpp"
@@ -26,7 +27,7 @@ const DesiredResource* find_lab(const Call& call, const Leader& leader) {
   for (const auto& [name, desired] : leader.desired().resources()) {
     if (!is_lab(*desired.resource) || desired.resource->ensure == Ensure::absent) continue;
     if (name.value == call.target.name) return &desired;
-    labs.push_back(name.value);
+    if (is_in_scope(call.request.identity, name.value)) labs.push_back(name.value);
   }
   call.answer(not_found("there is no lab " + call.target.name,
                         labs.empty() ? "no labs exist yet; create one with: agentctl apply FILE"

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "agent/api/access/scope.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
@@ -24,8 +25,11 @@
 namespace cierzo::api {
 namespace {
 
-ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
+ApiResponse no_resource(const Call& call, const Desired& desired, const ResourceName& name) {
+  std::vector<std::string> known;
   for (const auto& [resource, one] : desired.resources()) {
+    if (!is_in_scope(call.request.identity, resource.value)) continue;
+    known.push_back(resource.value);
     if (!find_instance_or_surplus(one, {name.value})) continue;
     return not_found(name.value + " is an instance of " + resource.value +
                          ", and this applies only to a whole resource",
@@ -33,18 +37,16 @@ ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
                          "; to remove it, change the manifest or run: agentctl scale " +
                          resource.value + " ROLE=COUNT");
   }
-  const std::string known =
-      manifests::join(desired.resources(), ", ", [](const auto& one) { return one.first.value; });
   return not_found("there is no resource " + name.value,
                    known.empty() ? "no resources exist yet; create one with: agentctl apply FILE"
-                                 : "existing resources: " + known);
+                                 : "existing resources: " + manifests::join(known, ", "));
 }
 
 // Returns the resource that the path names. If there is none, it answers the call and returns null.
 const DesiredResource* find_resource(const Call& call, const Leader& leader) {
   const ResourceName name{call.target.name};
   const DesiredResource* found = leader.desired().find(name);
-  if (found == nullptr) call.answer(no_resource(leader.desired(), name));
+  if (found == nullptr) call.answer(no_resource(call, leader.desired(), name));
   return found;
 }
 
@@ -82,7 +84,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   if (found == nullptr) {
     // An undeclared resource may have VMs or disks from before a recovery. (rule 22)
     if (changes.empty() || std::ranges::count(leader.kept(), name, &Kept::resource) == 0) {
-      return call.answer(no_resource(leader.desired(), name));
+      return call.answer(no_resource(call, leader.desired(), name));
     }
     return write_changes(call, std::move(changes),
                          accepted_answer(name.value, ChangeKind::removed));
