@@ -129,24 +129,26 @@ void ApiBackend::test_addresses(const election::Member& changed,
   parts_.address_tester.test(node_.members(), online, changed, std::move(done));
 }
 
-std::vector<ResourceStatus> ApiBackend::local_status() const {
-  Desired desired;
-  desired.update(node_.local_view());
-  Inventory inventory;
-  inventory.take(parts_.worker.report(), now());
-  const auto facts = parts_.hosts.all_hosts();
-  ClusterState cluster;
-  cluster.now = now();
-  cluster.desired = desired.list();
-  cluster.unreadable = desired.unreadable();
-  cluster.recovered = desired.recovered();
-  cluster.stopped = desired.stopped_instances();
-  cluster.hosts = inventory.views(facts);
-  cluster.observed = inventory.observed(facts);
-  Plan local = plan(cluster);
-  local.redundancy.clear();  // Only the leader knows the state of a replica.
-  local.standbys.clear();
-  return status(cluster, local);
+std::function<std::vector<ResourceStatus>()> ApiBackend::local_status() const {
+  return
+      [catalog = node_.local_view(), report = parts_.worker.report(), facts = hosts(), at = now()] {
+        Desired desired;
+        desired.update(catalog);
+        Inventory inventory;
+        inventory.take(report, at);
+        ClusterState cluster;
+        cluster.now = at;
+        cluster.desired = desired.list();
+        cluster.unreadable = desired.unreadable();
+        cluster.recovered = desired.recovered();
+        cluster.stopped = desired.stopped_instances();
+        cluster.hosts = inventory.views(facts);
+        cluster.observed = inventory.observed(facts);
+        Plan local = plan(cluster);
+        local.redundancy.clear();  // Only the leader knows the state of a replica.
+        local.standbys.clear();
+        return status(cluster, local);
+      };
 }
 
 // The networks may differ between hosts, so those that the others report count too.

@@ -63,7 +63,10 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
     return host == config_.self ? parts_.worker.report().boot : node_.host(host, now()).stamp.boot;
   }
   ClusterAddresses addresses() const override;
-  std::vector<ResourceStatus> local_status() const override;
+  std::function<std::vector<ResourceStatus>()> local_status() const override;
+  std::shared_ptr<const std::vector<ResourceStatus>> last_status() const override {
+    return active_leader() != nullptr ? parts_.telemetry.last_status() : nullptr;
+  }
 
   const Config& config() const override { return config_; }
   api::HostProblem problem() const override;

@@ -10,10 +10,11 @@ void observe_problems(const api::Dependencies& dependencies,
   Leader* leader = dependencies.cluster.active_leader();
   if (leader == nullptr) return done(nullptr);
   const api::Call call{dependencies, {}, {}, [done](const api::ApiResponse&) { done(nullptr); }};
-  api::collect_status(call, *leader, [done](const api::StatusView& view) {
-    const notify::Observation observation = problems::observe(view);
-    done(&observation);
-  });
+  const auto observation = std::make_shared<notify::Observation>();
+  api::collect_status(
+      call, *leader,
+      [observation](const api::StatusView& view) { *observation = problems::observe(view); },
+      [observation, done] { done(observation.get()); });
 }
 
 }  // namespace cierzo

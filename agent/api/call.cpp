@@ -21,26 +21,6 @@ bool has_leaked(const InternalError& error) {
   return error.cause == InternalError::Cause::crash || error.cause == InternalError::Cause::limit;
 }
 
-// The work always gets the whole limit. With only the rest of its request's time, sound work would
-// be taken for an endless loop.
-void compute_or_answer(const Call& call, Lane lane, std::function<void()> work,
-                       std::function<void()> then) {
-  const Route* route = call.target.route;
-  if (auto refusal = call.containment->refuse_if_suspended(work_name(route), call.executor.now()))
-    return call.answer(*refusal);
-  call.executor.compute(lane, planning_limit, in_handler_scope(route, std::move(work)),
-                        [route, deps = Dependencies(call), answer = call.answer,
-                         then = std::move(then)](const std::optional<InternalError>& error) {
-                          if (!error) return run_guarded(route, answer, then);
-                          if (error->cause == InternalError::Cause::busy) return answer(too_busy());
-                          // A resource that is to blame gets quarantined, and the route must then
-                          // be able to say so.
-                          if (has_leaked(*error) && error->kind == WorkKind::handler)
-                            deps.containment->back_off(work_name(route), deps.executor.now());
-                          answer(report_bug(route, error->text));
-                        });
-}
-
 ParsedBody parse_as(const BodyType& type, const std::string& json) {
   if (json.empty()) return {nullptr, "it is empty"};
   const std::shared_ptr<google::protobuf::Message> message(
@@ -122,6 +102,27 @@ void resume_on_leader(const Call& call, std::optional<Term> term, Time give_up,
   if (!call.awaits_catalog()) return then(*leader);
   call.executor.after(catalog_poll_interval,
                       call.guard([=] { resume_on_leader(call, term, give_up, then); }));
+}
+
+// The work always gets the whole limit. With only the rest of its request's time, sound work would
+// be taken for an endless loop.
+void compute_or_answer(const Call& call, Lane lane, std::function<void()> work,
+                       std::function<void()> then) {
+  const Route* route = call.target.route;
+  if (auto refusal = call.containment->refuse_if_suspended(work_name(route), call.executor.now()))
+    return call.answer(*refusal);
+  call.executor.compute(lane, planning_limit, in_handler_scope(route, std::move(work)),
+                        [route, deps = Dependencies(call), answer = call.answer,
+                         then = std::move(then)](const std::optional<InternalError>& error) {
+                          if (!error) return run_guarded(route, answer, then);
+                          if (error->cause == InternalError::Cause::busy) return answer(too_busy());
+                          // A leader quarantines a resource that is to blame, and the route must
+                          // then say so.
+                          if (has_leaked(*error) &&
+                              (error->kind == WorkKind::handler || !deps.cluster.active_leader()))
+                            deps.containment->back_off(work_name(route), deps.executor.now());
+                          answer(report_bug(route, error->text));
+                        });
 }
 
 void compute_aside(const Call& call, Leader&, Lane lane, Time give_up, std::function<void()> work,

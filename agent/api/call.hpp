@@ -89,9 +89,12 @@ template <class Request>
 void resume_on_leader(const Call& call, std::optional<Term> term, Time give_up,
                       std::function<void(Leader&)> then);
 
-// Calls `work` on another thread, and then resume_on_leader(). `work` may use only what it owns,
-// and stored state must decide its cost; see Executor::compute(). Its failure answers the call.
-// The catalog may have changed by the time of `then`.
+// Calls `work` on another thread, and then `then` on the main loop. `work` may use only what it
+// owns, and stored state must decide its cost; see Executor::compute(). Its failure answers the
+// call.
+void compute_or_answer(const Call& call, Lane lane, std::function<void()> work,
+                       std::function<void()> then);
+// The same, followed by resume_on_leader(). The catalog may have changed by the time of `then`.
 void compute_aside(const Call& call, Leader& leader, Lane lane, Time give_up,
                    std::function<void()> work, std::function<void(Leader&)> then);
 // The same for work that makes the JSON of the response.

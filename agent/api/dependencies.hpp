@@ -71,8 +71,11 @@ class ClusterView {
   [[nodiscard]] virtual std::string boot_id(HostId host) const = 0;
   // Returns the guest networks and the addresses that the hosts occupy.
   [[nodiscard]] virtual ClusterAddresses addresses() const = 0;
-  // Returns the status by this host's own report and its copy of the catalog. (rule 21)
-  [[nodiscard]] virtual std::vector<ResourceStatus> local_status() const = 0;
+  // Returns work for another thread, which computes the status by this host's own report and its
+  // copy of the catalog. (rule 21)
+  [[nodiscard]] virtual std::function<std::vector<ResourceStatus>()> local_status() const = 0;
+  // Returns the status at the last plan, or null unless this host leads.
+  [[nodiscard]] virtual std::shared_ptr<const std::vector<ResourceStatus>> last_status() const = 0;
 };
 
 // Why a host is unhealthy, and what to do. `what` is empty for a healthy host.
@@ -87,7 +90,7 @@ class LocalHost {
 
   [[nodiscard]] virtual const Config& config() const = 0;
   [[nodiscard]] virtual HostProblem problem() const = 0;
-  // Returns the text of /metrics.
+  // Returns the text of /metrics, except for what follows from ClusterView::last_status().
   [[nodiscard]] virtual std::string metrics() const = 0;
   // Returns the seconds since 1970.
   [[nodiscard]] virtual std::int64_t wall_seconds() const = 0;

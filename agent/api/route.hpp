@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include <functional>
 #include "agent/proto/request.hpp"
 #include "resources/common/ids.hpp"
 
@@ -23,6 +24,7 @@ namespace cierzo::api {
 
 struct Call;
 struct InstanceHost;
+using Located = std::function<void(const InstanceHost&)>;
 
 // Where the handler of a route runs.
 enum class ServedBy {
@@ -101,8 +103,8 @@ struct Route {
   Scope scope = Scope::cluster;
   Query query = Query::none;
   Audit audit = Audit::if_mutating;
-  // For instance_host: finds the host, or answers the call itself and returns nothing.
-  std::optional<InstanceHost> (*locate)(const Call& call, Leader& leader) = nullptr;
+  // For instance_host: calls `then` with the host, now or later, or answers the call itself.
+  void (*locate)(const Call& call, Leader& leader, const Located& then) = nullptr;
 
   // Returns the method and the path, such as "GET /v1/jobs/{job}".
   [[nodiscard]] std::string name() const { return std::string(method).append(" ").append(path); }

@@ -16,8 +16,10 @@ struct ManifestSource;
 // status.cpp
 void get_status(const Call&);
 void get_hosts(const Call&);
-// Calls `then` with the view of get_status(), or else answers the call with an error.
-void collect_status(const Call&, Leader&, std::function<void(const StatusView&)> then);
+// Calls `use` with the view of get_status() on another thread, and then `then` on the main loop. An
+// error answers the call instead.
+void collect_status(const Call&, Leader&, std::function<void(StatusView&)> use,
+                    std::function<void()> then);
 
 // events.cpp
 void get_events(const Call&);
@@ -79,9 +81,9 @@ void reset_seats(const Call&, Leader&, const SeatResetRequest&);
 void exec_in_guest(const Call&, const ExecRequest&);
 void read_guest_logs(const Call&, const LogsRequest&);
 void use_console(const Call&, const ConsoleRequest&);
-std::optional<InstanceHost> locate_running_vm(const Call&, Leader&);
-std::optional<InstanceHost> locate_console(const Call&, Leader&);
-std::optional<InstanceHost> locate_vm_or_disk(const Call&, Leader&);
+void locate_running_vm(const Call&, Leader&, const Located&);
+void locate_console(const Call&, Leader&, const Located&);
+void locate_vm_or_disk(const Call&, Leader&, const Located&);
 
 // disks.cpp
 void list_disks(const Call&, Leader&);
@@ -89,7 +91,7 @@ void restore_retained_disk(const Call&, Leader&, const DiskRequest&);
 void abandon_missing_disk(const Call&, Leader&, const DiskRequest&);
 void promote_disk(const Call&, Leader&, const DiskRequest&);
 void purge_retained_disk(const Call&, const DiskRequest&);
-std::optional<InstanceHost> locate_retained_disk(const Call&, Leader&);
+void locate_retained_disk(const Call&, Leader&, const Located&);
 
 // backups.cpp
 void list_repositories(const Call&, Leader&);

@@ -186,10 +186,10 @@ void Router::serve_on_leader(Call call, Leader& leader) {
 void Router::dispatch_on_leader(const Call& call, Leader& leader) {
   const Route& row = *call.target.route;
   if (row.served_by != ServedBy::instance_host) return row.handler.run(call, &leader);
-  const std::optional<InstanceHost> where = row.locate(call, leader);
-  if (!where) return;
-  if (where->host.id == deps_.host.config().self) return row.handler.run(call, &leader);
-  forwarder_.send_to_host(*where, call);
+  row.locate(call, leader, [this, call](const InstanceHost& where) {
+    if (where.host.id == deps_.host.config().self) return run_handler(call, nullptr);
+    forwarder_.send_to_host(where, call);
+  });
 }
 
 void Router::hold_self(std::function<void(Hold)> done) {

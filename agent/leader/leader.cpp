@@ -268,26 +268,6 @@ void Leader::observe(ClusterState& cluster) const {
   attribute_to_present_names(cluster);
 }
 
-std::vector<ResourceStatus> Leader::status() const {
-  const ClusterState current = cluster();
-  return cierzo::status(current, plan(current));
-}
-
-Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
-  ClusterState assumed = cluster();
-  const bool mass_failure =
-      cierzo::assess_mass_failure(assumed.hosts, assumed.mass_failure_share).on;
-  for (HostView& host : assumed.hosts) {
-    if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
-    host.state = HostState::lost;
-    host.fencing_status = FencingStatus::proven;
-    host.confirmed_lost = true;
-    host.in_mass_failure = mass_failure;
-    host.boot_grace_end = {};
-  }
-  return plan(assumed);
-}
-
 MassFailure Leader::mass_failure() const {
   ClusterState seen;
   seen.hosts = inventory_.views(deps_.election.usable_hosts());

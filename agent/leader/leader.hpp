@@ -103,9 +103,6 @@ class Leader {
   [[nodiscard]] std::vector<InstanceName> possible_instances(HostId host) const;
   // Returns the planner's input, with `changed` replacing the resources of the same names.
   [[nodiscard]] ClusterState cluster(const std::vector<DesiredResource>& changed = {}) const;
-  [[nodiscard]] std::vector<ResourceStatus> status() const;
-  // Returns the plan that would follow if an administrator confirmed that these hosts are down.
-  [[nodiscard]] Plan plan_without(const std::vector<HostId>& hosts) const;
   [[nodiscard]] std::vector<NetworkState> network_states(
       HostId host, const std::vector<HostFacts>& hosts) const {
     return inventory_.network_states(host, hosts);

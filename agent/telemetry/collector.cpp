@@ -133,9 +133,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
             "Open circuit breakers: services that are no longer repaired automatically.",
             static_cast<double>(std::count_if(breakers.begin(), breakers.end(),
                                               [](const auto& it) { return !it.second.reset; })));
-  add_resources(out, registry_.status());
   add_leader(out, registry_);
-  add_guest_metrics(out, registry_.status());
   add_autoscaling(out, leader->autoscaling());
   add_backups(out, *leader);
   add_clouds(out, leader->clouds());

@@ -27,6 +27,8 @@ class TelemetryCollector final : public LeaderObserver {
   // cluster, so that nothing is counted twice. `leader` is null unless this host leads and may act.
   [[nodiscard]] std::string render_metrics(const Leader* leader, std::size_t forwarded_requests,
                                            bool guard_up, const HostCapacity& capacity) const;
+  // Returns the input of the metrics of resources and guests, which that text lacks.
+  [[nodiscard]] auto last_status() const { return registry_.status(); }
 
   // Measures the main loop's delay for a timer that was due at `due`, and the remaining host lease.
   void sample_timer(Time due);

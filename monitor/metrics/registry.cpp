@@ -38,7 +38,7 @@ void MetricsRegistry::issued(const Action& action, const std::string& action_lab
 }
 
 void MetricsRegistry::begin_term() {
-  status_.clear();
+  status_ = std::make_shared<std::vector<ResourceStatus>>();
   unsettled_.clear();
 }
 
@@ -58,7 +58,7 @@ void MetricsRegistry::seen(Time now, std::vector<ResourceStatus> status) {
     }
   }
   std::erase_if(unsettled_, [&](const auto& entry) { return !names.contains(entry.first); });
-  status_ = std::move(status);
+  status_ = std::make_shared<std::vector<ResourceStatus>>(std::move(status));
 }
 
 }  // namespace cierzo

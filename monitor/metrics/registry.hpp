@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include <memory>
 #include "monitor/status/status.hpp"
 
 namespace cierzo {
@@ -53,11 +54,14 @@ class MetricsRegistry {
   void seen(Time now, std::vector<ResourceStatus> status);
   void begin_term();  // Discards the status of an earlier term.
 
-  // Returns the status at the last plan.
-  [[nodiscard]] const std::vector<ResourceStatus>& status() const { return status_; }
+  // Returns the status at the last plan. It is never null, and any thread may read it.
+  [[nodiscard]] std::shared_ptr<const std::vector<ResourceStatus>> status() const {
+    return status_;
+  }
 
  private:
-  std::vector<ResourceStatus> status_;
+  std::shared_ptr<const std::vector<ResourceStatus>> status_ =
+      std::make_shared<std::vector<ResourceStatus>>();
   std::map<ResourceName, Time> unsettled_;  // When each left its desired state.
 };
 

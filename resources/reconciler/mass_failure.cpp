@@ -1,4 +1,5 @@
 #include "resources/reconciler/mass_failure.hpp"
+#include <algorithm>
 
 namespace cierzo {
 namespace {
@@ -37,6 +38,19 @@ MassFailure assess_mass_failure(const std::vector<HostView>& hosts, double share
   made.on = made.too_many && any_lost;
   if (made.on) made.reason = reason_of(made, names);
   return made;
+}
+
+ClusterState assume_confirmed_lost(ClusterState assumed, const std::vector<HostId>& hosts) {
+  const bool mass_failure = assess_mass_failure(assumed.hosts, assumed.mass_failure_share).on;
+  for (HostView& host : assumed.hosts) {
+    if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
+    host.state = HostState::lost;
+    host.fencing_status = FencingStatus::proven;
+    host.confirmed_lost = true;
+    host.in_mass_failure = mass_failure;
+    host.boot_grace_end = {};
+  }
+  return assumed;
 }
 
 }  // namespace cierzo

@@ -29,4 +29,8 @@ struct MassFailure {
 // they are stopped, in maintenance, or were confirmed lost outside a mass failure.
 [[nodiscard]] MassFailure assess_mass_failure(const std::vector<HostView>& hosts, double share);
 
+// Returns the cluster as it would be if an administrator confirmed that these hosts are down.
+[[nodiscard]] ClusterState assume_confirmed_lost(ClusterState assumed,
+                                                 const std::vector<HostId>& hosts);
+
 }  // namespace cierzo

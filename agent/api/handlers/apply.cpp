@@ -524,25 +524,30 @@ void export_catalog(const Call& call, Leader& leader) {
     added.set_voter(member.voter ? "yes" : "no");
     added.set_witness(member.witness);
   }
-  Declarations all;
-  for (const auto& [name, desired] : leader.desired().resources()) {
-    if (desired.resource->ensure == Ensure::absent) continue;  // It is being deleted.
-    Resource resource = *desired.resource;
-    resource.leaving.clear();
-    resource.removed.clear();
-    all.types[resource.type_digest] = desired.type->files;
-    all.resources.push_back(std::move(resource));
-    if (const auto* text = find_value(call.cluster.committed().entries, manifest_key(name)))
-      all.manifests[name.value] = *text;
-    for (const Instance& one : desired.instances) {
-      if (leader.desired().stopped_instances().contains(one.name))
-        all.stopped.insert(one.name.value);
-    }
-  }
-  for (const std::string& record : notify_target_records(call.cluster.committed()))
-    view.add_notify_targets()->ParseFromString(record);
-  *view.mutable_declared() = to_request(all);
-  call.reply(view);
+  answer_aside(call, Lane::change,
+               [view, resources = leader.desired().resources(),
+                stopped = leader.desired().stopped_instances(),
+                catalog = call.cluster.committed()]() mutable {
+                 Declarations all;
+                 for (const auto& [name, desired] : resources) {
+                   if (desired.resource->ensure == Ensure::absent)
+                     continue;  // It is being deleted.
+                   Resource resource = *desired.resource;
+                   resource.leaving.clear();
+                   resource.removed.clear();
+                   all.types[resource.type_digest] = desired.type->files;
+                   all.resources.push_back(std::move(resource));
+                   if (const auto* text = find_value(catalog.entries, manifest_key(name)))
+                     all.manifests[name.value] = *text;
+                   for (const Instance& one : desired.instances) {
+                     if (stopped.contains(one.name)) all.stopped.insert(one.name.value);
+                   }
+                 }
+                 for (const std::string& record : notify_target_records(catalog))
+                   view.add_notify_targets()->ParseFromString(record);
+                 *view.mutable_declared() = to_request(all);
+                 return ApiResponse{200, to_json(view)};
+               });
 }
 
 }  // namespace cierzo::api

@@ -54,6 +54,21 @@ Call with_disk_event(const Call& call, const std::string& subject, const std::st
   return logged;
 }
 
+Call with_planned_view(const Call& call, std::function<std::string()> make_json) {
+  Call described = call;
+  const auto make = std::make_shared<std::function<std::string()>>(std::move(make_json));
+  described.answer = call.guard([call, make](const ApiResponse& plain) {
+    if (plain.status != 200) return call.answer(plain);
+    const auto json = std::make_shared<std::string>();
+    try_aside(
+        call, Lane::change, [json, make] { *json = (*make)(); },
+        [json, plain, answer = call.answer](bool has_view) {
+          answer(has_view ? ApiResponse{200, std::move(*json)} : plain);
+        });
+  });
+  return described;
+}
+
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted) {
   if (changes.empty()) return call.reply(accepted);

@@ -22,6 +22,11 @@ namespace cierzo::api {
 [[nodiscard]] Call with_disk_event(const Call& call, const std::string& subject,
                                    const std::string& message);
 
+// Returns a copy of the call whose success is answered with the result of `make_json`, which runs
+// on another thread. If that fails, the response stays as it was. An urgent change is thus decided
+// from the present catalog, and neither waits for the plan that describes it nor fails with it.
+[[nodiscard]] Call with_planned_view(const Call& call, std::function<std::string()> make_json);
+
 // Writes the changes and then answers with `body`.
 void store_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    std::string body);

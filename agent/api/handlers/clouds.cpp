@@ -224,11 +224,12 @@ void remove_cloud_if_empty(const Call& call, const ClusterState& cluster, const 
 }  // namespace
 
 void list_clouds(const Call& call, Leader& leader) {
-  const ClusterState cluster = leader.cluster();
-  CloudsView view;
-  append(*view.mutable_clouds(), cloud_rows(cluster, cierzo::plan(cluster)));
-  if (cluster.cloud.identity) view.set_tag(owner_tag + ("=" + cluster.cloud.identity->owner));
-  call.reply(view);
+  answer_aside(call, Lane::status, [cluster = leader.cluster()] {
+    CloudsView view;
+    append(*view.mutable_clouds(), cloud_rows(cluster, cierzo::plan(cluster)));
+    if (cluster.cloud.identity) view.set_tag(owner_tag + ("=" + cluster.cloud.identity->owner));
+    return ApiResponse{200, to_json(view)};
+  });
 }
 
 void verify_cloud(const Call& call, Leader& leader, const CloudRequest& request) {

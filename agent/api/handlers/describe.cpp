@@ -35,11 +35,12 @@ const char* word(RunState run) {
 
 class Describer {
  public:
-  Describer(const api::Call& call, const Leader& leader)
-      : name_(call.target.name),
-        cluster_(leader.cluster()),
-        resources_(resource_rows(leader.status(), call.cluster.hosts())),
-        hosts_(call.cluster.host_rows()) {
+  Describer(std::string name, const ClusterState& cluster, const std::vector<HostFacts>& hosts,
+            std::vector<api::HostRow> host_rows)
+      : name_(std::move(name)),
+        cluster_(cluster),
+        resources_(resource_rows(status(cluster, plan(cluster)), hosts)),
+        hosts_(std::move(host_rows)) {
     view_.set_name(name_);
   }
 
@@ -296,7 +297,7 @@ class Describer {
   }
 
   const std::string name_;
-  const ClusterState cluster_;
+  const ClusterState& cluster_;
   const StateIndex index_{cluster_};
   const std::vector<api::ResourceRow> resources_;
   const std::vector<api::HostRow> hosts_;
@@ -307,18 +308,22 @@ class Describer {
 
 // A name that is both a resource and a host means the resource.
 void api::describe_object(const Call& call, Leader& leader) {
-  Describer describer(call, leader);
-  auto view = describer.describe();
-  if (!view)
-    return call.answer(not_found("there is no resource, instance or host named " + call.target.name,
-                                 describer.suggest_name()));
-  if (view->kind() == "resource") {
-    add_autoscale_rows(leader.autoscaling(), WithHistory::yes, *view->mutable_resources());
-  }
-  auto& latest = *view->mutable_events();
-  latest = list_events(call, call.target.name).events();
-  latest.DeleteSubrange(0, std::max(0, latest.size() - latest_events_max));
-  call.reply(*view);
+  answer_aside(call, Lane::status,
+               [name = call.target.name, cluster = leader.cluster(), hosts = call.cluster.hosts(),
+                rows = call.cluster.host_rows(), autoscaling = leader.autoscaling(),
+                events = select_events(call, call.target.name)] {
+                 Describer describer(name, cluster, hosts, rows);
+                 auto view = describer.describe();
+                 if (!view)
+                   return not_found("there is no resource, instance or host named " + name,
+                                    describer.suggest_name());
+                 if (view->kind() == "resource")
+                   add_autoscale_rows(autoscaling, WithHistory::yes, *view->mutable_resources());
+                 auto& latest = *view->mutable_events();
+                 latest = events.view().events();
+                 latest.DeleteSubrange(0, std::max(0, latest.size() - latest_events_max));
+                 return ApiResponse{200, to_json(*view)};
+               });
 }
 
 }  // namespace cierzo

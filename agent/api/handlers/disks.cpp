@@ -104,10 +104,7 @@ void record_decision(const Call& call, const DiskRequest& request, const DiskDec
                 {store_disk_record(decision.record)}, accepted);
 }
 
-}  // namespace
-
-void list_disks(const Call& call, Leader& leader) {
-  const ClusterState cluster = leader.cluster();
+DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& hosts) {
   DisksView view;
   std::set<std::string> pooled;
   std::vector<ListedDisk> listed;
@@ -138,8 +135,16 @@ void list_disks(const Call& call, Leader& leader) {
     if (disk->outdated_replica) row.set_reason_code(DiskReason::outdated_replica);
     row.set_restoring(is_restoring(cluster, *disk));
   }
-  add_replicas(cluster, call.cluster.hosts(), view);
-  call.reply(view);
+  add_replicas(cluster, hosts, view);
+  return view;
+}
+
+}  // namespace
+
+void list_disks(const Call& call, Leader& leader) {
+  answer_aside(call, Lane::status, [cluster = leader.cluster(), hosts = call.cluster.hosts()] {
+    return ApiResponse{200, to_json(disks_view(cluster, hosts))};
+  });
 }
 
 void purge_retained_disk(const Call& call, const DiskRequest& request) {
@@ -169,22 +174,22 @@ void promote_disk(const Call& call, Leader& leader, const DiskRequest& request) 
                   ChangeKind::promoted);
 }
 
-std::optional<InstanceHost> locate_retained_disk(const Call& call, Leader& leader) {
+void locate_retained_disk(const Call& call, Leader& leader, const Located& then) {
   const auto asked = read_body<DiskRequest>(call);
-  if (!asked) return std::nullopt;
+  if (!asked) return;
   const ClusterState cluster = leader.cluster();
   for (const HostView& host : cluster.hosts) {
     const RetainedDisk* disk = find_retained(&host, asked->id());
     if (disk == nullptr || disk->instance.value != asked->instance()) continue;
     if (is_restoring(cluster, *disk)) {
-      return call.finish(refused("disk " + disk->id + " is being restored", {}));
+      return call.answer(refused("disk " + disk->id + " is being restored", {}));
     }
-    if (asked->dry_run()) return call.finish(purged(*asked));
+    if (asked->dry_run()) return call.answer(purged(*asked));
     for (const HostFacts& facts : call.cluster.hosts()) {
-      if (facts.id == host.id) return InstanceHost{asked->instance(), facts};
+      if (facts.id == host.id) return then({asked->instance(), facts});
     }
   }
-  return call.finish(not_found(asked->instance() + " has no retained disk " + asked->id(),
+  return call.answer(not_found(asked->instance() + " has no retained disk " + asked->id(),
                                "list its disks with: agentctl disk list " + asked->instance()));
 }
 

@@ -8,30 +8,32 @@
 
 namespace cierzo::api {
 
-EventsView list_events(const Call& call, const std::string& about) {
+EventSelection select_events(const Call& call, const std::string& about) {
   const Leader* leader = call.cluster.active_leader();
   EventLog::Filter wanted;
   wanted.after = call.target.after;
   wanted.since = call.target.since;
   wanted.notes = leader == nullptr;
-  if (!about.empty()) {
-    std::vector<std::string> resources;
-    std::map<std::string, std::string> owners;
-    if (leader != nullptr) {
-      for (const auto& [name, resource] : leader->desired().resources()) {
-        resources.push_back(name.value);
-        for (const Instance* one : resource.instances_and_surplus())
-          owners[one->name.value] = name.value;
-      }
-    }
-    wanted.only = [about, resources, owners](const Event& event) {
-      return is_about(event, about, resources, owners);
-    };
+  EventSelection selected{call.events.list(wanted), about, call.events.source(),
+                          call.events.last()};
+  if (!about.empty() && !selected.events.empty() && leader != nullptr)
+    selected.desired = leader->desired().list();
+  return selected;
+}
+
+EventsView EventSelection::view() const {
+  std::vector<std::string> resources;
+  std::map<std::string, std::string> owners;
+  for (const DesiredResource& one : desired) {
+    resources.push_back(one.resource->name.value);
+    for (const Instance* instance : one.instances_and_surplus())
+      owners[instance->name.value] = resources.back();
   }
   EventsView view;
-  view.set_source(call.events.source());
-  view.set_last(to_number(call.events.last()));
-  for (const LoggedEvent& event : call.events.list(wanted)) {
+  view.set_source(source);
+  view.set_last(to_number(last));
+  for (const LoggedEvent& event : events) {
+    if (!about.empty() && !is_about(event, about, resources, owners)) continue;
     EventRow& row = *view.add_events();
     row.set_sequence(to_number(event.sequence));
     row.set_time(wall_clock(event.at));
@@ -44,8 +46,9 @@ EventsView list_events(const Call& call, const std::string& about) {
   return view;
 }
 
-void get_events(const Call& call) {
-  const EventsView view = list_events(call, call.target.subject);
+namespace {
+
+void reply_or_await_event(const Call& call, const EventsView& view) {
   const bool may_wait =
       call.target.wait > Duration::zero() && call.cluster.active_leader() != nullptr;
   if (!view.events().empty() || !may_wait) return call.reply(view);
@@ -53,13 +56,30 @@ void get_events(const Call& call) {
   Call later{static_cast<const Dependencies&>(call), {}, call.target, call.answer};
   // All waiting clients wake at once, so they must not search the old events again.
   later.target.after = std::max(call.target.after, to_integer(view.last()));
-  // The next event and the timeout both answer, and the second answer is ignored.
-  const auto now = call.guard([later] { later.reply(list_events(later, later.target.subject)); });
+  later.target.wait = {};
+  if (call.events.last() > later.target.after) return get_events(later);
+  const auto now = call.guard([later, has_woken = std::make_shared<bool>(false)] {
+    if (!std::exchange(*has_woken, true)) get_events(later);
+  });
   const std::uint64_t waiting = call.events.on_next(now);
   call.executor.after(call.target.wait, [&events = call.events, waiting, now] {
     events.forget(waiting);
     now();
   });
+}
+
+}  // namespace
+
+// The few events that a waiting client gets do not queue behind a status.
+void get_events(const Call& call) {
+  constexpr std::size_t inline_events_max = 100;
+  EventSelection selected = select_events(call, call.target.subject);
+  if (selected.desired.empty() && selected.events.size() <= inline_events_max)
+    return reply_or_await_event(call, selected.view());
+  const auto view = std::make_shared<EventsView>();
+  compute_or_answer(
+      call, Lane::status, [view, all = std::move(selected)] { *view = all.view(); },
+      [call, view] { reply_or_await_event(call, *view); });
 }
 
 }  // namespace cierzo::api

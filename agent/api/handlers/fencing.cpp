@@ -25,6 +25,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
   Confirmed made;
   if (names.empty()) made.errors.push_back("no host was given");
   for (const std::string& name : names) {
+    if (made.errors.size() > hosts.size()) break;  // Each suggestion takes time.
     const auto host = std::ranges::find(hosts, name, &HostFacts::name);
     if (host == hosts.end()) {
       made.errors.push_back(name + " is not a host of this cluster; " + suggest_host(name, hosts));
@@ -59,17 +60,23 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
   if (!confirmed.errors.empty()) {
     return call.answer(refused("nothing was changed", std::move(confirmed.errors)));
   }
-  Plan then = leader.plan_without(confirmed.all);
-  std::erase_if(then.actions, [](const Action& action) {
-    const auto* step = std::get_if<Replicate>(&action.work);
-    return step ? step->step != Replicate::Step::promote
-                : !std::holds_alternative<StartVm>(action.work);
-  });
-  *confirmed.view.mutable_actions() = plan_view(then, hosts).actions();
+  const Call described = with_planned_view(
+      call, [view = confirmed.view, hosts,
+             assumed = assume_confirmed_lost(leader.cluster(), confirmed.all)]() mutable {
+        Plan then = plan(assumed);
+        std::erase_if(then.actions, [](const Action& action) {
+          const auto* step = std::get_if<Replicate>(&action.work);
+          return step ? step->step != Replicate::Step::promote
+                      : !std::holds_alternative<StartVm>(action.work);
+        });
+        *view.mutable_actions() = plan_view(then, hosts).actions();
+        return to_json(view);
+      });
+  confirmed.view.add_warnings("the VMs that fail over cannot be listed now");
   std::string text = to_json(confirmed.view);
-  if (request.dry_run() || confirmed.fresh.empty()) return call.answer({200, std::move(text)});
+  if (request.dry_run() || confirmed.fresh.empty()) return described.answer({200, std::move(text)});
   call.catalog.confirm_lost(confirmed.fresh, leader.mass_failure().on,
-                            answer_when_stored(std::move(text), call.answer));
+                            answer_when_stored(std::move(text), described.answer));
 }
 
 // The record names the agent's run, so that only a later start of the agent ends it. (rule 14)

@@ -33,6 +33,32 @@ const HostFacts* successor_of(const std::vector<HostFacts>& hosts, const electio
   return best;
 }
 
+// The job plans each move again, so the view may be outdated.
+void answer_rebalance(const Call& call, Leader& leader, const RebalanceRequest& request,
+                      RebalanceView& view) {
+  for (const auto& [id, job] : leader.jobs().records()) {
+    if (job.kind() == jobs::REBALANCE && !has_ended(job.state()))
+      *view.mutable_job() = job_row(leader, job);
+  }
+  if (!request.begin() || view.has_job()) return call.reply(view);
+  jobs::Job job = make_user_job(call, leader, jobs::REBALANCE);
+  jobs::Rebalance& state = *job.mutable_rebalance();
+  // Only names from the plan are stored, which bounds the record.
+  for (const std::string& name : std::set(request.instances().begin(), request.instances().end())) {
+    if (std::ranges::count(view.moves(), name, &MoveRow::instance) == 0) {
+      return call.answer(
+          refused(name + " is no longer to be moved, because the cluster has changed", {},
+                  "show the current plan with: agentctl rebalance --dry-run"));
+    }
+    state.add_approved(name);
+  }
+  state.set_timeout_seconds(static_cast<std::int64_t>(to_integer(request.seconds())));
+  submit_job(call, leader, job, [&](const JobRow& row) {
+    *view.mutable_job() = row;
+    return to_json(view);
+  });
+}
+
 }  // namespace
 
 void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
@@ -56,49 +82,42 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   there->drain = request.undo()         ? HostDrain::no
                  : request.keep_disks() ? HostDrain::keep_disks
                                         : HostDrain::all;
-  DrainView view = drain_view(cluster, cierzo::plan(cluster), host->id);
-  view.set_not_drained(request.dry_run() && before == HostDrain::no);
-  const std::string text = to_json(view);
-  // A user's drain takes over that of an upgrade, which then no longer undrains the host.
-  const bool takes_over = call.cluster.committed().entries.contains(upgrade_mark_key(host->id));
-  if (request.dry_run() || (there->drain == before && !ends_shutdown && !takes_over))
-    return call.answer({200, text});
+  const bool is_same = there->drain == before && !ends_shutdown;
   std::optional<std::string> mark;
   if (!request.undo()) mark = encode_drain(there->drain);
+  auto make_view = [then = std::move(cluster), id = host->id,
+                    not_drained = request.dry_run() && before == HostDrain::no] {
+    DrainView view = drain_view(then, cierzo::plan(then), id);
+    view.set_not_drained(not_drained);
+    return to_json(view);
+  };
+  // A user's drain takes over that of an upgrade, which then no longer undrains the host.
+  const bool takes_over = call.cluster.committed().entries.contains(upgrade_mark_key(host->id));
+  if (request.dry_run() || (is_same && !takes_over))
+    return reply_aside(call, leader, Lane::change, call.executor.now() + planning_limit,
+                       std::move(make_view));
   std::vector<election::CatalogChange> changes{{drain_key(host->id), std::move(mark)}};
   if (takes_over) changes.push_back({upgrade_mark_key(host->id), std::nullopt});
   if (ends_shutdown) changes.push_back({shutdown_key(host->id), std::nullopt});
-  store_changes(call, std::move(changes), text);
+  DrainView unknown;
+  unknown.set_host(host->name);
+  unknown.set_unreported(true);
+  store_changes(with_planned_view(call, std::move(make_view)), std::move(changes),
+                to_json(unknown));
 }
 
 void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest& request) {
-  const ClusterState cluster = leader.cluster();
-  const Plan now = cierzo::plan(cluster);
-  // During a move the best next move is unknown.
-  const bool moves = cluster.move && !now.move_over;
-  RebalanceView view = rebalance_view(
-      cluster, now, moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster));
-  for (const auto& [id, job] : leader.jobs().records()) {
-    if (job.kind() == jobs::REBALANCE && !has_ended(job.state()))
-      *view.mutable_job() = job_row(leader, job);
-  }
-  if (!request.begin() || view.has_job()) return call.reply(view);
-  jobs::Job job = make_user_job(call, leader, jobs::REBALANCE);
-  jobs::Rebalance& state = *job.mutable_rebalance();
-  // Only names from the plan are stored, which bounds the record.
-  for (const std::string& name : std::set(request.instances().begin(), request.instances().end())) {
-    if (std::ranges::count(view.moves(), name, &MoveRow::instance) == 0) {
-      return call.answer(
-          refused(name + " is no longer to be moved, because the cluster has changed", {},
-                  "show the current plan with: agentctl rebalance --dry-run"));
-    }
-    state.add_approved(name);
-  }
-  state.set_timeout_seconds(static_cast<std::int64_t>(to_integer(request.seconds())));
-  submit_job(call, leader, job, [&](const JobRow& row) {
-    *view.mutable_job() = row;
-    return to_json(view);
-  });
+  const auto view = std::make_shared<RebalanceView>();
+  compute_aside(
+      call, leader, Lane::preview, call.executor.now() + planning_limit,
+      [view, cluster = leader.cluster()] {
+        const Plan now = cierzo::plan(cluster);
+        // During a move the best next move is unknown.
+        const bool moves = cluster.move && !now.move_over;
+        *view = rebalance_view(cluster, now,
+                               moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster));
+      },
+      [call, request, view](Leader& still) { answer_rebalance(call, still, request, *view); });
 }
 
 void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest& request) {

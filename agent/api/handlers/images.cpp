@@ -32,15 +32,16 @@ ImageClaim stored_claim(const election::Catalog& catalog, const std::string& ima
 
 // Returns an instance that has a disk which is based on the image, or an empty string.
 std::string find_dependent_disk(const ClusterState& cluster, const std::string& image) {
+  std::set<InstanceName> with_disk;
+  for (const Observed& seen : cluster.observed) {
+    if (seen.overlay) with_disk.insert(seen.name);
+  }
   for (const DesiredResource& desired : cluster.desired) {
     for (const Instance& instance : desired.instances) {
       if (instance.image != image || storage_traits(instance.disk).survives_host_loss) continue;
       const auto record = cluster.disk_records.find(instance.name);
-      const auto has_disk = [&](const Observed& seen) {
-        return seen.name == instance.name && seen.overlay;
-      };
       if ((record != cluster.disk_records.end() && record->second.local) ||
-          std::ranges::any_of(cluster.observed, has_disk)) {
+          with_disk.contains(instance.name)) {
         return instance.name.value;
       }
     }

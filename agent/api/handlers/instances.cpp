@@ -30,37 +30,51 @@ std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState
   return found;
 }
 
-std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool must_run) {
-  const std::string& name = call.target.name;
+std::variant<HostId, ApiResponse> find_instance_host(const ClusterState& cluster,
+                                                     const Identity& client,
+                                                     const std::string& name, bool must_run) {
   std::optional<InstanceStatus> found;
   std::vector<std::string> names;
-  for (const ResourceStatus& resource : leader.status()) {
+  for (const ResourceStatus& resource : status(cluster, plan(cluster))) {
     for (const InstanceStatus& instance : resource.instances) {
       if (instance.name.value == name) found = instance;
-      if (is_in_scope(call.request.identity, resource.name.value))
-        names.push_back(instance.name.value);
+      if (is_in_scope(client, resource.name.value)) names.push_back(instance.name.value);
     }
   }
   if (!found) {
-    return call.finish(not_found(
+    return not_found(
         "there is no instance " + name,
-        manifests::did_you_mean(name, names, "list the instances with: agentctl status")));
+        manifests::did_you_mean(name, names, "list the instances with: agentctl status"));
   }
   using State = cierzo::InstanceState;
   const State state = found->state;
-  const auto where = host_of(*found, leader.cluster());
+  const auto where = host_of(*found, cluster);
   const bool down = state == State::absent || state == State::stopped || state == State::paused ||
                     state == State::unknown;
   if (!where || (must_run && down)) {
     const std::string& reason = found->reason.text;
-    return call.finish(
-        refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason), {},
-                "see: agentctl describe " + name));
+    return refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason), {},
+                   "see: agentctl describe " + name);
   }
-  for (const HostFacts& host : call.cluster.hosts()) {
-    if (host.id == *where) return InstanceHost{name, host};
-  }
-  return call.finish(refused("the host of " + name + " is no longer a member of the cluster", {}));
+  return *where;
+}
+
+void locate(const Call& call, Leader& leader, bool must_run, const Located& then) {
+  const std::string& name = call.target.name;
+  const auto found = std::make_shared<std::variant<HostId, ApiResponse>>();
+  compute_aside(
+      call, leader, Lane::change, call.executor.now() + planning_limit,
+      [found, cluster = leader.cluster(), client = call.request.identity, name, must_run] {
+        *found = find_instance_host(cluster, client, name, must_run);
+      },
+      [found, call, name, then](Leader&) {
+        if (const auto* refusal = std::get_if<ApiResponse>(found.get()))
+          return call.answer(*refusal);
+        for (const HostFacts& host : call.cluster.hosts()) {
+          if (host.id == std::get<HostId>(*found)) return then({name, host});
+        }
+        call.answer(refused("the host of " + name + " is no longer a member of the cluster", {}));
+      });
 }
 
 bool reports_running_vm(const Leader& leader, const HostFacts& host, const std::string& name) {
@@ -80,15 +94,15 @@ bool is_declared_instance(const Leader& leader, const InstanceName& name) {
 
 }  // namespace
 
-std::optional<InstanceHost> locate_running_vm(const Call& call, Leader& leader) {
-  return locate(call, leader, true);
+void locate_running_vm(const Call& call, Leader& leader, const Located& then) {
+  locate(call, leader, true, then);
 }
 
 // locate() makes a plan, which is too much work for each keystroke, or at a student's request. A
 // wrong host does no harm, because a host accepts only its own session of that instance.
-std::optional<InstanceHost> locate_console(const Call& call, Leader& leader) {
+void locate_console(const Call& call, Leader& leader, const Located& then) {
   const auto request = read_body<ConsoleRequest>(call, Body::optional);
-  if (!request) return std::nullopt;
+  if (!request) return;
   const std::string& name = call.target.name;
   const bool names_host = !request->session().empty() && !request->host().empty();
   std::vector<InstanceHost> found;
@@ -96,14 +110,15 @@ std::optional<InstanceHost> locate_console(const Call& call, Leader& leader) {
     if (names_host ? host.name == request->host() : reports_running_vm(leader, host, name))
       found.push_back({name, host});
   }
-  if (found.size() == 1 && (names_host || is_declared_instance(leader, {name}))) return found[0];
+  if (found.size() == 1 && (names_host || is_declared_instance(leader, {name})))
+    return then(found[0]);
   if (call.request.identity.role == Role::seat)
-    return call.finish(refused(name + " is not running", {}, "wait, or ask your teacher"));
-  return locate(call, leader, true);
+    return call.answer(refused(name + " is not running", {}, "wait, or ask your teacher"));
+  locate(call, leader, true, then);
 }
 
-std::optional<InstanceHost> locate_vm_or_disk(const Call& call, Leader& leader) {
-  return locate(call, leader, false);
+void locate_vm_or_disk(const Call& call, Leader& leader, const Located& then) {
+  locate(call, leader, false, then);
 }
 
 void exec_in_guest(const Call& call, const ExecRequest& request) {

@@ -132,14 +132,16 @@ void list_seats(const Call& call, Leader& leader) {
   if (const HttpConfig& http = call.host.config().http;
       !http.address.empty() && !http.is_loopback())
     view.set_url(login::seat_url(own_console_url(call)));
-  for (const Seat& seat : seats_of(*lab->resource)) {
-    SeatRow& row = *view.add_seats();
-    row.set_user(seat.user);
-    row.set_full_name(seat.full_name);
-    row.set_password(seat_password(*lab->resource, seat.user));
-    append(*row.mutable_vms(), seat_vms(*lab, seat.user));
-  }
-  call.reply(view);
+  answer_aside(call, Lane::status, [view, desired = *lab]() mutable {
+    for (const Seat& seat : seats_of(*desired.resource)) {
+      SeatRow& row = *view.add_seats();
+      row.set_user(seat.user);
+      row.set_full_name(seat.full_name);
+      row.set_password(seat_password(*desired.resource, seat.user));
+      append(*row.mutable_vms(), seat_vms(desired, seat.user));
+    }
+    return ApiResponse{200, to_json(view)};
+  });
 }
 
 // The request is stored in the disk records, so that the next leader continues it.

@@ -7,7 +7,10 @@
 
 namespace cierzo::api {
 
-void list_types(const Call& call) { call.reply(types_view(call.host.config().types)); }
+void list_types(const Call& call) {
+  answer_from_files(call,
+                    [roots = call.host.config().types] { return to_json(types_view(roots)); });
+}
 
 void get_version(const Call& call) {
   VersionView view;
@@ -50,7 +53,15 @@ void get_health(const Call& call) {
 
 void get_metrics(const Call& call) {
   const std::string used = call.usage != nullptr ? call.usage->metrics() : "";
-  call.answer({200, call.host.metrics() + used, metrics_type});
+  const std::string text = call.host.metrics() + used;
+  const auto resources = call.cluster.last_status();
+  if (!resources) return call.answer({200, text, metrics_type});
+  answer_aside(call, Lane::status, [text, resources] {
+    Exposition out;
+    add_resources(out, *resources);
+    add_guest_metrics(out, *resources);
+    return ApiResponse{200, text + out.text(), metrics_type};
+  });
 }
 
 // The TCP listener serves these routes itself, so the request has come from the control socket.

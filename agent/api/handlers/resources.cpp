@@ -140,10 +140,12 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
 void get_resource(const Call& call, Leader& leader) {
   const DesiredResource* found = find_resource(call, leader);
   if (found == nullptr) return;
-  Declarations stored;
-  stored.resources.push_back(hide_secrets(*found->resource));
-  stored.types[found->resource->type_digest] = found->type->files;
-  call.reply(to_request(stored));
+  answer_aside(call, Lane::status, [resource = found->resource, type = found->type] {
+    Declarations stored;
+    stored.resources.push_back(hide_secrets(*resource));
+    stored.types[resource->type_digest] = type->files;
+    return ApiResponse{200, to_json(to_request(stored))};
+  });
 }
 
 void stop_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::stopped); }
@@ -243,22 +245,23 @@ void get_outputs(const Call& call, Leader& leader) {
 }
 
 void get_history(const Call& call) {
-  const ResourceName name{call.target.name};
-  const std::vector<Revision> revisions = history_of(call.cluster.committed(), name);
-  if (revisions.empty()) {
-    return call.answer(not_found("there is no history for " + name.value,
-                                 "list the resources with: agentctl status"));
-  }
-  HistoryView view;
-  for (const Revision& one : revisions) {
-    RevisionRow& row = *view.add_revisions();
-    row.set_revision(one.number);
-    row.set_time(one.time);
-    row.set_user(one.who);
-    row.set_change(one.what);
-    append(*row.mutable_details(), one.details);
-  }
-  call.reply(view);
+  answer_aside(call, Lane::status, [name = call.target.name, catalog = call.cluster.committed()] {
+    const std::vector<Revision> revisions = history_of(catalog, {name});
+    if (revisions.empty()) {
+      return not_found("there is no history for " + name,
+                       "list the resources with: agentctl status");
+    }
+    HistoryView view;
+    for (const Revision& one : revisions) {
+      RevisionRow& row = *view.add_revisions();
+      row.set_revision(one.number);
+      row.set_time(one.time);
+      row.set_user(one.who);
+      row.set_change(one.what);
+      append(*row.mutable_details(), one.details);
+    }
+    return ApiResponse{200, to_json(view)};
+  });
 }
 
 }  // namespace cierzo::api

@@ -20,10 +20,10 @@ Duration shutdown_timeout_of(const ClusterState& cluster, const InstanceName& na
   return GuestTimeouts{}.shutdown;
 }
 
-HostShutdownView shutdown_view(const ClusterState& cluster, const HostFacts& host) {
+HostShutdownView shutdown_view(const ClusterState& cluster, const Plan& planned,
+                               const HostFacts& host, bool is_stored) {
   HostShutdownView view;
   view.set_host(host.name);
-  const Plan planned = cierzo::plan(cluster);
   Duration longest{};
   for (const InstanceName& name : reconciler::instances_delaying_shutdown(cluster, host.id)) {
     EvacuationRow& row = *view.add_instances();
@@ -41,7 +41,7 @@ HostShutdownView shutdown_view(const ClusterState& cluster, const HostFacts& hos
   const bool has_begun =
       there == cluster.hosts.end() ||
       (there->shutdown_at && (there->inventory_known || !there->hypervisor_error.empty()));
-  view.set_done(has_begun && view.instances().empty());
+  view.set_done(is_stored && has_begun && view.instances().empty());
   return view;
 }
 
@@ -60,12 +60,16 @@ void shut_down_host(const Call& call, Leader& leader, const HostShutdownRequest&
           std::min(to_integer(request.migration_seconds()), migration_seconds_max))};
   const auto& records = leader.desired().maintenance().shutdowns;
   const auto known = records.find(host->id);
-  const bool is_stored = known != records.end() && known->second.boot == wanted.boot;
-  HostShutdownView view = shutdown_view(leader.cluster(), *host);
-  if (is_stored && (wanted.migrate_for > Duration::zero() || wanted == known->second))
-    return call.reply(view);
-  view.set_done(false);
-  store_changes(call, {{shutdown_key(host->id), encode_record(wanted)}}, to_json(view));
+  const bool is_stored = known != records.end() && known->second.boot == wanted.boot &&
+                         (wanted.migrate_for > Duration::zero() || wanted == known->second);
+  ClusterState cluster = leader.cluster();
+  const std::string plain = to_json(shutdown_view(cluster, {}, *host, is_stored));
+  const Call described =
+      with_planned_view(call, [now = std::move(cluster), facts = *host, is_stored] {
+        return to_json(shutdown_view(now, cierzo::plan(now), facts, is_stored));
+      });
+  if (is_stored) return described.answer({200, plain});
+  store_changes(described, {{shutdown_key(host->id), encode_record(wanted)}}, plain);
 }
 
 void cancel_migrations(const Call& call) {

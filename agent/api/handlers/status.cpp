@@ -61,9 +61,34 @@ void keep_scope(const Identity& identity, StatusView& view) {
   for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
 }
 
-// Makes the leader's view. `then` also gets the leader, and the time for further work.
-template <class Then>
-void complete_status(const Call& call, Leader& leader, Then then) {
+// The reason why there is no leader matters most, so it is shown even if the rest fails.
+void reply_with_local_status(const Call& call) {
+  StatusView hosts_only = status_without_resources(call, nullptr);
+  keep_scope(call.request.identity, hosts_only);
+  const auto json = std::make_shared<std::string>();
+  try_aside(
+      call, Lane::status,
+      [json, view = hosts_only, resources = call.cluster.local_status(),
+       hosts = call.cluster.hosts(), client = call.request.identity]() mutable {
+        append(*view.mutable_resources(), resource_rows(resources(), hosts));
+        keep_scope(client, view);
+        *json = to_json(view);
+      },
+      [json, hosts_only, call](bool is_complete) mutable {
+        if (is_complete) return call.answer({200, std::move(*json)});
+        hosts_only.mutable_no_leader()->append("; the resources cannot be listed now");
+        call.reply(hosts_only);
+      });
+}
+
+}  // namespace
+
+void get_hosts(const Call& call) {
+  call.reply(status_without_resources(call, call.cluster.active_leader()));
+}
+
+void collect_status(const Call& call, Leader& leader, std::function<void(StatusView&)> use,
+                    std::function<void()> then) {
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
   const auto now = std::make_shared<ClusterState>(leader.cluster());
   const Time give_up = call.executor.now() + planning_limit;
@@ -79,37 +104,30 @@ void complete_status(const Call& call, Leader& leader, Then then) {
   compute_aside(call, leader, Lane::status, give_up, add_plan, [=](Leader& still) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
     add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
-    then(view, still, give_up);
+    compute_aside(
+        call, still, Lane::status, give_up,
+        [view, use] {
+          StatusView own = std::move(*view);  // Freeing it takes time too.
+          use(own);
+        },
+        [then](Leader&) { then(); });
   });
-}
-
-}  // namespace
-
-void get_hosts(const Call& call) {
-  call.reply(status_without_resources(call, call.cluster.active_leader()));
-}
-
-void collect_status(const Call& call, Leader& leader, std::function<void(const StatusView&)> then) {
-  complete_status(call, leader,
-                  [then = std::move(then)](const auto& view, auto&&...) { then(*view); });
 }
 
 void get_status(const Call& call) {
   Leader* leader = call.cluster.active_leader();
-  if (leader == nullptr) {
-    StatusView view = status_without_resources(call, nullptr);
-    append(*view.mutable_resources(),
-           resource_rows(call.cluster.local_status(), call.cluster.hosts()));
-    keep_scope(call.request.identity, view);
-    return call.reply(view);
-  }
-  complete_status(call, *leader, [call](const auto& view, Leader& still, Time give_up) {
-    keep_scope(call.request.identity, *view);
-    reply_aside(call, still, Lane::status, give_up, [view] {
-      problems::add_problem_rows(*view);
-      return to_json(*view);
-    });
-  });
+  if (leader == nullptr) return reply_with_local_status(call);
+  const auto json = std::make_shared<std::string>();
+  collect_status(
+      call, *leader,
+      [json, client = call.request.identity](StatusView& view) {
+        keep_scope(client, view);
+        problems::add_problem_rows(view);
+        *json = to_json(view);
+      },
+      [json, answer = call.answer] {
+        answer({200, std::move(*json)});
+      });
 }
 
 }  // namespace cierzo::api

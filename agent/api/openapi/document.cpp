@@ -104,21 +104,14 @@ std::string openapi_document() {
                                    {"securitySchemes", json_object({{"token", bearer}})}})}}));
 }
 
-// Either document takes tens of milliseconds. A host without a leader serves them too.
-void reply_with_document(const Call& call, std::function<std::string()> make) {
-  offload<std::string>(call.executor, {Pool::planning, "documents"}, planning_limit,
-                       std::move(make), [answer = call.answer](std::optional<std::string> text) {
-                         answer(text ? ApiResponse{200, std::move(*text)}
-                                     : failure(429, "the agent is busy with plans", "try again"));
-                       });
-}
-
 }  // namespace
 
-void get_openapi(const Call& call) { reply_with_document(call, openapi_document); }
+void get_openapi(const Call& call) {
+  answer_aside(call, Lane::preview, [] { return ApiResponse{200, openapi_document()}; });
+}
 
 void get_manifest_schema(const Call& call) {
-  reply_with_document(call, [roots = call.host.config().types] {
+  answer_from_files(call, [roots = call.host.config().types] {
     return print_json(manifest_schema(load_types(roots).types));
   });
 }

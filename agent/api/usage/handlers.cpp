@@ -10,24 +10,25 @@
 namespace cierzo::api {
 namespace {
 
-// Returns the resource of each instance that the client may see. A host knows only the name that
-// the resource had when the VM was started.
-std::map<std::string, std::string> visible_instances(const Call& call) {
-  std::map<std::string, std::string> resources;
-  if (const Leader* leader = call.cluster.active_leader()) {
-    for (const auto& [name, desired] : leader->desired().resources()) {
-      for (const Instance& one : desired.instances) resources[one.name.value] = name.value;
-      for (const auto& surplus : desired.surplus) resources[surplus.first.value] = name.value;
+using InstanceOwners = std::map<std::string, std::string>;
+
+// Returns work for another thread, which finds the resource of each instance that the client may
+// see. A host knows only the name that the resource had when the VM was started.
+std::function<InstanceOwners()> visible_instances(const Call& call) {
+  const Leader* leader = call.cluster.active_leader();
+  return [declared = leader ? leader->desired().list() : std::vector<DesiredResource>(),
+          local = leader ? nullptr : call.cluster.local_status(), client = call.request.identity] {
+    InstanceOwners resources;
+    for (const DesiredResource& desired : declared) {
+      for (const Instance* one : desired.instances_and_surplus())
+        resources[one->name.value] = desired.resource->name.value;
     }
-  } else {
-    for (const ResourceStatus& resource : call.cluster.local_status()) {
+    for (const ResourceStatus& resource : local ? local() : std::vector<ResourceStatus>()) {
       for (const auto& one : resource.instances) resources[one.name.value] = resource.name.value;
     }
-  }
-  std::erase_if(resources, [&](const auto& entry) {
-    return !is_in_scope(call.request.identity, entry.second);
-  });
-  return resources;
+    std::erase_if(resources, [&](const auto& entry) { return !is_in_scope(client, entry.second); });
+    return resources;
+  };
 }
 
 // Asks those of `hosts` that are online, and answers the call with the result of `merge`. That gets
@@ -83,10 +84,11 @@ void collect_usage_history(const Call& call, const std::vector<HostFacts>& hosts
 }  // namespace
 
 void get_usage(const Call& call) {
-  const auto merge = [resources = visible_instances(call),
+  const auto merge = [find_visible = visible_instances(call),
                       sees_hosts = call.request.identity.resources.empty(),
                       is_local = call.cluster.active_leader() ==
                                  nullptr](const std::map<std::string, UsageView>& parts) {
+    const InstanceOwners resources = find_visible();
     UsageView view;
     view.set_local_view(is_local);
     for (const auto& [host, part] : parts) {
@@ -112,9 +114,17 @@ void get_usage(const Call& call) {
 // Any host may have run the VM during the day.
 void get_instance_usage(const Call& call) {
   const std::string& name = call.target.name;
-  if (!visible_instances(call).contains(name))
-    return call.answer(not_found("no instance '" + name + "'", "see: agentctl status"));
-  collect_usage_history(call, call.cluster.hosts(), vm_series({name}));
+  const auto exists = std::make_shared<bool>();
+  compute_or_answer(
+      call, Lane::status,
+      [exists, name, find_visible = visible_instances(call)] {
+        *exists = find_visible().contains(name);
+      },
+      [exists, name, call] {
+        if (!*exists)
+          return call.answer(not_found("no instance '" + name + "'", "see: agentctl status"));
+        collect_usage_history(call, call.cluster.hosts(), vm_series({name}));
+      });
 }
 
 void get_host_usage(const Call& call) {

@@ -75,7 +75,9 @@ TEST_F(ImageClaimTest, AnUnusableFileIsExplainedInsteadOfCalledMissing) {
   EXPECT_NE(plan.find("shop.app: node1 cannot use the image app.qcow2: it is a VMDK"), plan.npos)
       << plan;
   store(plain("shop", "10.0.0.5"));
-  EXPECT_EQ(leader_->status().at(0).instances.at(0).reason.code, ReasonCode::image_unusable);
+  const ClusterState now = leader_->cluster();
+  EXPECT_EQ(status(now, cierzo::plan(now)).at(0).instances.at(0).reason.code,
+            ReasonCode::image_unusable);
   EXPECT_NE(ask("GET", "/v1/images")->body.find("cannot be used: it is a VMDK"), plan.npos);
 }
 

@@ -54,6 +54,7 @@ TEST_F(InspectTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "input");
   router_.handle({"POST", "/v1/instances/shop-app-1/exec?wait=60", body},
                  [&](const api::ApiResponse& response) { got = response; });
+  executor_.run_for(10ms);
   ASSERT_EQ(forwards().size(), 1U);
   EXPECT_EQ(sent_[0].first, HostId{2});
   EXPECT_EQ(forwards()[0].body, body);

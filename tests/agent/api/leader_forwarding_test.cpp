@@ -142,6 +142,7 @@ TEST_F(RouterTest, RefusesALateChange) {
   EXPECT_TRUE(written_.empty());
   sent_.clear();
   router_.forwarded(HostId{2}, {"read", "GET", "/v1/status", ""});
+  executor_.run_for(10ms);
   ASSERT_EQ(sent_.size(), 1U) << "a late read is still served";
   EXPECT_EQ(std::get<ForwardAnswer>(sent_[0].second).status, 200);
 }

@@ -59,7 +59,10 @@ class RouterTest : public ::testing::Test,
   std::string agent_run(HostId) const override { return "run"; }
   std::string boot_id(HostId) const override { return {}; }
   ClusterAddresses addresses() const override { return addresses_; }
-  std::vector<ResourceStatus> local_status() const override { return {}; }
+  std::function<std::vector<ResourceStatus>()> local_status() const override {
+    return [] { return std::vector<ResourceStatus>(); };
+  }
+  std::shared_ptr<const std::vector<ResourceStatus>> last_status() const override { return {}; }
 
   const Config& config() const override { return config_; }
   api::HostProblem problem() const override { return {}; }

@@ -350,7 +350,7 @@ TEST_F(LeaderTest, MassFailureProtectionCoversHostsItNeverSaw) {
   leader_->host_changed(HostId{3}, HostState::lost);
   executor_.run_for(60s);
   EXPECT_TRUE(starts().empty());
-  const Plan without = leader_->plan_without({HostId{2}, HostId{3}});
+  const Plan without = plan(assume_confirmed_lost(leader_->cluster(), {HostId{2}, HostId{3}}));
   EXPECT_EQ(without.actions.size(), 1U) << "the preview of agentctl confirm-lost";
   EXPECT_TRUE(starts().empty()) << "a preview has no effect";
   for (HostFacts& host : hosts_) {

@@ -226,7 +226,8 @@ void Simulator::check_reasons(const Leader& leader) {
   if (now() - reasons_checked_ < check_reasons_every) return;
   reasons_checked_ = now();
   std::map<ResourceName, int> found;
-  for (const ResourceStatus& resource : leader.status()) {
+  const ClusterState current = leader.cluster();
+  for (const ResourceStatus& resource : cierzo::status(current, cierzo::plan(current))) {
     if (!test::converges_without_reason(resource)) continue;
     found[resource.name] = without_reason_[resource.name] + 1;
     if (found[resource.name] != 4) continue;
