@@ -8,6 +8,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/guest/hotplug.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
@@ -43,6 +44,7 @@ class Reporter {
 
   ResourceStatus report(std::size_t resource) {
     const DesiredResource& desired = cluster_.desired[resource];
+    const WorkScope scope = planning_scope(desired);
     ResourceStatus status;
     status.type = desired.type->name;
     status.name = desired.resource->name;
@@ -59,6 +61,43 @@ class Reporter {
     add_scale_in(desired, status);
     add_terminations(status);
     status.scale = scale_of(*desired.resource, *desired.type);
+    return status;
+  }
+
+  // Shows only what the hosts report, because the code that compares it may have the bug.
+  [[nodiscard]] ResourceStatus report(const Quarantined& quarantined) const {
+    const Resource& resource = *quarantined.desired.resource;
+    ResourceStatus status{resource.type,
+                          resource.name,
+                          resource.ensure,
+                          ResourceState::degraded,
+                          ReasonCode::quarantined,
+                          {},
+                          {},
+                          quarantined.error};
+    for (const Instance& instance : quarantined.desired.instances) {
+      InstanceStatus& row = status.instances.emplace_back(
+          InstanceStatus{instance.name, instance.roles, instance.address});
+      row.seat = instance.seat;
+      row.reason = {ReasonCode::quarantined, quarantined.error.empty()
+                                                 ? "the leader is in safe mode"
+                                                 : resource.name.value + " is quarantined"};
+      const Copies copies = index_.copies(instance);
+      if (const Observed* vm = copies.right()) {
+        if (vm->host != HostId{}) row.host = vm->host;
+        row.incarnation = vm->incarnation;
+        row.state = vm->run == RunState::running    ? InstanceState::running
+                    : vm->run == RunState::paused   ? InstanceState::paused
+                    : vm->run == RunState::stopping ? InstanceState::stopping
+                                                    : InstanceState::failed;
+        for (const auto& [role, seen] : vm->roles) row.health = std::max(row.health, seen.health);
+        row.serves = row.state == InstanceState::running && !is_unhealthy(row.health);
+      } else if (!copies.unknown.empty()) {
+        row.state = InstanceState::unknown;
+      } else if (cluster_.ensure_of(quarantined.desired, instance.name) != Ensure::running) {
+        row.state = InstanceState::stopped;
+      }
+    }
     return status;
   }
 
@@ -553,6 +592,7 @@ std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan
   Reporter reporter(cluster, plan);
   std::vector<ResourceStatus> all;
   for (std::size_t i = 0; i < cluster.desired.size(); ++i) all.push_back(reporter.report(i));
+  for (const auto& [name, one] : cluster.quarantined) all.push_back(reporter.report(one));
   return all;
 }
 

@@ -89,9 +89,11 @@ struct ResourceStatus {
   ReasonCode reason_code = ReasonCode::none;
   std::vector<InstanceStatus> instances;
   std::vector<RoleScale> scale;
+  std::string quarantine{};  // Quarantined::error
 };
 
-// Returns the status of every desired resource, in order. `plan` must be plan(cluster).
+// Returns the status of every desired resource, in order, and then of the quarantined ones. `plan`
+// must be plan(cluster).
 [[nodiscard]] std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan);
 
 }  // namespace cierzo

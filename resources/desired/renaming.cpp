@@ -128,7 +128,8 @@ std::vector<std::string> follow_rename(Resource& resource, const Rename& rename,
 
 void attribute_to_present_names(ClusterState& cluster) {
   std::map<InstanceName, const DesiredResource*> owners;
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     const Resource& resource = *desired.resource;
     if (resource.former_names.empty() && !resource.any_role(has_renamed_role)) continue;
     for (const LeavingSlot& one : resource.removed) owners.emplace(one.slot.vm, &desired);

@@ -61,6 +61,7 @@ struct DesiredResource {
   std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
   // The surplus instances that the warm pools keep booted and paused, the next one first.
   std::vector<InstanceName> warm{};
+  bool is_outline = false;  // It comes from make_outline(), and so no VM can start from it.
 
   [[nodiscard]] std::vector<const Instance*> instances_and_surplus() const {
     std::vector<const Instance*> all;
@@ -68,6 +69,14 @@ struct DesiredResource {
     for (const auto& [name, instance] : surplus) all.push_back(&instance);
     return all;
   }
+};
+
+// A resource that is not converged, because it has triggered a bug. (rule 31)
+struct Quarantined {
+  DesiredResource desired;
+  std::string error{};  // What has failed. It is empty if the leader is only in safe mode.
+  bool is_inert =
+      false;  // The steps for a quarantine have failed too, so it gets no actions at all.
 };
 
 // Set if the cluster was recovered from one host's catalog, which may lack the latest changes.
@@ -135,8 +144,8 @@ struct ClusterState {
   // Ordered by name, without duplicates. No two resources have an instance of the same name. A
   // deleted resource stays here, with `ensure: absent`, until its VMs and disks are gone.
   std::vector<DesiredResource> desired;
-  // Declared resources that this version cannot read. They are not in `desired`, and their VMs and
-  // disks are left alone.
+  // Declared resources that this version cannot read or that are quarantined, also by their former
+  // names. They are not in `desired`, and their VMs and disks are left alone.
   std::set<ResourceName> unreadable;
   // From the catalog. Each key is the instance and the role of its value.
   std::map<CircuitBreakerKey, CircuitBreaker> breakers;
@@ -181,6 +190,15 @@ struct ClusterState {
   std::map<InstanceName, std::string> stopped{};
   std::map<InstanceName, InstanceRequest> requests{};
   std::set<ResourceName> backing_up{};  // A backup is reading their disks.
+  std::map<ResourceName, Quarantined> quarantined{};
+
+  // Returns the desired and the quarantined resources, which all keep their addresses and disks.
+  [[nodiscard]] std::vector<const DesiredResource*> declared() const {
+    std::vector<const DesiredResource*> all;
+    for (const DesiredResource& one : desired) all.push_back(&one);
+    for (const auto& [name, one] : quarantined) all.push_back(&one.desired);
+    return all;
+  }
 
   // Returns the desired state of one instance of the resource.
   [[nodiscard]] Ensure ensure_of(const DesiredResource& resource, const InstanceName& name) const {

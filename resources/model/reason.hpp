@@ -69,6 +69,7 @@ enum class ReasonCode {
   mass_failure,  // Mass-failure protection prevents the failover. (rule 19)
   boot_grace_period,  // A host that is off and may have the disk is awaited.
   kept_after_recovery,  // An undeclared VM or disk predates the cluster's recovery. (rule 22)
+  quarantined,  // Its resource has triggered a bug, or the leader is in safe mode. (rule 31)
   affinity_violated,  // The VM runs on a host that one of its rules excludes.
 
   // Remarks on a VM that runs.

@@ -36,7 +36,8 @@ void block_other_labs(const ClusterState& cluster, ActionSpec& work) {
   Instance* instance = start ? &start->instance : migrate ? &migrate->instance : nullptr;
   if (auto* boot = std::get_if<StartStandby>(&work)) instance = &boot->instance;
   if (!instance || instance->isolation.allowed.empty()) return;
-  for (const DesiredResource& other : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& other = *declared;
     if (!is_lab(*other.resource)) continue;
     // The address of a removed seat may have left `ips` while its VM still runs.
     for (const auto& [name, surplus] : other.surplus) {

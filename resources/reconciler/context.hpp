@@ -35,7 +35,7 @@ class [[nodiscard]] Decision {
 
 // The desired instance that a step decides on.
 struct Subject {
-  std::size_t resource;  // The index into ClusterState::desired.
+  std::size_t resource;  // The index into ClusterState::desired; npos in a quarantine.
   std::size_t which;     // The index into DesiredResource::instances.
   const DesiredResource& desired;
   const Instance& instance;

@@ -2,7 +2,9 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <span>
 
+#include "resources/desired/quarantine.hpp"
 #include "resources/reconciler/cloud/gateway.hpp"
 #include "resources/reconciler/cloud/leaving.hpp"
 #include "resources/reconciler/cloud/overflow.hpp"
@@ -204,8 +206,57 @@ constexpr Step step_table[] = {
     {When::running, [](Steps& x, auto& s) { return x.redundancy.report(s); }},
 };
 
+Decision stop_before_power_off(Context& ctx, const Subject& s) {
+  if (!s.vm || s.vm->run == RunState::stopping || !is_out_of_time(ctx, s.vm->host))
+    return Decision::pass();
+  return ctx.emit(s.name, s.vm->host, make_stop(s.instance, *s.vm), "its host is shutting down");
+}
+
+// The steps of a quarantined instance keep its VM running, and start none. (rule 31)
+constexpr Step quarantine_table[] = {
+    {When::always, [](Steps& x, auto& s) { return x.redundancy.drop_lost_replicas(s); }},
+    {When::always,
+     [](Steps& x, auto& s) {
+       const InFlight* command = x.ctx.index.in_flight(s.name);
+       return command ? x.ctx.await(command->action) : Decision::pass();
+     }},
+    {When::always, stateless<finish_migration>},
+    {When::always, stateless<stop_duplicate>},
+    {When::paused, stateless<yield_to_original>},
+    {When::paused, stateless<resume_vm>},
+    {When::always, stateless<stop_before_power_off>},
+};
+
+void take_first_step(std::span<const Step> table, Steps& steps, const Subject& s) {
+  const When::Bits situation = situation_of(s);
+  for (const Step& step : table) {
+    if ((step.when & When::on_host) != 0 && s.copies.launch) continue;
+    if ((step.when & situation) != 0 && step.decide(steps, s)) break;
+  }
+}
+
+void plan_quarantined(Steps& steps, const DesiredResource& desired) {
+  const WorkScope scope(WorkKind::quarantine, desired.resource->name.value);
+  const Context& ctx = steps.ctx;
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    const Instance& instance = desired.instances[which];
+    const Subject s{ObservedByName::npos,
+                    which,
+                    desired,
+                    instance,
+                    instance.name,
+                    desired.wanted[which],
+                    ctx.index.copies(instance),
+                    ctx.cluster.ensure_of(desired, instance.name)};
+    // No VM runs during a promotion. (rule 25.3)
+    if (s.copies.launch || ctx.record(s).replication.state == ReplicationState::promoting) continue;
+    take_first_step(quarantine_table, steps, s);
+  }
+}
+
 void plan_resource(Steps& steps, std::size_t resource) {
   const DesiredResource& desired = steps.ctx.cluster.desired[resource];
+  const WorkScope scope = planning_scope(desired);
   if (desired.wanted.size() != desired.instances.size()) {
     std::fputs("plan: a desired resource was not made by make_desired\n", stderr);
     std::abort();
@@ -216,11 +267,7 @@ void plan_resource(Steps& steps, std::size_t resource) {
   place_overflow_last(steps.ctx, resource, order);
   for (const std::size_t which : order) {
     const Subject s = steps.ctx.subject(resource, which);
-    const When::Bits situation = situation_of(s);
-    for (const Step& step : step_table) {
-      if ((step.when & When::on_host) != 0 && s.copies.launch) continue;
-      if ((step.when & situation) != 0 && step.decide(steps, s)) break;
-    }
+    take_first_step(step_table, steps, s);
     steps.redundancy.finish(s);
   }
 }
@@ -241,6 +288,11 @@ Plan make_plan(const ClusterState& cluster) {
   collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
   plan_gateway(ctx);
   collect_launches(ctx);
+  for (const auto& [name, quarantined] : cluster.quarantined) {
+    if (quarantined.is_inert || quarantined.desired.resource->ensure == Ensure::absent) continue;
+    Steps steps{ctx, images, failover_images, migrations, redundancy, evacuating};
+    plan_quarantined(steps, quarantined.desired);
+  }
   std::optional<int> priority;
   for (const std::size_t resource : by_priority(cluster.desired)) {
     if (const int own = cluster.desired[resource].resource->priority; own != priority) {

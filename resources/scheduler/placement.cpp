@@ -327,7 +327,8 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
 }
 
 void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const StateIndex& index) {
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
       if (!needs_replica_host(instance) || cluster.stopped.contains(instance.name)) continue;

@@ -334,6 +334,13 @@ std::vector<DiskRecord> DiskRecords::changes() const {
       if (of(surplus).instance == name) compare(derive_surplus(of(surplus), true));
     }
   }
+  for (const auto& [name, quarantined] : cluster_.quarantined) {
+    const DesiredResource& desired = quarantined.desired;
+    if (quarantined.is_inert || desired.resource->ensure == Ensure::absent) continue;
+    for (const Instance& instance : desired.instances) {
+      if (!is_blank(of(instance))) compare(of(instance));
+    }
+  }
   for (const auto& [name, record] : cluster_.disk_records) {
     if (compared.contains(name) || cluster_.unreadable.contains(record.resource)) continue;
     compare(deleted.contains(record.resource) ? blank_record(name) : derive_surplus(record, false));
@@ -354,7 +361,8 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
   if (instance.external_disks.empty()) return {};
   if (!writers_) {
     writers_.emplace();
-    for (const DesiredResource& desired : cluster_.desired) {
+    for (const DesiredResource* declared : cluster_.declared()) {
+      const DesiredResource& desired = *declared;
       const bool wanted = desired.resource->ensure != Ensure::absent;
       for (const Instance& other : desired.instances) add_writer(other, wanted);
       for (const auto& [name, surplus] : desired.surplus) add_writer(surplus, false);

@@ -124,6 +124,13 @@ const ReplicaLink* find_unrecorded_link(const ReplicationRecord& record, const O
   return nullptr;
 }
 
+// A process that the guard has stopped takes no commands. It is resumed first, which is safe
+// because it cannot write without its replicas.
+bool must_detach(const ReplicationRecord& record, const Observed& vm) {
+  const ReplicaLink* outdated = find_unrecorded_link(record, vm);
+  return outdated && outdated->generation < record.generation && vm.paused_under == 0;
+}
+
 // Returns why a replica that is recorded as in sync cannot be relied on; empty when it can. The
 // record of a disk without a VM does not change when its replica is lost.
 std::string why_replica_is_gone(const Context& ctx, const InstanceName& name,
@@ -359,7 +366,7 @@ void Redundancy::update_record(const Subject& s) {
   if (link && (link->state == Link::attached || ignores_clause(ctx_.cluster, 1))) {
     note_in_sync(records.edit(s.instance).replication);  // rule 25.1
   } else if (has_replica(before)) {
-    drop_surplus(s);
+    if (!ctx_.cluster.quarantined.contains(s.instance.resource)) drop_surplus(s);
   } else if (before.state == ReplicationState::degraded && primary.links.empty() &&
              !storage_traits(s.instance.disk).replicated) {
     // The generations stay, because replicas that must be retained may still exist. (rule 25.5)
@@ -402,17 +409,24 @@ Decision Redundancy::maintain(const Subject& s) {
   update_record(s);
   const ReplicationRecord& record = records.of(s.instance).replication;
   if (s.vm && record.state != ReplicationState::promoting) {
+    if (must_detach(record, *s.vm)) return detach(s);
     const ReplicaLink* outdated = find_unrecorded_link(record, *s.vm);
-    // A process that the guard has stopped takes no commands. It is resumed first, which is safe
-    // because it cannot write without its replicas.
-    if (outdated && outdated->generation < record.generation && s.vm->paused_under == 0)
-      return detach(s);
     if (syncing_replica(record) && !outdated && ctx_.index.host(syncing_replica(record)->host)) {
       if (const Decision decision = sync_.advance(s)) return decision;
     }
   }
   // The guest is paused until its arrival is resumed, so nothing else comes first.
   return s.copies.arrivals.empty() ? tidy_replicas(ctx_, s) : Decision::pass();
+}
+
+Decision Redundancy::drop_lost_replicas(const Subject& s) {
+  current_ = {};
+  if (!s.vm || has_superseded_vm(ctx_, s) ||
+      (s.vm->primary.links.empty() && ctx_.record(s).replication.state == ReplicationState::none)) {
+    return Decision::pass();
+  }
+  update_record(s);
+  return must_detach(ctx_.record(s).replication, *s.vm) ? detach(s) : Decision::pass();
 }
 
 std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) {

@@ -26,6 +26,9 @@ class Redundancy {
   // Brings the record up to date with the hosts' reports, and takes the next step that it calls
   // for. It comes before all other steps, because their commands may hang on a failed replica.
   Decision maintain(const Subject& s);
+  // The part of maintain() without which the VM could not write. It is all that a quarantined
+  // instance gets.
+  Decision drop_lost_replicas(const Subject& s);
   // Makes rebuild() provide a replica on the destination of a live migration, and no other.
   // Returns why that host cannot keep one; empty if it can, or has one.
   [[nodiscard]] std::string prepare_migration(const Subject& s, const HostView& to);

@@ -261,6 +261,9 @@ class StandbyProvisioning {
 void plan_standbys(Context& ctx, ImageDistribution& images) {
   StandbyProvisioning provisioning(ctx, images);
   std::set<InstanceName> declared;
+  for (const auto& [name, quarantined] : ctx.cluster.quarantined) {
+    for (const Instance& instance : quarantined.desired.instances) declared.insert(instance.name);
+  }
   for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
     const std::vector<Instance>& instances = ctx.cluster.desired[resource].instances;
     for (std::size_t which = 0; which < instances.size(); ++which) {

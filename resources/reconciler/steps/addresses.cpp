@@ -28,7 +28,8 @@ const Instance* find_static_user(const ClusterState& cluster, const std::string&
   const auto has_it = [&](const Interface& one) {
     return std::ranges::count(one.addresses, address) > 0;
   };
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     for_each_instance(desired, [&](const Instance& one) {
       if (one.interfaces.empty() ? one.address == address
                                  : std::ranges::any_of(one.interfaces, has_it)) {
