@@ -45,10 +45,10 @@ cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker worker/network worker/checks worker/jobs worker/standby worker/upgrade DEPENDS health os proto runtime storage)
 cierzo_library(tunnel tunnel DEPENDS net os LINKS OpenSSL::SSL)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
-cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/snapshots leader/upgrade
+cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/planning leader/snapshots leader/upgrade
   DEPENDS autoscale clouds cluster notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
-cierzo_library(problems problems DEPENDS proto)
+cierzo_library(problems problems DEPENDS desired proto)
 add_subdirectory(ui)
 cierzo_library(api api api/access api/console api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
   DEPENDS leader links login metrics problems status ui usage_service worker SEPARATE api/type_list.cpp)

@@ -17,6 +17,8 @@ namespace cierzo {
 namespace {
 
 constexpr Duration agent_tick_every = std::chrono::milliseconds(500);
+// For so long after a crash, its resource is reported to the leader, or its route is refused.
+constexpr Duration crash_remembered = std::chrono::minutes(1);
 
 Duration time_since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
 
@@ -77,7 +79,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                     deps_.autoscale.wall_seconds},
                    {&notifier_.outlet(),
                     [this](const auto& done) { observe_problems(router_.dependencies(), done); }}},
-                  deps_.run_fence_agent, deps_.autoscale, election::disabled_clause(mutations_)),
+                  deps_.run_fence_agent, deps_.autoscale, safe_mode_,
+                  election::disabled_clause(mutations_)),
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
                     address_tester_}),
@@ -155,7 +158,14 @@ void Agent::start() {
     worker_.set_shared_digest("unconfirmed");
   use_shared_state();
   worker_.start();
-  usage_.start();
+  if (const CrashNote& last = deps_.crashes.last; last.kind == to_string(WorkKind::handler))
+    router_.suspend(last.subject, crash_remembered);
+  publish_health();
+  if (safe_mode_->is_on(now())) {
+    deps_.executor.after(safe_mode_->until() - now(), [this] { usage_.start(); });
+  } else {
+    usage_.start();
+  }
   leaderless_since_ = now();
   if (node_.timing() != config_.timing) {
     log::info(
@@ -170,7 +180,8 @@ void Agent::start() {
 // Handles changes that no message announces, such as a lost report.
 void Agent::tick() {
   reports_.publish_if_clock_changed();
-  if (deps_.logins) reports_.set_certificate_problem(deps_.logins->certificate_problem);
+  publish_health();
+  if (const auto relief = leadership_.find_relief()) election_.hand_over(*relief);
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {
       if (host.seen && host.liveness == election::Liveness::online) check_report(host);
@@ -189,6 +200,20 @@ void Agent::tick() {
     deps_.network.set_invited(invited_);
   }
   deps_.executor.after(agent_tick_every, [this] { tick(); });
+}
+
+void Agent::publish_health() {
+  const CrashHistory& crashes = deps_.crashes;
+  const bool blames_resource = crashes.last.kind != to_string(WorkKind::handler) &&
+                               now() < crashes.started + crash_remembered;
+  const std::string safe_mode = safe_mode_->describe(now());
+  if (safe_mode != reports_.health().safe_mode) {
+    events_.add(
+        "safe-mode", config_.name,
+        config_.name + ": " + (safe_mode.empty() ? "its agent has left safe mode" : safe_mode));
+  }
+  reports_.set_health({deps_.logins ? deps_.logins->certificate_problem : "", safe_mode,
+                       blames_resource ? crashes.last.subject : "", crashes.is_repeated});
 }
 
 // ---- Messages
@@ -315,8 +340,7 @@ void Agent::handle(const election::LeaderChanged& fact) {
 }
 
 void Agent::handle(const election::LeadershipReady& fact) {
-  leadership_.begin(fact.term);
-  reports_.send_to(config_.self);
+  leadership_.begin(fact.term, [this] { reports_.send_to(config_.self); });
   telemetry_.elected();
 }
 

@@ -109,6 +109,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   [[nodiscard]] std::string explain_loss(const election::HostStatus& host) const;
   void check_report(const election::HostStatus& host);
   void tick();
+  void publish_health();
 
   [[nodiscard]] election::Config election_config() const;
   [[nodiscard]] WorkerConfig worker_config() const;
@@ -119,6 +120,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   const election::Mutations mutations_;
   const std::string boot_;
   const std::string process_;  // The ID of this run of the agent.
+  const std::shared_ptr<SafeMode> safe_mode_ = std::make_shared<SafeMode>(deps_.crashes.safe_mode);
   EventLog events_, audit_;
   ElectionDriver election_;
   const election::Node& node_;

@@ -95,6 +95,12 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       for (const NetworkState& state : leader->network_states(facts.id, all)) {
         add(api::HostReason::network_fault, describe_network(state));
       }
+      if (!report->safe_mode.empty()) {
+        add(api::HostReason::safe_mode,
+            report->safe_mode +
+                ". VMs keep running, but none fails over while this host leads. "
+                "See its log: journalctl -u agentd");
+      }
       add(api::HostReason::filter_unavailable, describe_missing_filter(report->filter));
       add(api::HostReason::packets_dropped, describe_dropped_packets(report->filter));
       for (const ImageCopy& copy : report->copies) {
@@ -140,6 +146,7 @@ std::function<std::vector<ResourceStatus>()> ApiBackend::local_status() const {
         cluster.now = at;
         cluster.desired = desired.list();
         cluster.unreadable = desired.unreadable();
+        cluster.quarantined = desired.quarantined();
         cluster.recovered = desired.recovered();
         cluster.stopped = desired.stopped_instances();
         cluster.hosts = inventory.views(facts);

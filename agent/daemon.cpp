@@ -15,6 +15,7 @@
 #include "agent/api/http/server.hpp"
 #include "agent/api/http/tcp_listener.hpp"
 #include "agent/config/address.hpp"
+#include "agent/crash_files.hpp"
 #include "agent/guard/client/client.hpp"
 #include "agent/images/tasks.hpp"
 #include "agent/net/transport.hpp"
@@ -24,6 +25,7 @@
 #include "agent/runtime/asio.hpp"
 #include "agent/runtime/asio_executor.hpp"
 #include "agent/runtime/clock.hpp"
+#include "agent/runtime/crash_handler.hpp"
 #include "agent/runtime/log.hpp"
 #include "agent/runtime/priority.hpp"
 #include "agent/runtime/sd_notify.hpp"
@@ -51,6 +53,9 @@ using namespace std::chrono_literals;
 
 constexpr Duration exit_delay = 50ms;         // Lets the last messages leave before the exit.
 constexpr Duration removed_peer_linger = 1s;  // Lets a removed host learn of its removal.
+// The guard kills a stalled agent after a second, so the culprit must be noted before that.
+constexpr Duration stall_check_every = 400ms, stall_cpu_time = 500ms;
+constexpr Duration exhausted_exit_delay = 5s;  // Lets the last quarantine be stored.
 constexpr unsigned exit_timeout_seconds = 10;
 // DNS lookups use the thread pool of the clouds, whose calls wait for the network too.
 constexpr const char* name_lookup_strand = "cloud name lookup";
@@ -125,6 +130,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         drivers_(make_libvirt_drivers(provider_config(config))),
         gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
+        crashes_(config.guard.shared_memory, boot_),
         check_probe_(io),
         executor_(io),
         hooks_(executor_, hook_directory(config.hooks)),
@@ -151,6 +157,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     systemd::notify("READY=1");
     if (const auto every = systemd::watchdog_every()) feed_watchdog(*every);
     trim_heap();
+    watch_for_stalls();
   }
   void stop() {
     systemd::notify("STOPPING=1");
@@ -174,6 +181,16 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   void trim_heap() {
     ::malloc_trim(0);
     executor_.after(std::chrono::seconds(20), [this] { trim_heap(); });
+  }
+
+  void watch_for_stalls() {
+    expect_progress_within(stall_cpu_time);
+    executor_.after(stall_check_every, [this] { watch_for_stalls(); });
+    if (!executor_.is_exhausted() || std::exchange(is_restarting_, true)) return;
+    executor_.after(exhausted_exit_delay, [] {
+      log::error("restarting the agent to free the threads and memory of abandoned computations");
+      ::_exit(2);  // An orderly exit could outlast the host lease.
+    });
   }
 
   void stop_after_store_failure(const std::string& reason) {
@@ -218,6 +235,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     made.tokens = &tokens_;
     made.logins = &logins_;
     made.tasks = &tasks_;
+    made.crashes = crashes_.history();
     made.upgrade =
         make_upgrade_performer({config.upgrade_program, config.reboot_program,
                                 config.state + "/upgrade", boot_, runs_in_systemd_unit()});
@@ -339,6 +357,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   openstack::Driver openstack_;
   const std::unique_ptr<GatewayDriver> gateway_;
   const std::unique_ptr<Guard> guard_;
+  CrashFiles crashes_;
   SocketProbe check_probe_;
   AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;
@@ -355,6 +374,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   std::unique_ptr<TcpListener> web_;
   std::vector<Peer> peers_;  // The members of the last set_members().
   int exit_code_ = 0;
+  bool is_restarting_ = false;
 };
 
 }  // namespace
@@ -398,6 +418,7 @@ int run_daemon(const Config& config) {
   static volatile std::sig_atomic_t exit_code = 0;
   log::start(config.log_level);
   log::on_every_line({"host", config.name});
+  install_crash_handler();
   asio::io_context io(1);
   {
     Daemon daemon(io, config);
@@ -412,7 +433,8 @@ int run_daemon(const Config& config) {
     });
     daemon.start();
     log::info("agentd " + std::string(software_version) + " started on " + config.name);
-    io.run();
+    // An exception must end the process at once, as a crash: the destructors wait for hung calls.
+    [&io]() noexcept { io.run(); }();
     // A hanging hypervisor call must not prevent the exit. All state is on disk already.
     exit_code = daemon.exit_code();
     std::signal(SIGALRM, [](int) { ::_exit(exit_code); });

@@ -9,6 +9,7 @@
 #include "agent/leader/controllers/fence_agent.hpp"
 #include "agent/links/link_network.hpp"
 #include "agent/notify/sender.hpp"
+#include "agent/runtime/safe_mode.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/migration_tunnel.hpp"
@@ -73,6 +74,7 @@ struct AgentDependencies {
   PerformUpgradeOrder upgrade{};          // Without it this host cannot be upgraded.
   notify::Send send_notification{};       // Without it every notification fails.
   bool may_fork = false;  // Without it admission runs in this process, and has no limits.
+  CrashHistory crashes{};
 };
 
 }  // namespace cierzo

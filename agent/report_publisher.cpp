@@ -22,8 +22,8 @@ void ReportPublisher::publish_if_clock_changed() {
   if (sent_ > 0 && is_outdated && election_.node().leader()) publish();
 }
 
-void ReportPublisher::set_certificate_problem(const std::string& problem) {
-  if (std::exchange(certificate_problem_, problem) != problem) publish_if_changed();
+void ReportPublisher::set_health(const AgentHealth& health) {
+  if (std::exchange(health_, health) != health) publish_if_changed();
 }
 
 void ReportPublisher::update(bool even_if_unchanged) {
@@ -39,7 +39,10 @@ void ReportPublisher::update(bool even_if_unchanged) {
 
 Report ReportPublisher::current_report() const {
   Report report = worker_.report();
-  report.certificate_problem = certificate_problem_;
+  report.certificate_problem = health_.certificate_problem;
+  report.safe_mode = health_.safe_mode;
+  report.crashed_for = health_.crashed_for;
+  report.crashed_again = health_.crashed_again;
   report.digest = report_digest(report);
   return report;
 }

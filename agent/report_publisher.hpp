@@ -30,8 +30,15 @@ class ReportPublisher {
   void publish_if_lease_changed();
   // Keeps the leader's copy of this host's wall clock current. Call it about twice a second.
   void publish_if_clock_changed();
-  // Sets Report::certificate_problem, and publishes a change.
-  void set_certificate_problem(const std::string& problem);
+  // The members of Report that describe the agent itself.
+  struct AgentHealth {
+    std::string certificate_problem, safe_mode, crashed_for;
+    bool crashed_again = false;
+    bool operator==(const AgentHealth&) const = default;
+  };
+  // Publishes a change.
+  void set_health(const AgentHealth& health);
+  [[nodiscard]] const AgentHealth& health() const { return health_; }
 
   void send_to(HostId leader) { send(leader, current_report()); }
   [[nodiscard]] const std::string& digest() const { return digest_; }
@@ -49,7 +56,7 @@ class ReportPublisher {
   std::uint64_t sent_ = 0;  // The number of the last report.
   Time sent_at_{};
   std::int64_t sent_wall_seconds_ = 0;
-  std::string certificate_problem_;
+  AgentHealth health_;
   // These are as of the last update.
   std::string digest_;
   Term lease_term_;

@@ -5,8 +5,6 @@
 #include "agent/cluster/revisions.hpp"
 #include "agent/proto/api.pb.h"
 #include "manifests/number.hpp"
-#include "resources/desired/desired.hpp"
-#include "resources/schema/type_parser.hpp"
 #include "resources/storage/records.hpp"
 
 namespace cierzo {
@@ -30,7 +28,39 @@ void for_hosts(const election::Catalog& catalog, const std::string& prefix, Call
   }
 }
 
+// Adds to `errors` if it fails.
+template <class Record>
+std::optional<Record> decode_entry(const CatalogEntry& entry, std::vector<std::string>& errors) {
+  std::string error;
+  auto record = decode_record<Record>(entry.value, error);
+  if (!record) errors.push_back("catalog entry " + entry.key + ": " + error);
+  return record;
+}
+
+// A record that cannot be read becomes one that points to no host of the cluster. Its instance then
+// needs a disk that a host reports, or an administrator's decision.
+std::map<InstanceName, DiskRecord> disk_records_of(const election::Catalog& catalog,
+                                                   std::vector<std::string>& errors) {
+  std::map<InstanceName, DiskRecord> records;
+  for (const CatalogEntry& entry : entries_under(catalog, disk_prefix)) {
+    const InstanceName name{entry.name};
+    auto record = decode_entry<DiskRecord>(entry, errors);
+    if (!record) {
+      record.emplace().host.value = ~0U;
+      record->local = true;
+    }
+    record->instance = name;
+    records[name] = std::move(*record);
+  }
+  return records;
+}
+
 }  // namespace
+
+bool affects_expansions(const std::string& key) {
+  return key.starts_with(resource_prefix) || key.starts_with(type_prefix) ||
+         key.starts_with(outputs_prefix) || key.starts_with(quarantine_prefix);
+}
 
 std::vector<CatalogEntry> entries_under(const election::Catalog& catalog,
                                         const std::string& prefix) {
@@ -99,117 +129,107 @@ void Desired::update(const election::Catalog& catalog) {
   maintenance_ = maintenance_of(catalog);
   errors_.clear();
   unreadable_.clear();
-  update_types(catalog);
   update_breakers(catalog);
-  update_disk_records(catalog);
+  disk_records_ = disk_records_of(catalog, errors_);
   stopped_instances_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, instance_stop_prefix))
     stopped_instances_[{entry.name}] = entry.value;
   update_recovered(catalog);
-  update_outputs(catalog);
   update_history(catalog);
-  for (auto seen = seen_.begin(); seen != seen_.end();) {
-    const auto now = catalog.entries.find(seen->first);
-    const bool same = now != catalog.entries.end() && now->second == seen->second.bytes;
-    if (same && seen->second.outputs == outputs_[seen->second.name]) {
-      ++seen;
-      continue;
-    }
-    resources_.erase(seen->second.name);
-    seen = seen_.erase(seen);
-  }
-  for (const CatalogEntry& entry : entries_under(catalog, resource_prefix)) {
-    if (!seen_.contains(entry.key)) update_resource(entry);
-  }
-}
-
-template <class Record>
-std::optional<Record> Desired::decode_entry(const CatalogEntry& entry) {
-  std::string error;
-  auto record = decode_record<Record>(entry.value, error);
-  if (!record) errors_.push_back("catalog entry " + entry.key + ": " + error);
-  return record;
-}
-
-void Desired::update_types(const election::Catalog& catalog) {
-  std::map<std::string, std::shared_ptr<const Type>> types;
-  for (const CatalogEntry& entry : entries_under(catalog, type_prefix)) {
-    const std::string& digest = entry.name;
-    if (const auto known = types_.find(digest); known != types_.end()) {
-      types.insert(*known);
-      continue;
-    }
-    std::string error;
-    const auto files = decode_type_files(entry.value, error);
-    auto read = files ? read_type(*files, entry.key) : TypeRead{};
-    if (!read.type) {
-      errors_.push_back("catalog entry " + entry.key + ": " +
-                        (files ? "this version cannot use the stored type" : error));
-      continue;
-    }
-    types.emplace(digest, std::make_shared<const Type>(std::move(*read.type)));
-  }
-  types_ = std::move(types);
+  update_resources(catalog);
 }
 
 // An unreadable circuit breaker counts as closed. It opens again if its role still fails.
 void Desired::update_breakers(const election::Catalog& catalog) {
   breakers_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, breaker_prefix)) {
-    if (const auto breaker = decode_entry<CircuitBreaker>(entry))
+    if (const auto breaker = decode_entry<CircuitBreaker>(entry, errors_))
       breakers_[{breaker->instance, breaker->role}] = *breaker;
   }
 }
 
-// A record that cannot be read becomes one that points to no host of the cluster. Its instance then
-// needs a disk that a host reports, or an administrator's decision.
-void Desired::update_disk_records(const election::Catalog& catalog) {
-  disk_records_.clear();
-  for (const CatalogEntry& entry : entries_under(catalog, disk_prefix)) {
-    const InstanceName name{entry.name};
-    auto record = decode_entry<DiskRecord>(entry);
-    if (!record) {
-      record.emplace().host.value = ~0U;
-      record->local = true;
-    }
-    record->instance = name;
-    disk_records_[name] = std::move(*record);
+MissingExpansions Desired::missing(const election::Catalog& catalog) const {
+  MissingExpansions found;
+  for (const CatalogEntry& entry : entries_under(catalog, type_prefix)) {
+    const auto* type = find_value(current_.types, entry.name);
+    if (type == nullptr) type = find_value(prepared_.types, entry.name);
+    if (type != nullptr) found.known.types[entry.name] = *type;
+    if (type == nullptr) found.types[entry.name] = entry.value;
   }
-}
-
-// Unreadable outputs count as missing, so they are collected again.
-void Desired::update_outputs(const election::Catalog& catalog) {
-  outputs_.clear();
+  // Unreadable outputs count as missing, so they are collected again.
+  std::map<ResourceName, std::map<RoleKey, Outputs>> outputs;
   for (const CatalogEntry& entry : entries_under(catalog, outputs_prefix)) {
-    if (auto decoded = decode_entry<RoleOutputs>(entry))
-      outputs_[decoded->resource][decoded->key] = std::move(decoded->outputs);
+    if (auto decoded = decode_entry<RoleOutputs>(entry, found.errors))
+      outputs[decoded->resource][decoded->key] = std::move(decoded->outputs);
+  }
+  for (const CatalogEntry& entry : entries_under(catalog, resource_prefix)) {
+    const ResourceName name{entry.name};
+    ExpansionInput input{name, entry.value, value_or(catalog.entries, quarantine_key(name)),
+                         std::move(outputs[name])};
+    auto known = value_or(prepared_.resources, name);
+    if (!known || known->input != input) known = value_or(current_.resources, name);
+    // A new type may be the one that an unreadable resource has lacked.
+    if (known && known->input == input && (known->desired || found.types.empty())) {
+      found.known.resources[name] = known;
+    } else {
+      found.resources.push_back(std::move(input));
+    }
+  }
+  if (std::vector<std::string> ignored; !found.resources.empty())
+    found.disk_records = disk_records_of(catalog, ignored);
+  return found;
+}
+
+void Desired::update_resources(const election::Catalog& catalog) {
+  MissingExpansions work = missing(catalog);
+  errors_.insert(errors_.end(), work.errors.begin(), work.errors.end());
+  current_ = std::move(work.known);
+  for (const auto& [digest, bytes] : work.types) current_.types[digest] = read_stored_type(bytes);
+  for (const auto& [digest, type] : current_.types) {
+    if (!type)
+      errors_.push_back("catalog entry " + type_key(digest) +
+                        ": this version cannot use the stored type");
+  }
+  for (const ExpansionInput& input : work.resources) {
+    current_.resources[input.name] =
+        std::make_shared<Expansion>(expand_stored(input, current_.types, disk_records_));
+  }
+  // Unchanged resources keep their addresses, because a write may commit while its caller has one.
+  std::erase_if(resources_, [&](const auto& entry) {
+    const auto now = value_or(current_.resources, entry.first);
+    return !now || !now->desired || now->desired->resource != entry.second.resource;
+  });
+  quarantined_.clear();
+  quarantine_changes_.clear();
+  for (const auto& [name, expansion] : current_.resources) add_resource(*expansion);
+  for (const CatalogEntry& entry : entries_under(catalog, quarantine_prefix)) {
+    const auto expansion = value_or(current_.resources, {entry.name});
+    if (!expansion || (expansion->desired && !expansion->quarantine))
+      quarantine_changes_.push_back({entry.key, std::nullopt});
   }
 }
 
-void Desired::update_resource(const CatalogEntry& entry) {
-  const ResourceName name{entry.name};
-  const auto skip = [&](const std::string& why) {
-    errors_.push_back(name.value + ": " + why + "; its VMs are left untouched");
-    unreadable_.insert(name);
-    // Its VMs have the name under which they were started.
-    if (wire::ResourceRecord record; record.ParseFromString(entry.value)) {
-      for (const std::string& former : record.former_names()) unreadable_.insert({former});
-    }
-  };
-  std::string error;
-  auto resource = decode_record<Resource>(entry.value, error);
-  if (!resource) return skip("its catalog entry cannot be read: " + error);
-  if (resource->name != name) {
-    return skip("its catalog entry contains the resource " + resource->name.value);
+void Desired::add_resource(const Expansion& expansion) {
+  const auto& [input, desired, why_unreadable, quarantine] = expansion;
+  if (desired && quarantine) {
+    const std::string bytes = encode_quarantine(*quarantine, *desired->resource);
+    if (bytes != input.quarantine_bytes)
+      quarantine_changes_.push_back({quarantine_key(input.name), bytes});
+    const bool is_inert = quarantine->level == QuarantineRecord::Level::inert;
+    if (is_inert || desired->resource->ensure != Ensure::absent)
+      quarantined_[input.name] = {*desired, quarantine->error, is_inert};
   }
-  const auto type = types_.find(resource->type_digest);
-  if (type == types_.end()) {
-    return skip("its type " + resource->type + " is missing from the catalog or unusable");
+  if (desired && !quarantined_.contains(input.name)) {
+    resources_.try_emplace(input.name, *desired);
+    return;
   }
-  seen_[entry.key] = {entry.value, name, outputs_[name]};
-  resources_.insert_or_assign(
-      name, make_desired(std::make_shared<const Resource>(std::move(*resource)), type->second,
-                         outputs_[name]));
+  if (!desired)
+    errors_.push_back(input.name.value + ": " + why_unreadable + "; its VMs are left untouched");
+  unreadable_.insert(input.name);
+  // Its VMs have the name under which they were started.
+  if (wire::ResourceRecord record; record.ParseFromString(input.bytes)) {
+    for (const std::string& former : record.former_names()) unreadable_.insert({former});
+  }
 }
 
 void Desired::update_history(const election::Catalog& catalog) {
@@ -233,7 +253,7 @@ std::vector<ResourceName> Desired::stopped_by_shutdown() const {
   std::vector<ResourceName> names;
   if (!maintenance_.cluster_shutdown) return names;
   for (const auto& [name, revision] : maintenance_.cluster_shutdown->revisions) {
-    const DesiredResource* found = find(name);
+    const DesiredResource* found = find_declared(name);
     if (found && found->resource->ensure == Ensure::stopped &&
         found->resource->revision == revision)
       names.push_back(name);
@@ -245,7 +265,7 @@ std::vector<election::CatalogChange> Desired::cluster_startup_changes() const {
   if (!maintenance_.cluster_shutdown) return {};
   std::vector<election::CatalogChange> changes{{cluster_shutdown_key, std::nullopt}};
   for (const ResourceName& name : stopped_by_shutdown()) {
-    Resource resource = *resources_.at(name).resource;
+    Resource resource = *find_declared(name)->resource;
     resource.ensure = Ensure::running;
     changes.push_back({resource_key(name), encode_record(resource)});
   }
@@ -265,6 +285,23 @@ void Desired::assume_renamed(const ResourceName& from, DesiredResource renamed) 
   resources_.erase(from);
   const ResourceName to = renamed.resource->name;
   resources_.insert_or_assign(to, std::move(renamed));
+}
+
+void Desired::assume_no_quarantine(ClusterState& cluster) {
+  for (const auto& [name, quarantined] : std::exchange(quarantined_, {})) {
+    resources_[name] = quarantined.desired;
+    unreadable_.erase(name);
+    for (const ResourceName& former : quarantined.desired.resource->former_names)
+      unreadable_.erase(former);
+  }
+  cluster.desired = list();
+  cluster.unreadable = unreadable_;
+  cluster.quarantined.clear();
+}
+
+const DesiredResource* Desired::find_declared(const ResourceName& name) const {
+  const Quarantined* quarantined = find_value(quarantined_, name);
+  return quarantined ? &quarantined->desired : find(name);
 }
 
 std::vector<DesiredResource> Desired::list() const {

@@ -2,6 +2,7 @@
 //
 //   resource/NAME          Resource
 //   type/DIGEST            the files of a type
+//   quarantine/NAME        QuarantineRecord (rule 31)
 //   breaker/INSTANCE/ROLE  CircuitBreaker
 //   outputs/INSTANCE/ROLE  the outputs that the role published
 //   stopped/ID             the host is stopped (rule 14)
@@ -23,6 +24,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/cluster/expansion.hpp"
 #include "agent/proto/codec.hpp"
 #include "election/catalog/catalog.hpp"
 #include "resources/common/lookup.hpp"
@@ -86,11 +88,32 @@ struct HostMaintenance {
   return found ? found : find_value(desired.surplus, name);
 }
 
+struct Expansions {
+  StoredTypes types;
+  std::map<ResourceName, std::shared_ptr<const Expansion>> resources;
+};
+
+// The costly part of an update of Desired.
+struct MissingExpansions {
+  Expansions known;                          // What is done already.
+  std::map<std::string, std::string> types;  // The entries of the new ones, by digest.
+  std::vector<ExpansionInput> resources;
+  SharedMap<InstanceName, DiskRecord> disk_records;  // Only if there are such resources.
+  std::vector<std::string> errors;
+};
+
+// True if a change of this entry can need an expansion.
+[[nodiscard]] bool affects_expansions(const std::string& key);
+
 class Desired {
  public:
   // Updates the state from the catalog, without decoding unchanged resources again. An entry that
   // cannot be decoded is skipped and listed in errors() and unreadable().
   void update(const election::Catalog& catalog);
+  // Lists what update() would have to parse and expand for this catalog.
+  [[nodiscard]] MissingExpansions missing(const election::Catalog& catalog) const;
+  // Takes the results of that work, so that update() need not do it.
+  void prepare(Expansions expansions) { prepared_ = std::move(expansions); }
 
   [[nodiscard]] const std::map<ResourceName, DesiredResource>& resources() const {
     return resources_;
@@ -100,13 +123,24 @@ class Desired {
     return find_value(resources_, name);
   }
   [[nodiscard]] std::shared_ptr<const Type> type(const std::string& digest) const {
-    return value_or(types_, digest);
+    return value_or(current_.types, digest);
   }
   // Returns the digests of the types that stored revisions need for a rollback.
   [[nodiscard]] const std::set<std::string>& types_of_history() const { return history_types_; }
   [[nodiscard]] const std::vector<std::string>& errors() const { return errors_; }
-  // Returns the resources that could not be decoded. Their VMs must not be treated as orphans.
+  // Returns the resources that could not be decoded or are quarantined. Their VMs must not be
+  // treated as orphans.
   [[nodiscard]] const std::set<ResourceName>& unreadable() const { return unreadable_; }
+  // These are not in resources(). One that is being deleted is there instead, as an outline.
+  [[nodiscard]] const std::map<ResourceName, Quarantined>& quarantined() const {
+    return quarantined_;
+  }
+  // Like find(), but it also finds a quarantined resource, which must not be expanded or planned.
+  [[nodiscard]] const DesiredResource* find_declared(const ResourceName& name) const;
+  // Returns the changes that store the quarantines of failed expansions, and delete obsolete ones.
+  [[nodiscard]] const std::vector<election::CatalogChange>& quarantine_changes() const {
+    return quarantine_changes_;
+  }
 
   [[nodiscard]] const std::map<CircuitBreakerKey, CircuitBreaker>& breakers() const {
     return breakers_;
@@ -133,34 +167,26 @@ class Desired {
 
   // Replaces a resource, in a copy that a request is compared with. update() must not follow.
   void assume_renamed(const ResourceName& from, DesiredResource renamed);
+  // Lists the quarantined resources like any other, in such a copy and in its snapshot.
+  void assume_no_quarantine(ClusterState& cluster);
 
   // Returns the resources sorted by name, as plan() requires.
   [[nodiscard]] std::vector<DesiredResource> list() const;
 
  private:
-  // Adds to errors() if it fails.
-  template <class Record>
-  [[nodiscard]] std::optional<Record> decode_entry(const CatalogEntry& entry);
-  void update_types(const election::Catalog& catalog);
   void update_breakers(const election::Catalog& catalog);
-  void update_disk_records(const election::Catalog& catalog);
-  void update_outputs(const election::Catalog& catalog);
-  void update_resource(const CatalogEntry& entry);
+  void update_resources(const election::Catalog& catalog);
+  void add_resource(const Expansion& expansion);
   void update_recovered(const election::Catalog& catalog);
   void update_history(const election::Catalog& catalog);
 
-  struct Seen {
-    std::string bytes;
-    ResourceName name;
-    std::map<RoleKey, Outputs> outputs;
-  };
-  std::map<std::string, Seen> seen_;  // The input of each decoded resource, by catalog key.
+  Expansions current_, prepared_;
   std::map<ResourceName, DesiredResource> resources_;
-  std::map<std::string, std::shared_ptr<const Type>> types_;  // By digest.
+  std::map<ResourceName, Quarantined> quarantined_;
+  std::vector<election::CatalogChange> quarantine_changes_;
   std::map<CircuitBreakerKey, CircuitBreaker> breakers_;
   std::map<InstanceName, DiskRecord> disk_records_;
   std::map<InstanceName, std::string> stopped_instances_;
-  std::map<ResourceName, std::map<RoleKey, Outputs>> outputs_;
   std::set<std::string> history_types_;
   std::map<std::string, std::string> type_of_revision_;  // By its bytes, so it is decoded once.
   std::vector<std::string> errors_;

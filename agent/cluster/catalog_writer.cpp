@@ -47,7 +47,45 @@ ReplicatedCatalogWriter::ReplicatedCatalogWriter(const Executor& executor, Elect
 void ReplicatedCatalogWriter::write(std::vector<election::CatalogChange> changes, WriteDone done) {
   std::vector<std::string> keys;
   for (const election::CatalogChange& change : changes) keys.push_back(change.key);
-  election_.propose(add_pending(std::move(keys), std::move(done)), std::move(changes));
+  const bool expands = prepare_ && std::ranges::any_of(keys, affects_expansions);
+  queued_.push_back({add_pending(std::move(keys), std::move(done)), std::move(changes)});
+  if (expands) queued_.back().phase = QueuedWrite::Phase::unprepared;
+  propose_queued();
+}
+
+void ReplicatedCatalogWriter::prepare_with(Prepare prepare) {
+  prepare_ = std::move(prepare);
+  for (const QueuedWrite& write : std::exchange(queued_, {}))
+    complete(write.id, WriteOutcome::refused, "the leader has changed; nothing was changed");
+}
+
+void ReplicatedCatalogWriter::propose_queued() {
+  while (!queued_.empty() && queued_.front().phase == QueuedWrite::Phase::ready) {
+    const auto first = std::make_unique<QueuedWrite>(std::move(queued_.front()));
+    queued_.pop_front();
+    if (first->members) {
+      election_.change_members(first->id, *first->members);
+    } else {
+      election_.propose(first->id, std::move(first->changes));
+    }
+  }
+  // The earlier writes must have ended, so that the catalog after this one is known.
+  if (queued_.empty() || queued_.front().phase != QueuedWrite::Phase::unprepared ||
+      pending_.size() > queued_.size()) {
+    return;
+  }
+  queued_.front().phase = QueuedWrite::Phase::preparing;
+  election::Catalog next = node_.committed();
+  for (const election::CatalogChange& change : queued_.front().changes) {
+    next.entries.erase(change.key);
+    if (change.value) next.entries[change.key] = *change.value;
+  }
+  const Prepare prepare = prepare_;  // The call can end the term.
+  prepare(next, [this, id = queued_.front().id] {
+    if (queued_.empty() || queued_.front().id != id) return;
+    queued_.front().phase = QueuedWrite::Phase::ready;
+    propose_queued();
+  });
 }
 
 void ReplicatedCatalogWriter::change_members(std::vector<election::Member> members, HostId leaving,
@@ -74,7 +112,8 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
     }
     if (done) done(outcome, why);
   };
-  election_.change_members(add_pending(std::move(keys), finished), std::move(members));
+  queued_.push_back({add_pending(std::move(keys), finished), {}, std::move(members)});
+  propose_queued();
 }
 
 void ReplicatedCatalogWriter::emit_members() {
@@ -169,6 +208,7 @@ void ReplicatedCatalogWriter::complete(election::WriteId id, WriteOutcome outcom
                                        const std::string& why) {
   const auto ended = pending_.extract(id);
   if (ended && ended.mapped().done) ended.mapped().done(outcome, why);
+  propose_queued();
 }
 
 bool ReplicatedCatalogWriter::is_writing_key(const std::string& key) const {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include <deque>
 #include "election/node.hpp"
 #include "resources/common/executor.hpp"
 
@@ -64,6 +65,13 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
                     WriteDone done) override;
   [[nodiscard]] bool is_writing() const override { return !pending_.empty(); }
 
+  // Gets the catalog as a write will leave it, and calls `then` once its resources are expanded.
+  using Prepare = std::function<void(const election::Catalog&, std::function<void()> then)>;
+  // From now on, a write that needs expansions is proposed only after `prepare`, and later writes
+  // wait for it. A commit thus never expands on the main loop. The writes that are waiting for an
+  // earlier `prepare` are refused, because they belong to its term.
+  void prepare_with(Prepare prepare);
+
   // Returns a fencing record for the host as the leader last saw it. `fenced` is true for a fence
   // agent's result and false for an administrator's confirmation. (rule 14)
   [[nodiscard]] election::FencingRecord fencing_record(HostId host, bool fenced) const;
@@ -91,6 +99,15 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
     WriteDone done;
   };
 
+  // A pending write that the election has not got yet.
+  struct QueuedWrite {
+    election::WriteId id;
+    std::vector<election::CatalogChange> changes;
+    std::optional<std::vector<election::Member>> members{};
+    enum class Phase { unprepared, preparing, ready } phase = Phase::ready;
+  };
+
+  void propose_queued();
   [[nodiscard]] election::WriteId add_pending(std::vector<std::string> keys, WriteDone done);
   void complete(election::WriteId id, WriteOutcome outcome, const std::string& why);
   void end_recording_loss(HostId host);
@@ -103,6 +120,8 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
   EventSink& events_;
   const std::string host_name_;
   std::map<election::WriteId, PendingWrite> pending_;
+  std::deque<QueuedWrite> queued_;
+  Prepare prepare_;
   std::uint64_t next_write_ = 1;
   std::map<HostId, int> recording_loss_;  // The number of pending fencing records of each host.
   std::optional<HostId> leaving_;

@@ -51,7 +51,8 @@ void ElectionDriver::release(bool keep_vms_running) {
   guard_disarmed_ = keep_vms_running;
 }
 
-void ElectionDriver::perform(election::Output output) {
+// An exception leaves the election in an unknown state, so no caller may catch it.
+void ElectionDriver::perform(election::Output output) noexcept {
   write_deadline(true);
   Batch batch;
   batch.persist = outbox_.push(std::move(output), now());

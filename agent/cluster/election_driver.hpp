@@ -55,7 +55,7 @@ class ElectionDriver {
   void release(bool keep_vms_running);
 
  private:
-  void perform(election::Output output);
+  void perform(election::Output output) noexcept;
   void drain();
   void write_deadline(bool lower_only);
   void arm_timer();

@@ -41,6 +41,16 @@ std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
   return all;
 }
 
+// Returns the error of each. A quarantine is news once it is stored, whichever leader finds it.
+std::map<ResourceName, std::string> stored_quarantines(const Desired& desired) {
+  std::map<ResourceName, std::string> all;
+  for (const auto& [name, one] : desired.quarantined()) {
+    if (!find_by(desired.quarantine_changes(), &election::CatalogChange::key, quarantine_key(name)))
+      all[name] = one.error;
+  }
+  return all;
+}
+
 }  // namespace
 
 EventState event_state(const InstanceStatus& instance, const EventState& before) {
@@ -56,6 +66,10 @@ void EventRecorder::catalog_changed(const election::Catalog& /*catalog*/) {
   for (const std::string& error : leader_.desired().errors()) {
     if (catalog_errors_.insert(error).second) deps_.events.add("resource", "", error);
   }
+  for (const auto& [name, error] : stored_quarantines(leader_.desired())) {
+    if (value_or(quarantines_, name) != error)
+      deps_.events.add("resource", name.value, name.value + " is quarantined: " + error);
+  }
   remember_catalog();
   images_changed();
 }
@@ -67,6 +81,7 @@ void EventRecorder::remember_catalog() {
   auto before = std::exchange(outputs_, outputs_of(desired));
   // The outputs of a quarantined resource are no news when it returns.
   if (!desired.unreadable().empty()) outputs_.merge(before);
+  quarantines_ = stored_quarantines(desired);
 }
 
 void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {

@@ -66,6 +66,7 @@ class EventRecorder final : public Controller {
   std::map<RoleKey, Outputs> outputs_;
   std::set<std::string> catalog_errors_;
   std::string mass_failure_;
+  std::map<ResourceName, std::string> quarantines_;
   std::set<Kept> kept_;
   std::set<std::string> image_differences_;
   std::map<InstanceName, EventState> instance_states_;

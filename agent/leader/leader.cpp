@@ -9,7 +9,10 @@
 #include "agent/leader/controllers/storage.hpp"
 #include "agent/leader/event_recorder.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
+#include "agent/leader/planning/aside.hpp"
 #include "agent/runtime/clock.hpp"
+#include "agent/runtime/log.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
 
 namespace cierzo {
@@ -25,11 +28,18 @@ constexpr Duration coalesce_per_instance = 20us;
 constexpr Duration rest_after_plan_max = 250ms;
 // How long placement waits for all hosts to report whether they have an image.
 constexpr Duration image_report_timeout = 3s;
+// A leader that has carried out no plan for this long enters safe mode, and so gives up its term.
+constexpr Duration stall_limit = 60s;
+constexpr Duration retry_in_safe_mode = 10s;  // After even the plan of safe mode has failed.
 
 // An original is released once its copy is stopped and off, so that the administrator can go back.
 std::vector<std::string> originals_to_hold(const Desired& desired,
                                            const std::vector<Observed>& observed) {
   std::set<std::string> uuids;
+  for (const auto& [name, quarantined] : desired.quarantined()) {
+    const Resource& resource = *quarantined.desired.resource;
+    if (has_original_vm(resource)) uuids.insert(resource.imported_from);
+  }
   for (const auto& entry : desired.resources()) {
     const Resource& resource = *entry.second.resource;
     if (!has_original_vm(resource)) continue;
@@ -46,10 +56,10 @@ std::vector<std::string> originals_to_hold(const Desired& desired,
 
 Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& dependencies)
     : term_(term), config_(config), deps_(dependencies), dispatcher_(term, *this, deps_) {
-  maintenance_ = add(std::make_unique<MaintenanceController>(desired_, deps_));
-  storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor));
+  maintenance_ = add(std::make_unique<MaintenanceController>(desired_, deps_), InSafeMode::acts);
+  storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor), InSafeMode::acts);
   add(make_plan_results_controller(desired_, deps_.catalog));
-  recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_));
+  recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_), InSafeMode::acts);
   jobs_ = add(std::make_unique<JobCoordinator>(
       JobDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
                       desired_, config_.cluster_id, [this] { return is_active() && knows_time(); },
@@ -57,22 +67,74 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
                       &deps_.election}));
 }
 
+void Leader::prepare(const election::Catalog& catalog, std::function<void()> then) {
+  expand_aside(deps_.executor, desired_.missing(catalog),
+               lifetime_.bind([this](const InternalError& error) { contain(error); }),
+               lifetime_.bind([this, then = std::move(then)](Expansions expansions) {
+                 desired_.prepare(std::move(expansions));
+                 if (!ended_) then();
+               }));
+}
+
 void Leader::start(const election::Catalog& catalog) {
   desired_.update(catalog);
   recorder_->remember_catalog();
+  converged_at_ = now();  // The hosts get a moment to report, or every VM would show as unknown.
+  for (const HostFacts& host : deps_.election.all_hosts()) {
+    if (host.state == HostState::lost) dispatcher_.host_lost(host.id);
+  }
   catalog_changed(catalog);
 }
 
 void Leader::tick() {
-  for (const auto& controller : controllers_) {
-    if (!ended_) controller->tick();
+  if (unplanned_since_ && now() > *unplanned_since_ + stall_limit)
+    enter_safe_mode("its planning has made no progress for " + format_duration(stall_limit));
+  if (planned_in_safe_mode_ != is_in_safe_mode()) converge_soon();
+  call_controllers(
+      [this](Controller& one) {
+        if (!ended_) one.tick();
+      },
+      is_in_safe_mode());
+}
+
+void Leader::call_controllers(const std::function<void(Controller&)>& call, bool in_safe_mode) {
+  for (const auto& entry : controllers_) {
+    if (in_safe_mode && entry.second == InSafeMode::rests) continue;
+    if (const auto error = catch_internal_error([&] { call(*entry.first); })) contain(*error);
   }
 }
 
+// Quarantines the resource that is to blame, or enters safe mode if there is none. (rules 31, 32)
+void Leader::contain(const InternalError& error) {
+  using Level = QuarantineRecord::Level;
+  const std::string what = "its planning has failed (" + error.text + ")";
+  if (error.cause != InternalError::Cause::busy)
+    log::error("internal error: " + error.text, {{"subject", error.subject}});
+  if (error.subject.empty()) return enter_safe_mode(what);
+  quarantine({error.subject},
+             {error.kind == WorkKind::quarantine ? Level::inert : Level::expanded, what});
+}
+
+void Leader::quarantine(const ResourceName& name, const QuarantineRecord& record) {
+  const DesiredResource* found = desired_.find_declared(name);
+  if (found == nullptr || !is_active()) return;
+  const bool is_set_aside = found->is_outline || desired_.quarantined().contains(name);
+  if (is_set_aside && record.level != QuarantineRecord::Level::inert) return;
+  if (!quarantining_.insert(name).second) return;
+  if (planning_) planning_->is_void = true;
+  deps_.catalog.write({{quarantine_key(name), encode_quarantine(record, *found->resource)}},
+                      lifetime_.bind([this, name](WriteOutcome, const std::string&) {
+                        quarantining_.erase(name);
+                        converge_soon();
+                      }));
+}
+
+void Leader::enter_safe_mode(const std::string& reason) { config_.safe_mode->enter(now(), reason); }
+
 void Leader::catalog_changed(const election::Catalog& catalog) {
   desired_.update(catalog);
-  desired_changed_ = true;
-  for (const auto& controller : controllers_) controller->catalog_changed(catalog);
+  if (planning_) planning_->is_void = true;
+  call_controllers([&](Controller& one) { one.catalog_changed(catalog); }, false);
   update_images_wanted();
   if (std::vector<ApiToken> tokens = api_tokens(catalog); tokens != shared_.tokens) {
     shared_.tokens = std::move(tokens);
@@ -115,9 +177,11 @@ void Leader::report(const Report& report) {
   if (report.term != term_ || report.lease_epoch < deps_.election.lease_epoch(report.host)) return;
   NewestReport& newest = newest_[report.host];
   if (newest.process == report.process && report.number < newest.number) return;
+  const bool is_new_run = newest.process != report.process;
   newest = {report.process, report.number};
   const Report* before = inventory_.of(report.host);
   if (before == nullptr || before->contents != report.contents) recorder_->images_changed();
+  if (planning_) planning_->note_report(before, report);
   inventory_.take(report, now());
   if (const auto& addresses = report.filter.addresses;
       !addresses.empty() && std::exchange(shared_.addresses[report.host], addresses) != addresses) {
@@ -126,6 +190,13 @@ void Leader::report(const Report& report) {
   clock_.take(report.host, report.wall_seconds, now());
   // A host that has not polled its hypervisor may not see the effects of its commands yet.
   if (report.polled) dispatcher_.acknowledge(report);
+  if (const ResourceName name{report.crashed_for}; is_new_run && !name.value.empty()) {
+    const DesiredResource* active = desired_.find(name);
+    const bool despite_quarantine = report.crashed_again && (!active || active->is_outline);
+    quarantine(name, {despite_quarantine ? QuarantineRecord::Level::inert
+                                         : QuarantineRecord::Level::expanded,
+                      "work on it has crashed the agent of " + host_name(report.host)});
+  }
   converge_soon();
 }
 
@@ -171,6 +242,7 @@ void Leader::result(HostId host, const CommandResult& result) {
 }
 
 void Leader::host_changed(HostId host, HostState state) {
+  if (planning_) planning_->is_void = true;
   if (state == HostState::lost) {
     dispatcher_.host_lost(host);
     if (std::exchange(rests_until_, {}) > now())
@@ -189,6 +261,7 @@ void Leader::host_acknowledged(HostId host, const std::string& boot, const std::
   if (report == nullptr) return;
   const bool same_boot = report->boot == boot && report->state_id == state_id;
   if (same_boot && report->process == run) return;
+  if (planning_) planning_->is_void = true;
   if (!same_boot) dispatcher_.host_rebooted(host);
   inventory_.forget(host);
   request_report(host);
@@ -245,13 +318,24 @@ ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const 
     }
   }
   observe(cluster);
+  for (const DesiredResource& resource : changed) {
+    if (cluster.quarantined.erase(resource.resource->name) > 0)
+      cluster.unreadable.erase(resource.resource->name);
+  }
   return cluster;
+}
+
+ClusterState Leader::snapshot() const {
+  ClusterState current = cluster();
+  if (is_in_safe_mode()) set_aside(current, 0, current.desired.size());
+  return current;
 }
 
 // Fills in everything but the desired resources and the disk records.
 void Leader::observe(ClusterState& cluster) const {
   cluster.now = now();
   cluster.unreadable = desired_.unreadable();
+  cluster.quarantined = desired_.quarantined();
   cluster.breakers = desired_.breakers();
   cluster.stopped = desired_.stopped_instances();
   cluster.recovered = desired_.recovered();
@@ -262,9 +346,9 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.failover_hosts = config_.failover_hosts;
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);
-  cluster.observed = inventory_.observed(hosts, std::move(cluster.observed));
+  cluster.observed = inventory_.observed(hosts);
   dispatcher_.observe(cluster);
-  for (const auto& controller : controllers_) controller->observe(cluster);
+  for (const auto& [controller, mode] : controllers_) controller->observe(cluster);
   attribute_to_present_names(cluster);
 }
 
@@ -285,34 +369,70 @@ void Leader::converge_soon() {
       std::max(converged_at_ + interval, rests_until_) - now(), Duration::zero());
   deps_.executor.after(delay, lifetime_.bind([this] {
     converge_pending_ = false;
-    converged_at_ = now();
     converge();
   }));
 }
 
+std::vector<HostPremise> Leader::host_premises() const {
+  std::vector<HostPremise> premises;
+  for (const HostFacts& host : deps_.election.usable_hosts())
+    premises.emplace_back(host, deps_.election.lease_epoch(host.id));
+  return premises;
+}
+
 void Leader::converge() {
-  if (!deps_.election.may_act()) return;
-  const Time began = now();
-  if (began < rests_until_) return converge_soon();
-  for (const auto& controller : controllers_) controller->before_plan();
-  // The desired state is most of a large cluster's input, and it seldom changes.
-  if (std::exchange(desired_changed_, false)) {
-    cluster_.desired = desired_.list();
-    cluster_.disk_records = desired_.disk_records();
-  }
+  if (!is_active() || !quarantining_.empty()) return;
+  plans_again_ = planning_.has_value();
+  if (plans_again_) return;
+  if (now() < rests_until_) return converge_soon();
+  converged_at_ = now();
+  if (!unplanned_since_) unplanned_since_ = now();
+  call_controllers(&Controller::before_plan, is_in_safe_mode());
   dispatcher_.expire_old_failures();
-  observe(cluster_);
+  planned_in_safe_mode_ = is_in_safe_mode();
+  planning_ = {host_premises()};
+  plan_aside(deps_.executor, snapshot(),
+             lifetime_.bind(std::bind_front(&Leader::finish_plan, this)));
+}
+
+void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& error) {
+  const PlanPremises premises = *std::exchange(planning_, std::nullopt);
+  if (!is_active()) return;
+  if (error) {
+    setbacks_ = 0;
+    if (error->subject.empty() && planned_in_safe_mode_) rests_until_ = now() + retry_in_safe_mode;
+    // An administrator may have replaced the culprit meanwhile.
+    const DesiredResource* planned = round.cluster.find_desired({error->subject});
+    const DesiredResource* stored = desired_.find({error->subject});
+    if (!planned || (stored && stored->resource->revision == planned->resource->revision))
+      contain(*error);
+    return converge_soon();
+  }
+  if (premises.is_void || premises.hosts != host_premises()) {  // rule 30
+    ++setbacks_;
+    return converge_soon();
+  }
+  premises.withdraw_outdated(round.cluster, round.plan);
+  setbacks_ = deps_.catalog.is_writing() && !round.plan.disk_records.empty() ? setbacks_ + 1 : 0;
+  unplanned_since_.reset();
+  carry_out(round);
+  rests_until_ = now() + std::min<Duration>(2 * (now() - converged_at_), rest_after_plan_max);
+  if (plans_again_) converge_soon();
+  requeue(round.plan);
+}
+
+void Leader::carry_out(PlanRound& round) {
+  cluster_ = std::move(round.cluster);
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
-  const Plan planned = plan(cluster_);
-  for (const auto& controller : controllers_) controller->before_dispatch(cluster_, planned);
+  const Plan& planned = round.plan;
+  const bool is_safe = planned_in_safe_mode_;
+  call_controllers([&](Controller& one) { one.before_dispatch(cluster_, planned); }, is_safe);
   if (!dispatcher_.dispatch(planned)) converge_soon();
-  for (const auto& controller : controllers_) controller->after_plan(cluster_, planned);
-  auto status = cierzo::status(cluster_, planned);
-  for (const auto& controller : controllers_) controller->after_status(cluster_, planned, status);
-  recorder_->record_transitions(status);
-  deps_.observer.status_computed(std::move(status));
-  rests_until_ = now() + std::min<Duration>(2 * (now() - began), rest_after_plan_max);
-  requeue(planned);
+  call_controllers([&](Controller& one) { one.after_plan(cluster_, planned); }, is_safe);
+  call_controllers([&](Controller& one) { one.after_status(cluster_, planned, round.status); },
+                   is_safe);
+  recorder_->record_transitions(round.status);
+  deps_.observer.status_computed(std::move(round.status));
 }
 
 void Leader::requeue(const Plan& plan) {

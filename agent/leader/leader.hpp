@@ -3,7 +3,7 @@
 //
 //   catalog, reports, host states -> ClusterState -> plan() -> CommandDispatcher -> hosts
 //                                                           -> controllers -> catalog, events
-// Main loop only.
+// Main loop only. Expansions and plans are computed on another thread (planning/aside.hpp).
 #pragma once
 #include <map>
 #include <memory>
@@ -17,8 +17,10 @@
 #include "agent/leader/command_dispatcher.hpp"
 #include "agent/leader/controller.hpp"
 #include "agent/leader/dependencies.hpp"
+#include "agent/leader/planning/premises.hpp"
 #include "agent/proto/messages.hpp"
 #include "agent/runtime/lifetime.hpp"
+#include "agent/runtime/safe_mode.hpp"
 #include "monitor/autoscale/role_status.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
 #include "monitor/inventory/inventory.hpp"
@@ -35,6 +37,7 @@ class EventRecorder;
 class JobCoordinator;
 class MaintenanceController;
 class StorageController;
+struct PlanRound;
 
 struct LeaderConfig {
   Duration resync_interval{};  // The longest time between two plans.
@@ -44,6 +47,7 @@ struct LeaderConfig {
   std::optional<int> failover_hosts{};
   int disabled_clause = 0;   // For tests only; see ClusterState.
   std::string cluster_id{};  // Backups are labeled with it.
+  std::shared_ptr<SafeMode> safe_mode = std::make_shared<SafeMode>();  // That of this agent.
 };
 
 class Leader {
@@ -52,14 +56,19 @@ class Leader {
   Leader(const Leader&) = delete;
   Leader& operator=(const Leader&) = delete;
 
+  // Whether a controller also acts in safe mode. (rule 32)
+  enum class InSafeMode { rests, acts };
   // Appends a controller, which the leader owns from now on. Call it before start().
   template <class Kind>
-  Kind* add(std::unique_ptr<Kind> controller) {
+  Kind* add(std::unique_ptr<Kind> controller, InSafeMode mode = InSafeMode::rests) {
     Kind* added = controller.get();
-    controllers_.push_back(std::move(controller));
+    controllers_.emplace_back(std::move(controller), mode);
     return added;
   }
 
+  // Expands the resources of a coming catalog, which start() or catalog_changed() would otherwise
+  // do on the main loop. Then calls `then`, unless the term has ended.
+  void prepare(const election::Catalog& catalog, std::function<void()> then);
   // Starts from what earlier leaders have stored, without emitting events about it.
   void start(const election::Catalog& catalog);
   // Notes that the leader lease has ended. The object may still be in the middle of a call.
@@ -70,6 +79,9 @@ class Leader {
   void tick();
   // Plans again, because something that a controller observes has changed.
   void converge_soon();
+  // True while writes keep the plans from taking effect. Requests must then wait, but not for good,
+  // because the cause may be another one. (rule 30)
+  [[nodiscard]] bool is_starved() const { return setbacks_ % 8 >= 3; }
   // Returns an incarnation for a VM that no command starts. (rule 16)
   [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }
   // Returns an incarnation that is above all earlier ones, and below no later one.
@@ -103,6 +115,8 @@ class Leader {
   [[nodiscard]] std::vector<InstanceName> possible_instances(HostId host) const;
   // Returns the planner's input, with `changed` replacing the resources of the same names.
   [[nodiscard]] ClusterState cluster(const std::vector<DesiredResource>& changed = {}) const;
+  // Returns cluster() as the leader plans it: in safe mode, with every resource set aside.
+  [[nodiscard]] ClusterState snapshot() const;
   [[nodiscard]] std::vector<NetworkState> network_states(
       HostId host, const std::vector<HostFacts>& hosts) const {
     return inventory_.network_states(host, hosts);
@@ -146,6 +160,14 @@ class Leader {
   void request_report(HostId host);
   void observe(ClusterState& cluster) const;
   void converge();
+  void finish_plan(PlanRound& round, const std::optional<InternalError>& error);
+  void carry_out(PlanRound& round);
+  [[nodiscard]] std::vector<HostPremise> host_premises() const;
+  void call_controllers(const std::function<void(Controller&)>& call, bool in_safe_mode);
+  void contain(const InternalError& error);
+  void quarantine(const ResourceName& name, const QuarantineRecord& record);
+  void enter_safe_mode(const std::string& reason);
+  [[nodiscard]] bool is_in_safe_mode() const { return config_.safe_mode->is_on(now()); }
   void requeue(const Plan& plan);
   [[nodiscard]] Time now() const { return deps_.executor.now(); }
 
@@ -153,7 +175,6 @@ class Leader {
   const LeaderConfig config_;
   const LeaderDependencies deps_;
   Desired desired_;
-  bool desired_changed_ = true;  // Since the last plan.
   Inventory inventory_;
   ClusterClock clock_{now()};
   std::map<HostId, NewestReport> newest_;  // Stays when the inventory forgets a report.
@@ -167,7 +188,7 @@ class Leader {
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
   std::map<std::string, notify::DeliveryStatus> deliveries_;
-  std::vector<std::unique_ptr<Controller>> controllers_;
+  std::vector<std::pair<std::unique_ptr<Controller>, InSafeMode>> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;
   StorageController* storage_ = nullptr;
@@ -175,6 +196,12 @@ class Leader {
   JobCoordinator* jobs_ = nullptr;
   bool ended_ = false;
   bool converge_pending_ = false;
+  std::optional<PlanPremises> planning_;  // Set while a plan is being computed.
+  bool plans_again_ = false;              // Another plan was asked for meanwhile.
+  bool planned_in_safe_mode_ = false;
+  int setbacks_ = 0;                     // Consecutive plans that were void or could not write.
+  std::optional<Time> unplanned_since_;  // When a plan began, if none was carried out since.
+  std::set<ResourceName> quarantining_;  // Their records are being stored.
   Time converged_at_{}, rests_until_{};
   unsigned requeues_ = 0;  // Only the latest requeue timer counts.
   Lifetime lifetime_;

@@ -7,35 +7,45 @@
 namespace cierzo {
 
 Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext context,
-                       FenceRun run_fence_agent, AutoscaleHost autoscale, int disabled_clause)
+                       FenceRun run_fence_agent, AutoscaleHost autoscale,
+                       std::shared_ptr<SafeMode> safe_mode, int disabled_clause)
     : deps_(dependencies),
       context_(std::move(context)),
       run_fence_agent_(std::move(run_fence_agent)),
       autoscale_(std::move(autoscale)),
+      safe_mode_(std::move(safe_mode)),
       disabled_clause_(disabled_clause) {}
 
-void Leadership::begin(Term term) {
+void Leadership::begin(Term term, std::function<void()> started) {
+  constexpr auto always = Leader::InSafeMode::acts;
+  has_started_ = false;
+  began_ = deps_.executor.now();
   const Config& config = context_.config;
   leader_ = std::make_unique<Leader>(
       term,
       LeaderConfig{config.resync_interval, config.mass_failure_share, config.starts_max,
-                   config.reserve, disabled_clause_, context_.node.record().cluster},
+                   config.reserve, disabled_clause_, context_.node.record().cluster, safe_mode_},
       deps_);
   // The controllers run in this order, after those that the Leader adds itself.
-  leader_->add(make_shutdown_controller(context_, *leader_));
-  leader_->add(make_stopped_hosts_controller(context_));
-  fencing_ =
-      leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_));
-  leader_->add(make_outage_controller(context_, *leader_));
+  leader_->add(make_shutdown_controller(context_, *leader_), always);
+  leader_->add(make_stopped_hosts_controller(context_), always);
+  fencing_ = leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_),
+                          always);
+  leader_->add(make_outage_controller(context_, *leader_), always);
   leader_->add(make_voter_promotion_controller(context_, next_promotion_));
   leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
   // A failover into a cloud has no command, so its record must precede that of its launch.
   if (context_.notify.outlet != nullptr)
-    leader_->add(make_notification_controller(context_, *leader_));
+    leader_->add(make_notification_controller(context_, *leader_), always);
   leader_->add(make_cloud_controller(context_, *leader_));
   leader_->add(make_cloud_return_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
-  leader_->start(context_.node.committed());
+  context_.catalog.prepare_with(std::bind_front(&Leader::prepare, leader_.get()));
+  leader_->prepare(context_.node.committed(), [this, started = std::move(started)] {
+    has_started_ = true;
+    leader_->start(context_.node.committed());
+    started();
+  });
 }
 
 void Leadership::end() {
@@ -43,14 +53,30 @@ void Leadership::end() {
   fencing_ = nullptr;
   // The leader is destroyed only after its current call has returned.
   deps_.executor.post([ended = std::shared_ptr<Leader>(std::move(leader_))] {});
+  context_.catalog.prepare_with({});
+}
+
+std::optional<HostId> Leadership::find_relief() const {
+  if (!leader_ || !safe_mode_->is_on(deps_.executor.now())) return std::nullopt;
+  for (const HostFacts& host : deps_.election.all_hosts()) {
+    const Report* report = leader_->report_of(host.id);
+    // A leader that cannot even expand the catalog takes no reports.
+    const bool is_fit = has_started_ ? report != nullptr && report->safe_mode.empty()
+                                     : deps_.executor.now() > began_ + std::chrono::seconds(30);
+    if (is_fit && host.id != context_.config.self && host.state == HostState::online &&
+        context_.node.members().is_voter(host.id)) {
+      return host.id;
+    }
+  }
+  return std::nullopt;
 }
 
 Leader* Leadership::active_leader() const {
-  return leader_ && leader_->is_active() ? leader_.get() : nullptr;
+  return leader() && leader_->is_active() ? leader_.get() : nullptr;
 }
 
 void Leadership::clear_fencing_records() {
-  if (fencing_ != nullptr) fencing_->clear_records();
+  if (leader() != nullptr) fencing_->clear_records();
 }
 
 std::string Leadership::fencing_progress(HostId host) const {

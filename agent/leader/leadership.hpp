@@ -16,17 +16,22 @@ class Leadership {
  public:
   // `run_fence_agent` may be empty; no host is fenced then. `disabled_clause` is for tests only.
   Leadership(const LeaderDependencies& dependencies, ControllerContext context,
-             FenceRun run_fence_agent, AutoscaleHost autoscale, int disabled_clause = 0);
+             FenceRun run_fence_agent, AutoscaleHost autoscale, std::shared_ptr<SafeMode> safe_mode,
+             int disabled_clause = 0);
 
   // Begins to lead, once the election has recovered the catalog. (rule 5)
-  void begin(Term term);
+  // leader() is null until its resources are expanded; `started` is called then.
+  void begin(Term term, std::function<void()> started);
   // Stops leading. It may be called from within the leader, by one of its own writes.
   void end();
 
   // Returns the leader, or null if this host does not lead.
-  [[nodiscard]] Leader* leader() const { return leader_.get(); }
+  [[nodiscard]] Leader* leader() const { return has_started_ ? leader_.get() : nullptr; }
   // Returns the leader only if it may act at this instant. (rule 10)
   [[nodiscard]] Leader* active_leader() const;
+
+  // Returns the voter that is to lead instead, if this host leads in safe mode. (rule 32)
+  [[nodiscard]] std::optional<HostId> find_relief() const;
 
   // Deletes the fencing records of hosts that answer again, without waiting for the next tick.
   void clear_fencing_records();
@@ -38,10 +43,12 @@ class Leadership {
   const ControllerContext context_;
   const FenceRun run_fence_agent_;
   const AutoscaleHost autoscale_;
+  const std::shared_ptr<SafeMode> safe_mode_;
   const int disabled_clause_;
   std::unique_ptr<Leader> leader_;
+  bool has_started_ = false;
   FencingController* fencing_ = nullptr;  // Owned by `leader_`.
-  Time next_promotion_{};
+  Time began_{}, next_promotion_{};
 };
 
 }  // namespace cierzo

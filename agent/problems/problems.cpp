@@ -9,6 +9,7 @@
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
 #include "resources/common/text.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/model/reason.hpp"
 
 namespace cierzo::problems {
@@ -221,6 +222,14 @@ void add_differing_disks(const api::StatusView& view, std::vector<Problem>& foun
   }
 }
 
+void add_quarantine(const api::ResourceRow& resource, std::vector<Problem>& found) {
+  if (resource.quarantine().empty()) return;
+  found.push_back(titled("quarantine/" + resource.name(), resource.name() + " is quarantined",
+                         resource.quarantine()));
+  found.back().hint = quarantine_advice(resource.name());
+  found.back().remedies = {{"edit", {resource.name()}}};
+}
+
 void add_autoscaling(const api::ResourceRow& resource, std::vector<Problem>& found) {
   for (const api::ScaleRow& scale : resource.scale()) {
     const api::AutoscaleRow& row = scale.autoscale();
@@ -349,6 +358,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     found.back().remedies = {{"test_notification", {target.name()}}};
   }
   for (const api::ResourceRow& resource : view.resources()) {
+    add_quarantine(resource, found);
     std::vector<std::pair<std::string, std::string>>
         order;  // The keys of `groups` in order of appearance.
     std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> groups;

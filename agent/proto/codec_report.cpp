@@ -315,6 +315,9 @@ void describe(Table<Report>& table) {
   table.add("unfinished", &Report::unfinished);
   table.add("polled", &Report::polled);
   table.add("disks_unreadable", &Report::disks_unreadable);
+  table.add("safe_mode", &Report::safe_mode);
+  table.add("crashed_for", &Report::crashed_for);
+  table.add("crashed_again", &Report::crashed_again);
   table.add_base<HostInventory>("inventory");
   table.add("instances", &Report::instances);
   table.add("software", &Report::software);

@@ -139,6 +139,11 @@ AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State
 
 AsioExecutor::~AsioExecutor() { state_->threads.clear(); }
 
+void AsioExecutor::compute(Lane lane, Duration limit, std::function<void()> work,
+                           ComputeDone done) {
+  lanes_.compute(lane, limit, std::move(work), std::move(done));
+}
+
 Time AsioExecutor::now() const { return state_->clock.now(); }
 
 void AsioExecutor::post(std::function<void()> then) {

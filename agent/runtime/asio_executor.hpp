@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "agent/runtime/clock.hpp"
+#include "agent/runtime/compute_lanes.hpp"
 #include "resources/common/executor.hpp"
 
 namespace boost::asio {
@@ -22,10 +23,14 @@ class AsioExecutor : public Executor {
   void after(Duration delay, std::function<void()> then) override;
   void offload(const Strand& strand, Duration deadline, std::function<void()> call,
                std::function<void(CallEnd)> done) override;
+  void compute(Lane lane, Duration limit, std::function<void()> work, ComputeDone done) override;
+  // See ComputeLanes::is_exhausted().
+  [[nodiscard]] bool is_exhausted() const { return lanes_.is_exhausted(); }
 
  private:
   struct State;
   std::unique_ptr<State> state_;
+  ComputeLanes lanes_{*this};
 };
 
 }  // namespace cierzo

@@ -67,21 +67,18 @@ std::string Inventory::digest(HostId host) const {
   return found == known_.end() ? std::string() : found->second.digest;
 }
 
-std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
-                                          std::vector<Observed> recycled) const {
-  std::vector<Observed> all = std::move(recycled);
+std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts) const {
   std::size_t count = 0;
-  const auto add = [&](const Observed& seen) -> Observed& {
-    if (count == all.size()) all.emplace_back();
-    return all[count++] = seen;
-  };
+  for (const auto& [host, report] : known_) count += report.instances.size();
+  std::vector<Observed> all;
+  all.reserve(count);
   for (const HostFacts& host : hosts) {
     const Report* report = of(host.id);
     std::set<InstanceName> listed;  // Only for a stopped host.
     if (report != nullptr) {
       const bool certain = host.state == HostState::online && report->hypervisor_answers;
       for (const Observed& reported : report->instances) {
-        Observed& seen = add(reported);
+        Observed& seen = all.emplace_back(reported);
         // Unknown is not absent: the VM may still run. (rule 18)
         if (!certain && seen.presence == Presence::present) seen.presence = Presence::unknown;
         if (host.state == HostState::stopped) listed.insert(seen.name);
@@ -94,10 +91,9 @@ std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
       entry.name = name;
       entry.host = host.id;
       entry.presence = Presence::unknown;
-      add(entry);
+      all.push_back(std::move(entry));
     }
   }
-  all.resize(count);
   return all;
 }
 

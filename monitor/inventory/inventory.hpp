@@ -31,10 +31,8 @@ class Inventory {
 
   // Returns the input of plan(). VMs are unknown if their host is not online or its hypervisor does
   // not respond. A lost host's VMs stay listed, because their settings decide on fencing (rule 14).
-  // The catalog supplies the instances of a stopped host. `recycled` is an earlier result whose
-  // memory is reused.
-  [[nodiscard]] std::vector<Observed> observed(const std::vector<HostFacts>& hosts,
-                                               std::vector<Observed> recycled = {}) const;
+  // The catalog supplies the instances of a stopped host.
+  [[nodiscard]] std::vector<Observed> observed(const std::vector<HostFacts>& hosts) const;
   [[nodiscard]] std::vector<HostView> views(const std::vector<HostFacts>& hosts) const;
 
   // Returns the host's guest networks. A silent gateway is a fault if it answers an online host.

@@ -90,7 +90,7 @@ void get_hosts(const Call& call) {
 void collect_status(const Call& call, Leader& leader, std::function<void(StatusView&)> use,
                     std::function<void()> then) {
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
-  const auto now = std::make_shared<ClusterState>(leader.cluster());
+  const auto now = std::make_shared<ClusterState>(leader.snapshot());
   const Time give_up = call.executor.now() + planning_limit;
   const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
     const Plan planned = cierzo::plan(*now);

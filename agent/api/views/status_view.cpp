@@ -293,6 +293,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
     row.set_type(resource.type);
     row.set_name(resource.name.value);
     row.set_ensure(desired_state(resource.ensure));
+    row.set_quarantine(resource.quarantine);
     row.set_state(from_word(api::ResourceState::Value_Parse, to_string(resource.state)));
     for (const InstanceStatus& instance : resource.instances) {
       api::InstanceRow& made = *row.add_instances();

@@ -88,6 +88,7 @@ class PlanResultsController final : public Controller {
   }
 
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
+    if (!catalog_.is_writing()) write(desired_.quarantine_changes());
     if (!catalog_.is_writing()) write(garbage(cluster));
     if (!catalog_.is_writing()) write(breaker_changes(plan));
     if (!catalog_.is_writing()) write(output_changes(plan));

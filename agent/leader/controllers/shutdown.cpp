@@ -7,7 +7,6 @@
 
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
-#include "manifests/join.hpp"
 
 namespace cierzo {
 namespace {
@@ -63,20 +62,14 @@ class ShutdownController final : public Controller {
     }
     // A pending write may change one of the resources, and must not be overwritten.
     if (context_.catalog.is_writing()) return;
-    const std::vector<std::string> left = find_unstartable();
-    if (left.empty() && is_shutdown_superseded())
+    if (is_shutdown_superseded())
       return context_.catalog.write(leader_.desired().cluster_startup_changes(), {});
-    // In safe mode nothing can start, and the record must last until something can.
-    if (!has_cluster_returned() || (!left.empty() && leader_.desired().resources().empty())) return;
-    const std::string rest = left.empty() ? ""
-                                          : "; start these yourself after their quarantine: " +
-                                                manifests::join(left, ", ");
+    if (!has_cluster_returned()) return;
     context_.catalog.write(
         leader_.desired().cluster_startup_changes(),
         context_.emit_on_commit(
             "host", "",
-            "the cluster is back from its shutdown, and starts the resources that were running" +
-                rest));
+            "the cluster is back from its shutdown, and starts the resources that were running"));
   }
 
  private:
@@ -141,16 +134,6 @@ class ShutdownController final : public Controller {
     return std::ranges::any_of(shutdowns_, leaves) &&
            !context_.node.members().has_quorum(
                [this](HostId host) { return !is_announced(host) && !is_off(host); });
-  }
-
-  // Returns the resources that the shutdown has stopped, and that are quarantined or unreadable.
-  [[nodiscard]] std::vector<std::string> find_unstartable() const {
-    const auto& record = leader_.desired().maintenance().cluster_shutdown;
-    std::vector<std::string> names;
-    for (const ResourceName& name : leader_.desired().unreadable()) {
-      if (record && record->revisions.contains(name)) names.push_back(name.value);
-    }
-    return names;
   }
 
   // True when an administrator has started or changed every resource that the shutdown stopped.

@@ -65,10 +65,11 @@ auto all(T& x) {
                     x.removed, x.renamed_from, x.former_names,
                     x.leases, x.grants);
   } else if constexpr (std::is_same_v<Plain, Report>) {
-    static_assert(n == 18);
+    static_assert(n == 22);
     return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
                     x.term, x.lease_epoch, x.executed, x.unfinished, x.polled, x.disks_unreadable,
-                    x.instances, x.software, x.wall_seconds, x.failovers, x.shared_digest, x.certificate_problem,
+                    x.instances, x.software, x.wall_seconds, x.failovers, x.shared_digest,
+                    x.certificate_problem, x.safe_mode, x.crashed_for, x.crashed_again,
                     x.digest);
   } else
   CIERZO_BIND(1, a)

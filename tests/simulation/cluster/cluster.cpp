@@ -285,6 +285,7 @@ void draw_cluster(Random& random, RandomRun& random_run) {
   if (random.chance(0.3)) cluster.loss = 0.02;
   if (random.chance(0.3)) cluster.duplication = 0.05;
   if (random.chance(0.3)) cluster.straggling = 0.02;
+  cluster.computing_max = random_run.seed % 3 == 0 ? 500ms : 20ms;
 }
 
 void draw_changes(Random& random, RandomRun& random_run) {

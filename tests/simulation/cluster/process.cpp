@@ -54,6 +54,22 @@ void HostExecutor::begin(const std::shared_ptr<Offloaded>& offloaded, CallQueue:
   if (!in_time) at(gives_up, std::bind_front(done, CallEnd::overdue));
 }
 
+// Most work is quick, so that the slow plans meet a cluster that makes progress.
+void HostExecutor::compute(Lane lane, Duration, std::function<void()> work, ComputeDone done) {
+  Time& ends = lane_free_from_[lane];
+  ends = std::max(ends, timeline_.now());
+  if (const Duration most = machine_.computing_max; most > Duration::zero())
+    ends += random_.between(Duration::zero(), random_.chance(0.1) ? most : most / 50);
+  const bool stalls = lane == Lane::convergence && std::exchange(machine_.stalls_planning, false);
+  at(ends, [stalls, work = std::move(work), done = std::move(done)] {
+    if (stalls) return done(InternalError{InternalError::Cause::busy, "no result in time"});
+    // A bug that no test has injected must not hide in a quarantine.
+    if (WorkScope::on_entry != nullptr) return done(catch_internal_error(work));
+    work();
+    done(std::nullopt);
+  });
+}
+
 SimulatedStore::SimulatedStore(Disk& disk, const std::string& boot, HostExecutor& executor,
                                Timeline& timeline, const Machine& machine, Random& random,
                                Hooks hooks)

@@ -42,9 +42,11 @@ struct Latency {
 // The state of a physical host, which persists across power cuts.
 struct Machine {
   HostClock clock;
-  Time hangs_until{};      // In true time. No hypervisor call begins before it.
-  Latency sync{};          // The latency of a disk sync.
-  bool disk_full = false;  // Nothing can be written.
+  Time hangs_until{};            // In true time. No hypervisor call begins before it.
+  Latency sync{};                // The latency of a disk sync.
+  Duration computing_max{};      // The longest time that a plan or an expansion takes. (rule 30)
+  bool stalls_planning = false;  // The next plan gets no CPU time. (rule 32)
+  bool disk_full = false;        // Nothing can be written.
   // The whole host is frozen (SIGSTOP or suspend): agent, guard, hypervisor and VMs. Hypervisor
   // calls in flight wait for the thaw. The clock keeps running.
   bool frozen = false;
@@ -84,6 +86,7 @@ class HostExecutor : public Executor {
   void after(Duration delay, std::function<void()> then) override;
   void offload(const Strand& strand, Duration deadline, std::function<void()> call,
                std::function<void(CallEnd)> done) override;
+  void compute(Lane lane, Duration limit, std::function<void()> work, ComputeDone done) override;
 
   // Runs `then` in this process at a true time.
   void at(Time when, std::function<void()> then);
@@ -103,6 +106,7 @@ class HostExecutor : public Executor {
   Random& random_;
   const std::shared_ptr<Process> process_;
   const Time boot_;
+  std::map<Lane, Time> lane_free_from_;
   CallQueue calls_;
 };
 

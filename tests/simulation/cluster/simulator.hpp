@@ -48,6 +48,7 @@ struct ClusterOptions {
   Latency network{std::chrono::microseconds(100), std::chrono::microseconds(500)};
   Latency sync{std::chrono::milliseconds(1), std::chrono::milliseconds(6)};
   Latency hypervisor_call{std::chrono::microseconds(500), std::chrono::milliseconds(5)};
+  Duration computing_max{};  // See Machine.
   double loss = 0;
   double duplication = 0;  // Share of messages that arrive again, up to straggle_max later.
   double straggling = 0;   // Share of messages that take up to straggle_max.

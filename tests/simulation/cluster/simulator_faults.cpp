@@ -134,6 +134,7 @@ void Simulator::start_agent(Host& host) {
   if (host.agent || !host.up || host.machine.frozen || host.machine.disk_full) return;
   host.forwarded = 0;
   host.redundancy.clear();
+  host.machine.computing_max = options_.computing_max;
   host.process = std::make_shared<Process>();
   host.executor = std::make_unique<HostExecutor>(timeline_, host.index, host.machine,
                                                  options_.hypervisor_call, random, host.process);

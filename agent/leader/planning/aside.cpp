@@ -1,0 +1,140 @@
+#include "agent/leader/planning/aside.hpp"
+
+#include <utility>
+
+#include "resources/desired/quarantine.hpp"
+
+namespace cierzo {
+namespace {
+
+using MaybeError = std::optional<InternalError>;
+
+void try_plan(Executor& executor, ClusterState cluster, PlanDone done) {
+  const auto round = std::make_shared<PlanRound>(PlanRound{std::move(cluster)});
+  executor.compute(
+      Lane::convergence, convergence_limit,
+      [round] {
+        round->plan = plan(round->cluster);
+        round->status = status(round->cluster, round->plan);
+      },
+      [round, done = std::move(done)](const MaybeError& error) { done(*round, error); });
+}
+
+// Finds the culprit of an error in the code that spans all resources, by bisection.
+struct CulpritSearch : std::enable_shared_from_this<CulpritSearch> {
+  CulpritSearch(Executor& on, const ClusterState& cluster, InternalError first, PlanDone then)
+      : executor(on), round{cluster}, error(std::move(first)), done(std::move(then)) {}
+
+  void try_without(std::size_t first, std::size_t last, const std::function<void(bool)>& then) {
+    ClusterState fewer = round.cluster;
+    set_aside(fewer, first, last);
+    try_plan(
+        executor, std::move(fewer),
+        [self = shared_from_this(), then](PlanRound&, const MaybeError& again) { then(!again); });
+  }
+
+  // The plan succeeds with the first `good` resources, and fails with the first `bad` ones.
+  void narrow(std::size_t good, std::size_t bad) {
+    const std::size_t middle = (good + bad) / 2;
+    if (middle == good) return confirm(good);
+    try_without(middle, round.cluster.desired.size(), [=, this](bool succeeds) {
+      succeeds ? narrow(middle, bad) : narrow(good, middle);
+    });
+  }
+
+  // A bug that every resource triggers, or that has not recurred, must quarantine none.
+  void confirm(std::size_t suspect) {
+    try_without(suspect, suspect + 1, [=, this](bool succeeds_without) {
+      if (!succeeds_without) return done(round, error);
+      try_without(0, 0, [=, this](bool succeeds_with) {
+        const DesiredResource& culprit = round.cluster.desired[suspect];
+        error.kind = culprit.is_outline ? WorkKind::quarantine : WorkKind::planning;
+        if (!succeeds_with) error.subject = culprit.resource->name.value;
+        done(round, error);
+      });
+    });
+  }
+
+  Executor& executor;
+  PlanRound round;
+  InternalError error;
+  const PlanDone done;
+};
+
+// Reads the types and then expands the resources, each with a limit of its own.
+struct Expander : std::enable_shared_from_this<Expander> {
+  Expander(Executor& on, MissingExpansions work) : executor(on), missing(std::move(work)) {}
+
+  void advance() {
+    if (!missing.types.empty()) return read_next_type();
+    if (!missing.resources.empty()) return expand_next({});
+    done(std::move(missing.known));
+  }
+
+  void compute(std::function<void()> work, const ComputeDone& then) {
+    executor.compute(Lane::convergence, convergence_limit, std::move(work),
+                     [self = shared_from_this(), then](const MaybeError& error) {
+                       if (!error || error->cause != InternalError::Cause::busy) return then(error);
+                       self->on_stall(*error);
+                       self->executor.after(std::chrono::seconds(1), [self] { self->advance(); });
+                     });
+  }
+
+  void read_next_type() {
+    const auto type = std::make_shared<std::shared_ptr<const Type>>();
+    compute([type, bytes = missing.types.begin()->second] { *type = read_stored_type(bytes); },
+            [this, type](const MaybeError& error) {
+              missing.known.types[missing.types.begin()->first] = error ? nullptr : *type;
+              missing.types.erase(missing.types.begin());
+              advance();
+            });
+  }
+
+  void expand_next(const std::string& failure) {
+    const auto made = std::make_shared<Expansion>();
+    const ExpansionInput& input = missing.resources.back();
+    compute(
+        [made, input, failure, types = missing.known.types, records = missing.disk_records] {
+          *made = expand_stored(input, types, records, failure);
+        },
+        [this, made, failure, &input](const MaybeError& error) {
+          if (error && failure.empty())
+            return expand_next("its expansion has failed (" + error->text + ")");
+          missing.known.resources[input.name] =
+              error ? std::make_shared<Expansion>(Expansion{input, {}, failure}) : made;
+          missing.resources.pop_back();
+          advance();
+        });
+  }
+
+  Executor& executor;
+  MissingExpansions missing;
+  std::function<void(const InternalError&)> on_stall;
+  std::function<void(Expansions)> done;
+};
+
+}  // namespace
+
+void plan_aside(Executor& executor, ClusterState cluster, PlanDone done) {
+  try_plan(
+      executor, std::move(cluster),
+      [&executor, done = std::move(done)](PlanRound& round, const MaybeError& error) {
+        const std::size_t count = round.cluster.desired.size();
+        if (!error || !error->subject.empty() || error->cause == InternalError::Cause::busy ||
+            count == 0) {
+          return done(round, error);
+        }
+        std::make_shared<CulpritSearch>(executor, round.cluster, *error, done)->narrow(0, count);
+      });
+}
+
+void expand_aside(Executor& executor, MissingExpansions missing,
+                  std::function<void(const InternalError&)> on_stall,
+                  std::function<void(Expansions)> done) {
+  const auto expander = std::make_shared<Expander>(executor, std::move(missing));
+  expander->on_stall = std::move(on_stall);
+  expander->done = std::move(done);
+  expander->advance();
+}
+
+}  // namespace cierzo

@@ -1,0 +1,35 @@
+// Runs the leader's expansions and plans off the main loop, and finds the resource that is to blame
+// if one fails. Call these on the main loop, where `done` is called too.
+// (docs/design/CONTAINMENT.md)
+#pragma once
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "monitor/status/status.hpp"
+#include "resources/common/executor.hpp"
+#include "resources/reconciler/plan.hpp"
+
+namespace cierzo {
+
+// The CPU time for one plan, or for the expansion of one resource.
+inline constexpr Duration convergence_limit = std::chrono::seconds(5);
+
+struct PlanRound {
+  ClusterState cluster;
+  Plan plan{};
+  std::vector<ResourceStatus> status{};
+};
+// After an error, only the round's `cluster` may be read. The error's subject is the resource
+// without which planning succeeds, or is empty if there is no such resource.
+using PlanDone = std::function<void(PlanRound&, const std::optional<InternalError>&)>;
+void plan_aside(Executor& executor, ClusterState cluster, PlanDone done);
+
+// Does the work that Desired::missing() has listed. If there is none, it calls `done` at once.
+// Otherwise `on_stall` is called whenever the work has got no CPU time and is tried again.
+void expand_aside(Executor& executor, MissingExpansions missing,
+                  std::function<void(const InternalError&)> on_stall,
+                  std::function<void(Expansions)> done);
+
+}  // namespace cierzo
