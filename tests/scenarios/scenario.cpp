@@ -207,6 +207,10 @@ std::string Scenario::do_command(const test::Command& command) {
       upgrades_.programs[host(name)] = upgrade_program_of(command);
     return take_log();
   }
+  if (command.keyword == "bugs") {
+    bugs_.set(command.words);
+    return take_log();
+  }
   if (command.keyword == "mail-server") {
     mail_servers_[command.words.at(0)] = command.words.at(1);
     return take_log();
@@ -452,6 +456,7 @@ std::string Scenario::inject_fault(const test::Command& command) {
          return fault::FailMigrations{on(), static_cast<int>(number(command, "times", "1")),
                                       command.option("unacknowledged") == "yes"};
        }},
+      {"stall-planning", [&] { return fault::StallPlanning{on()}; }},
       {"fill-disk", [&] { return fault::FillDisk{on()}; }},
       {"free-disk", [&] { return fault::FreeDisk{on()}; }},
       {"slow-disk",

@@ -8,6 +8,7 @@
 
 #include "tests/scenarios/fake_upgrades.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
+#include "tests/support/throwing_scopes.hpp"
 #include "tests/support/transcript.hpp"
 
 namespace cierzo::simulation {
@@ -53,6 +54,7 @@ class Scenario {
   [[nodiscard]] HostId host(const std::string& name) const;
   [[nodiscard]] HostId target_host(const test::Command& command) const;
 
+  test::ThrowingScopes bugs_;
   FakeUpgrades upgrades_;
   std::unique_ptr<Simulator> cluster_;
   bool has_cloud_ = false;

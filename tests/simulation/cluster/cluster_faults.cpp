@@ -25,6 +25,7 @@ class Draw {
       one();
     }
     while (random_.chance(0.3)) shut_down_host();
+    if (random_run_.seed % 4 == 1) stall_all_voters();
     return std::move(faults_);
   }
 
@@ -68,6 +69,13 @@ class Draw {
     faults_.push_back({off - random_.between(0ms, 1s), fault::StopAgent{host}});
     faults_.push_back({off, fault::PowerCut{host}});
     if (random_.chance(0.5)) then(fault::Boot{host});
+  }
+
+  // The other faults then meet a leader in safe mode, which plans every resource as quarantined.
+  void stall_all_voters() {
+    at_ = random_.between(0ms, fault_period);
+    for (std::uint32_t id = 1; id <= random_run_.cluster.voters; ++id)
+      now(fault::StallPlanning{HostId{id}});
   }
 
   void hit_agent() {

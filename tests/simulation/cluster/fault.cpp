@@ -92,6 +92,9 @@ struct Describe {
   std::string operator()(const fault::FreeDisk& it) const {
     return "the disk of " + who(it.host) + " has free space again";
   }
+  std::string operator()(const fault::StallPlanning& it) const {
+    return "the next plan of " + who(it.host) + " stalls";
+  }
   std::string operator()(const fault::SlowDisk& it) const {
     return "every write on " + who(it.host) + " takes " + ms(it.takes);
   }

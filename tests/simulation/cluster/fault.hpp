@@ -114,6 +114,9 @@ struct SlowDisk {  // Every write takes this long. Zero restores the normal late
   HostId host;
   Duration takes{};
 };
+struct StallPlanning {  // The next plan of the host fails, so that it enters safe mode.
+  HostId host;
+};
 struct CrashGuest {  // The VM's process dies, on whichever host it runs.
   InstanceName instance;
 };
@@ -163,7 +166,7 @@ using Fault = std::variant<
     fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
     fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,
     fault::FailDisk, fault::InterruptReplication, fault::FailCable, fault::FailLinkSwitch,
-    fault::AnnounceShutdown, fault::FailStandbys>;
+    fault::AnnounceShutdown, fault::FailStandbys, fault::StallPlanning>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

@@ -224,6 +224,7 @@ void Simulator::check_cloud() {
 
 void Simulator::check_reasons(const Leader& leader) {
   if (now() - reasons_checked_ < check_reasons_every) return;
+  if (WorkScope::on_entry != nullptr) return;  // This plan would run into the injected bugs.
   reasons_checked_ = now();
   std::map<ResourceName, int> found;
   const ClusterState current = leader.cluster();

@@ -404,6 +404,9 @@ void Simulator::inject(const Fault& ordered) {
       host.machine.disk_full = full;
       host.hypervisor->set_disk_full(full);
     }
+    void operator()(const fault::StallPlanning& it) const {
+      cluster.host_of(it.host).machine.stalls_planning = true;
+    }
     void operator()(const fault::SlowDisk& it) const {
       const bool healed = it.takes == Duration::zero();
       cluster.host_of(it.host).machine.sync =
