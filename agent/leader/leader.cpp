@@ -12,6 +12,7 @@
 #include "agent/leader/planning/aside.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
+#include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
 
@@ -60,11 +61,15 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
   storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor), InSafeMode::acts);
   add(make_plan_results_controller(desired_, deps_.catalog));
   recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_), InSafeMode::acts);
+  // The first plan sets aside the resources whose bugs the jobs could meet on the main loop.
+  const auto may_run_jobs = [this] {
+    return is_active() && knows_time() && !is_in_safe_mode() && !planned_in_safe_mode_ &&
+           cluster_.now != Time{};
+  };
   jobs_ = add(std::make_unique<JobCoordinator>(
       JobDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
-                      desired_, config_.cluster_id, [this] { return is_active() && knows_time(); },
-                      [this] { return cluster(); }, [this] { return wall_seconds(); }, random_id,
-                      &deps_.election}));
+                      desired_, config_.cluster_id, may_run_jobs, [this] { return cluster(); },
+                      [this] { return wall_seconds(); }, random_id, &deps_.election}));
 }
 
 void Leader::prepare(const election::Catalog& catalog, std::function<void()> then) {

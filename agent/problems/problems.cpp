@@ -267,6 +267,22 @@ bool is_starting(const api::InstanceRow& instance, const api::ResourceRow& resou
          state == State::configuring;
 }
 
+// The problems of a quarantined resource are no longer looked for, which does not resolve them.
+void hide_quarantined(const api::ResourceRow& resource, std::vector<std::string>& hidden) {
+  const auto is_set_aside = [](const api::InstanceRow& one) {
+    return parse_reason_code(one.reason_code()) == ReasonCode::quarantined;
+  };
+  if (resource.quarantine().empty() && std::ranges::none_of(resource.instances(), is_set_aside))
+    return;
+  const std::string& name = resource.name();
+  hidden.insert(hidden.end(),
+                {"backup/" + name + "/", "scale-out/" + name + ".", "scale-in/" + name + "."});
+  for (const api::InstanceRow& instance : resource.instances()) {
+    for (const char* kind : {"failed/", "instance/", "replica/", "standby/", "scrub/"})
+      hidden.push_back(kind + instance.name());
+  }
+}
+
 // The health checks of a resource fail while an instance waits for the host that has its data. That
 // instance is a problem itself, so theirs are not sent.
 void hide_consequences(const api::ResourceRow& resource, notify::Observation& observation) {
@@ -425,6 +441,7 @@ notify::Observation observe(const api::StatusView& view) {
             instance_key(instance, instance.state() != api::InstanceState::failed));
       if (instance.state() == api::InstanceState::unknown) made.awaits_fencing = true;
     }
+    hide_quarantined(resource, made.hidden);
     if (has_outage) hide_consequences(resource, made);
   }
   return made;

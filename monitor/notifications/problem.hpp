@@ -49,17 +49,6 @@ struct Observation {
   std::vector<std::string> hidden{};
   bool awaits_fencing = false;  // A host is silent, and its VMs cannot fail over yet.
   std::map<std::string, InstanceProgress> instances{};  // By name.
-
-  // These two keep the problems of what a quarantine has taken out of the status.
-  void hide_resource(const std::string& name) {
-    hidden.insert(hidden.end(),
-                  {"backup/" + name + "/", "scale-out/" + name + ".", "scale-in/" + name + "."});
-  }
-  void hide_instance(const std::string& name) {
-    for (const char* kind : {"failed/", "instance/", "replica/", "standby/", "scrub/"})
-      hidden.push_back(kind + name);
-    instances.try_emplace(name, InstanceProgress{"quarantined"});
-  }
 };
 
 }  // namespace cierzo::notify

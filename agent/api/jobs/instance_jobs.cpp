@@ -9,6 +9,7 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/instances/requests.hpp"
 
@@ -18,6 +19,11 @@ namespace {
 // Returns the resource of the instance that the path names. Otherwise it answers the call.
 const DesiredResource* find_owning_resource(const Call& call, const Leader& leader) {
   const InstanceName name{call.target.name};
+  for (const auto& [resource, one] : leader.desired().quarantined()) {
+    if (!find_instance_or_surplus(one.desired, name)) continue;
+    call.answer(refused(resource.value + " is quarantined", {}, quarantine_advice(resource.value)));
+    return nullptr;
+  }
   std::vector<std::string> known;
   for (const auto& [resource, desired] : leader.desired().resources()) {
     if (find_by(desired.instances, &Instance::name, name)) return &desired;

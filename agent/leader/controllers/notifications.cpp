@@ -51,14 +51,7 @@ class NotificationController final : public Controller {
     if (!failovers.empty()) add({journal_.next_id(leader_.term()), failovers});
   }
 
-  void after_plan(const ClusterState& cluster, const Plan& /*plan*/) override {
-    quarantined_.clear();
-    const auto note = [&](const InstanceName& name, const ResourceName& resource) {
-      if (cluster.unreadable.contains(resource)) quarantined_.insert(name);
-    };
-    for (const Observed& seen : cluster.observed) note(seen.name, seen.resource);
-    for (const auto& [name, record] : cluster.disk_records) note(name, record.resource);
-    for (const auto& [name, launch] : cluster.cloud.launches) note(name, launch.resource);
+  void after_plan(const ClusterState& /*cluster*/, const Plan& /*plan*/) override {
     if (std::exchange(has_new_failovers_, false)) store();
   }
 
@@ -70,7 +63,7 @@ class NotificationController final : public Controller {
       next_observation_ =
           context_.now() + observation_interval + observation_interval_per_instance * instances;
       if (observation == nullptr) return;
-      notifier_.observe(hide_untried_targets(hide_quarantined(*observation)));
+      notifier_.observe(hide_untried_targets(*observation));
       store();
     }));
   }
@@ -83,13 +76,6 @@ class NotificationController final : public Controller {
     leader_.attach_failovers(notify::encode_journal(journal_.unstored()));
     has_new_failovers_ = true;
     return true;
-  }
-
-  [[nodiscard]] notify::Observation hide_quarantined(notify::Observation observation) const {
-    for (const ResourceName& name : leader_.desired().unreadable())
-      observation.hide_resource(name.value);
-    for (const InstanceName& name : quarantined_) observation.hide_instance(name.value);
-    return observation;
   }
 
   // A target that failed under the last leader is not known to work until it accepts a message.
@@ -142,7 +128,6 @@ class NotificationController final : public Controller {
   notify::Notifier notifier_;
   notify::FailoverDetector detector_;
   notify::FailoverJournal journal_;
-  std::set<InstanceName> quarantined_;           // As of the last plan.
   bool has_new_failovers_ = false;               // In the current plan.
   std::map<std::string, std::uint64_t> stored_;  // The last revision written, by target.
   Time next_observation_{};

@@ -7,6 +7,7 @@
 
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/proto/codec.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
@@ -43,7 +44,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
   for (const DesiredResource& desired : cluster.desired) {
     if (!is_going(desired)) continue;
     const ResourceName& name = desired.resource->name;
-    const WorkScope scope(WorkKind::planning, name.value);
+    const WorkScope scope = planning_scope(desired);
     const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
     const std::set<InstanceName> in_pool = reconciler::find_left_in_pool(cluster, desired);
     instances_left.insert(in_pool.begin(), in_pool.end());

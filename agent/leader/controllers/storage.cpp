@@ -38,6 +38,9 @@ void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
   std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) resources.push_back(&resource);
   for (const auto& [name, one] : desired_.quarantined()) resources.push_back(&one.desired);
+  for (const auto& [name, one] : desired_.quarantined()) {
+    if (!one.is_inert) resources.push_back(&one.desired);
+  }
   declared_ = questions_for_hosts(resources);
   update_awaited();
 }

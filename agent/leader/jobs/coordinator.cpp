@@ -10,6 +10,7 @@
 #include "agent/leader/upgrade/upgrades.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/desired/quarantine.hpp"
 
 namespace cierzo {
 namespace {
@@ -151,7 +152,8 @@ const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
                                           std::uint64_t free_memory_kib, bool yields) {
   const Time now = deps_.executor.now();
   Tracked& task = tasks_.try_emplace(id, Tracked{host, {}, now}).first->second;
-  task.wanted = now;
+  // A host is not silent while nobody asks it, as in safe mode.
+  if (now - std::exchange(task.wanted, now) > task_silence_limit / 2) task.answered = now;
   if (has_ended(task.status.state())) return task.status;
   if (now - task.answered > task_silence_limit) {
     task.status.set_state(jobs::FAILED);
@@ -309,9 +311,9 @@ bool JobCoordinator::take_step(JobRound& round, const jobs::Job& job) {
     return true;
   }
   const auto error = catch_internal_error([&] {
-    // A step does no work for a resource that is quarantined or deleted.
-    std::optional<WorkScope> scope;
-    if (deps_.desired.find({job.resource()})) scope.emplace(WorkKind::planning, job.resource());
+    const DesiredResource* desired = deps_.desired.find({job.resource()});
+    if (desired == nullptr) return kind_of(job).advance(round, job);
+    const WorkScope scope = planning_scope(*desired);
     kind_of(job).advance(round, job);
   });
   if (!error) return true;

@@ -251,6 +251,7 @@ class InstanceJobs final : public JobKind {
       if (names.contains(action.instance)) planned_.cluster.in_flight.push_back({action, {}});
     }
     for (const ResourceStatus& resource : status) {
+      if (cluster.unreadable.contains(resource.name)) continue;
       for (const InstanceStatus& vm : resource.instances) {
         if (names.contains(vm.name)) planned_.status.emplace(vm.name, vm);
       }

@@ -175,6 +175,13 @@ TEST_F(Jobs, ABuildOnASilentHostEndsEvenIfItsVmCannotBeDeleted) {
   EXPECT_EQ(job("a").warnings_size(), 1);
 }
 
+TEST_F(Jobs, ATaskIsNotSilentWhileTheLeaderRests) {
+  begin_build("a");
+  executor_.run_for(40s);
+  run_for(2s);
+  EXPECT_EQ(job("a").state(), jobs::RUNNING);
+}
+
 TEST_F(Jobs, ACanceledTaskThatStillSucceedsIsReportedAsSucceeded) {
   begin_build("a");
   jobs::Job canceled = job("a");
