@@ -1,4 +1,4 @@
-# One library per directory, lowest first, and the three programs. tests/lint/rules.cpp enforces the order.
+# One library per directory, lowest first, and the programs. tests/lint/rules.cpp enforces the order.
 pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
 target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${PROJECT_VERSION}")
 
@@ -14,6 +14,7 @@ endif()
 
 find_library(CCTZ cctz REQUIRED)
 find_library(PAM pam REQUIRED)
+pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET GLOBAL libseccomp)
 find_package(CLI11 REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(SQLiteCpp REQUIRED)
@@ -50,12 +51,18 @@ cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 cierzo_library(problems problems DEPENDS desired proto)
 add_subdirectory(ui)
+cierzo_library(http_server http DEPENDS runtime ui LINKS OpenSSL::SSL)
+cierzo_library(front front DEPENDS http_server LINKS PkgConfig::SECCOMP EXCEPT front/main.cpp)
+add_executable(cierzo-front front/main.cpp)
+target_link_libraries(cierzo-front PRIVATE cierzo_front OpenSSL::Crypto)
+target_link_options(cierzo-front PRIVATE -Wl,--as-needed)
 cierzo_library(api api api/access api/console api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
   DEPENDS leader links login metrics problems status ui usage_service worker SEPARATE api/type_list.cpp)
-cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
+cierzo_library(http api/http DEPENDS api http_server SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks clouds guard_client http images libvirt net store telemetry
   tunnel wireguard EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
+add_dependencies(agentd cierzo-front)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
@@ -69,9 +76,9 @@ target_link_libraries(agentctl PRIVATE cierzo_ctl_commands)
 # agentctl starts for every command, so it does not load shared libraries that it does not use.
 target_link_options(agentctl PRIVATE -Wl,--as-needed)
 
-foreach(program agentd agentctl cierzo-guard)
+foreach(program agentd agentctl cierzo-front cierzo-guard)
   target_compile_options(${program} PRIVATE ${cierzo_light_optimization} ${cierzo_hardening})
-  # The programs run as root and agentd listens on the network, so resolve all symbols at startup.
+  # The programs run as root or listen on the network, so resolve all symbols at startup.
   target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now,-z,noexecstack)
   # Unused code and relocation records share resident pages with what is used.
   target_link_options(${program} PRIVATE -Wl,--gc-sections,-z,pack-relative-relocs)

@@ -12,6 +12,8 @@
 
 #include "agent/agent.hpp"
 #include "agent/api/access/login.hpp"
+#include "agent/api/http/front_process.hpp"
+#include "agent/api/http/served_certificate.hpp"
 #include "agent/api/http/server.hpp"
 #include "agent/api/http/tcp_listener.hpp"
 #include "agent/config/address.hpp"
@@ -154,6 +156,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   // Reports readiness to systemd. The constructor has opened all sockets.
   void start() {
     agent_.start();
+    reload_on_hangup();
     systemd::notify("READY=1");
     if (const auto every = systemd::watchdog_every()) feed_watchdog(*every);
     trim_heap();
@@ -175,6 +178,14 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   void feed_watchdog(Duration every) {
     systemd::notify("WATCHDOG=1");
     executor_.after(every, [this, every] { feed_watchdog(every); });
+  }
+
+  void reload_on_hangup() {
+    hangups_.async_wait([this](boost::system::error_code error, int) {
+      if (error) return;
+      if (web_) web_->reload_certificate();
+      reload_on_hangup();
+    });
   }
 
   // By itself, glibc returns only the free end of each arena to the kernel.
@@ -347,6 +358,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   }
 
   asio::io_context& io_;
+  asio::signal_set hangups_{io_, SIGHUP};
   const std::string boot_;
   SqliteStore store_;
   EventStore events_, audit_;
@@ -399,8 +411,16 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
   if (!config.guard.program.empty()) need("guard.program", config.guard.program, false);
   for (const std::string& is_dir : config.types_given) need("types", is_dir, true);
   const HttpConfig& http = config.http;
+  const std::size_t before = missing.files.size();
   if (!http.certificate.empty()) need("http.certificate", http.certificate, false);
   if (!http.key.empty()) need("http.key", http.key, false);
+  if (!http.address.empty() && missing.files.size() == before) {
+    api::ServedCertificate certificate(http.certificate, http.key);
+    certificate.reload();
+    if (const std::string problem = certificate.problem(wall_seconds()); !problem.empty())
+      missing.files.push_back("http.certificate: " + problem);
+    need("http.listen", api::front_program(), false);
+  }
   for (const HostConfig& host : config.hosts) {
     if (!host.fence) continue;
     if (host.fence->agent.starts_with('/')) need("hosts[].fence.agent", host.fence->agent, false);

@@ -1,6 +1,6 @@
 # The Debian package: `ninja -C build package_deb` creates build/cierzo_VERSION_amd64.deb.
 #
-# All three programs are in one package, because the control socket and the shared memory of the guard
+# All programs are in one package, because the control socket and the shared memory of the guard
 # require matching versions.
 set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 
@@ -13,7 +13,7 @@ file(GLOB type_definitions CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/resources/types
 add_custom_command(
   OUTPUT ${pages}/done
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/make-pages ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${pages} ${PROJECT_VERSION}
-  DEPENDS make-pages cierzo_pages agentd cierzo-guard man/agentd.md man/cierzo-guard.md
+  DEPENDS make-pages cierzo_pages agentd cierzo-guard man/agentd.md man/cierzo-front.md man/cierzo-guard.md
     ${CMAKE_SOURCE_DIR}/docs/reference/manifests.md ${type_definitions}
   VERBATIM)
 add_custom_target(package_deb
@@ -24,7 +24,7 @@ add_custom_target(package_deb
 
 # Use Debian's paths regardless of the configured prefix.
 set(doc /usr/share/doc/cierzo)
-install(TARGETS agentd agentctl cierzo-guard DESTINATION /usr/bin)
+install(TARGETS agentd agentctl cierzo-front cierzo-guard DESTINATION /usr/bin)
 install(FILES agentd.service cierzo-guard.service cierzo-shutdown.service
   DESTINATION /usr/lib/systemd/system)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)

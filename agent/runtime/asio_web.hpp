@@ -1,4 +1,4 @@
-// Boost.Asio's TCP and TLS headers. They are slow to compile, so only agent/api includes them.
+// Boost.Asio's TCP and TLS headers. They are slow to compile, so only agent/http includes them.
 #pragma once
 #include "agent/runtime/asio.hpp"
 

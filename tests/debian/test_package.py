@@ -16,7 +16,7 @@ def clean_system(tmp_path_factory):
 
 def test_the_package_installs_and_its_programs_run(system):
     system.install()
-    for program in ("agentd", "agentctl", "cierzo-guard"):
+    for program in ("agentd", "agentctl", "cierzo-front", "cierzo-guard"):
         assert program in system.run(program, "--version")
     assert "web" in system.run("agentctl", "types")
     assert "agentctl cluster init" in system.run("agentctl", "status", check=False)

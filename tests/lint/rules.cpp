@@ -94,6 +94,8 @@ const std::vector<Library>& libraries() {
       {"agent/telemetry"},
       {"agent/problems", true},
       {"agent/ui"},
+      {"agent/http"},
+      {"agent/front"},
       {"agent/api",
        false,
        {"access", "console", "handlers", "jobs", "notify", "manifests", "openapi", "usage",
@@ -155,7 +157,7 @@ constexpr Gate gate_table[] = {
     {"curl/.*", "agent/notify/curl_sender\\.cpp|resources/providers/http/client\\.cpp"},
     {"security/.*", "agent/login/pam\\.cpp"},
     {"openssl/.*",
-     "agent/(login/certificate|tunnel/tls_connection)\\.cpp|tests/agent/tunnel/.*|"
+     "agent/(front/main|login/certificate|tunnel/tls_connection)\\.cpp|tests/agent/tunnel/.*|"
      "resources/(common/(base64|digest)|providers/wireguard/"
      "keys)\\.cpp"},
     {"nlohmann/.*",
@@ -172,7 +174,8 @@ constexpr Gate gate_table[] = {
     {"cctz/.*", "agent/leader/local_time\\.cpp"},
     {"CLI/.*", "agent/main\\.cpp|agent/ctl/command_line\\.cpp"},
     {"boost/beast.*",
-     "agent/api/http/(client|connection|console_socket|request_parser)\\.(hpp|cpp)"},
+     "agent/(api/http/client|http/(connection|console_socket|request_parser))\\.(hpp|cpp)"},
+    {"seccomp\\.h", "agent/front/confinement\\.cpp"},
     {"boost/asio.*", "agent/runtime/asio(_ip|_web)?\\.(hpp|cpp)|tests/agent/.*"},
     {"rapidcheck.*", "tests/.*"},
     {"gtest/.*", "tests/.*"},

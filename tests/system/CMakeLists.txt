@@ -8,3 +8,6 @@ target_link_libraries(wall_clock PRIVATE cierzo_options ${CMAKE_DL_LIBS})
 # The test build of the agent: the production objects, and a hook that injects bugs.
 add_executable(agentd-with-bugs harness/injected_bugs.cpp $<TARGET_OBJECTS:agentd>)
 target_link_libraries(agentd-with-bugs PRIVATE cierzo_agent)
+add_executable(cierzo-front-with-bugs harness/injected_bugs.cpp $<TARGET_OBJECTS:cierzo-front>)
+target_link_libraries(cierzo-front-with-bugs PRIVATE cierzo_front)
+add_dependencies(agentd-with-bugs cierzo-front-with-bugs)

@@ -27,8 +27,8 @@ struct ConsoleHub {
   Handler open;      // For openings, which can cost the leader a plan. It has the usual rate limit.
   Handler exchange;  // For all other requests. It has no rate limit, because the relays pause.
   std::function<void(Duration, std::function<void()>)> after;  // Schedules a callback.
-  int pauses = 0;                         // How many are in progress.
-  std::multiset<std::string> users{};     // That of each console.
+  int pauses = 0;                                              // How many are in progress.
+  std::multiset<std::string> users{};                          // That of each console.
 };
 
 // The browser's end of a relay. The relay sends one message at a time.
@@ -38,7 +38,7 @@ class ConsoleClient {
   virtual ~ConsoleClient() = default;
   // Checks whether this value of the Authorization header allows the console now.
   [[nodiscard]] virtual Authorization authorize(const std::string& credential) = 0;
-  // Calls `sent` later, also after a failure.
+  // Calls `sent` later, unless the client disconnects first.
   virtual void send(Message kind, std::string data, std::function<void()> sent) = 0;
   virtual void opened() = 0;  // The VM's host has granted the console.
   virtual void close() = 0;

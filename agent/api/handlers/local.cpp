@@ -1,4 +1,5 @@
 // Requests that every host answers about itself.
+#include "agent/api/access/login.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -53,7 +54,13 @@ void get_health(const Call& call) {
 
 void get_metrics(const Call& call) {
   const std::string used = call.usage != nullptr ? call.usage->metrics() : "";
-  const std::string text = call.host.metrics() + used;
+  Exposition port;
+  if (call.logins != nullptr && call.logins->certificate_expires != 0) {
+    port.gauge("certificate_expiry_timestamp_seconds",
+               "When the TLS certificate of the HTTP port expires, in seconds since 1970.",
+               static_cast<double>(call.logins->certificate_expires));
+  }
+  const std::string text = call.host.metrics() + port.text() + used;
   const auto resources = call.cluster.last_status();
   if (!resources) return call.answer({200, text, metrics_type});
   answer_aside(call, Lane::status, [text, resources] {

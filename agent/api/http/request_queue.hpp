@@ -11,6 +11,8 @@ namespace cierzo::api {
 
 // The most requests that wait for one user. A class that logs in at once must fit.
 inline constexpr std::size_t user_requests_max = 128, seat_requests_max = 8;
+// The most bytes of their bodies.
+inline constexpr std::size_t user_body_bytes_max = 32 * 1024 * 1024;
 
 struct PendingRequest {
   ApiRequest request;
@@ -34,7 +36,7 @@ class RequestQueue {
   struct User {
     std::string key;
     std::list<Address> addresses{};
-    std::size_t count = 0;
+    std::size_t count = 0, body_bytes = 0;
   };
   std::list<User> users_;
 };

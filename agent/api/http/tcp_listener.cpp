@@ -5,20 +5,28 @@
 
 #include "agent/api/console/relay.hpp"
 #include "agent/api/http/event_stream.hpp"
+#include "agent/api/http/front_process.hpp"
+#include "agent/api/http/gateway.hpp"
 #include "agent/api/http/request_queue.hpp"
-#include "agent/api/http/server.hpp"
+#include "agent/api/http/served_certificate.hpp"
 #include "agent/api/token_auth.hpp"
-#include "agent/login/certificate.hpp"
 #include "agent/runtime/asio.hpp"
+#include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 #include "agent/runtime/rate_limiter.hpp"
+#include "resources/common/work_scope.hpp"
+#include "resources/os/error.hpp"
 
 namespace cierzo {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto listen_retry_delay = 10s;
+// How often the front is pinged, the certificate is read, and a failed start is tried again.
+constexpr Duration supervision_interval = 2s;
+// It limits what a stranger who can crash the front costs the host. A backoff would help that
+// stranger to keep the port closed.
+constexpr Duration front_restart_delay = 200ms;
 // Estimates the leader's work for a response from its size, because it cannot be measured here. The
 // events of a busy cluster have several MiB.
 constexpr std::size_t bytes_per_ms = 25'000;
@@ -31,7 +39,8 @@ struct TcpListener::State {
   State(asio::io_context& loop, HttpConfig wanted, const api::TokenTable& known,
         api::Logins& own_logins, api::Handler handler)
       : config(std::move(wanted)),
-        tokens(known),
+        access{config.anonymous, &known, config.names, &own_logins.sessions,
+               !config.certificate.empty()},
         logins(own_logins),
         main_loop(loop),
         main_handler(std::move(handler)),
@@ -40,16 +49,20 @@ struct TcpListener::State {
                                                 [this](Duration pause, std::function<void()> then) {
                                                   after(pause, std::move(then));
                                                 })) {
-    asio::post(*io, [this] { serve(); });
-    thread = std::thread([this] { io->run(); });
+    asio::post(*io, [this] { supervise(); });
+    thread = std::thread([this] { run(); });
   }
 
   ~State() {
-    asio::post(*io, [this] {
-      server.reset();
-      io->stop();
-    });
+    io->stop();
     thread.join();
+  }
+
+  void run() {
+    while (const auto error = catch_internal_error([this] { io->run(); }))
+      restart_front("one of its requests has caused an internal error (" + error->text + ")");
+    gateway.reset();
+    front.reset();
   }
 
   void after(Duration pause, std::function<void()> then) {
@@ -122,31 +135,89 @@ struct TcpListener::State {
         api::ConsoleHub{queueing_handler(), direct, std::bind_front(&State::after, this)});
   }
 
-  void serve() {
-    const std::string where = config.address + ":" + std::to_string(config.port);
-    try {
-      api::WebAccess access{config.anonymous, &tokens, config.names, &logins.sessions,
-                            !config.certificate.empty()};
-      const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
-      server = std::make_unique<api::Server>(*io, place, std::move(access), queueing_handler(),
-                                             feed, console_hub());
-      asio::post(main_loop,
-                 [&shown = logins.fingerprint,
-                  loaded = login::certificate_fingerprint(config.certificate)] { shown = loaded; });
+  // ---- The front process
+
+  void supervise() {
+    after(supervision_interval, [this] { supervise(); });
+    reload_certificate();
+    if (!front) return start_front();
+    if (!front->ping()) restart_front("it does not respond");
+  }
+
+  void start_front() {
+    if (front || certificate.is_missing()) return;
+    const Outcome started = guarded([this] {
+      if (!port) port = api::listen_on_tcp(config.address, config.port);
+      front.emplace(*io, port.get(), std::bind_front(&State::receive, this),
+                    std::bind_front(&State::restart_front, this));
+    });
+    if (!started.ok()) return close_port(started.text);
+    const auto authorize = [this](api::ExchangeId, const api::WebRequest& request) {
+      return api::authorize(access, request, wall_seconds());
+    };
+    gateway.emplace(api::GatewayDependencies{std::bind_front(&api::FrontProcess::send, &*front),
+                                             authorize, queueing_handler(), feed, consoles});
+    send_certificate();
+    publish();
+  }
+
+  void receive(api::Frame frame) {
+    if (!std::exchange(has_answered, true)) {
+      last_error.clear();
       log::info("serving the web page and metrics at " +
-                std::string(config.certificate.empty() ? "http" : "https") + "://" + where);
-    } catch (const std::exception& error) {
-      if (last_error != error.what()) {
-        log::warning("the web page and metrics are unavailable: " + std::string(error.what()) +
-                     "; retrying every 10 s. Check the http section of agentd.yaml");
-      }
-      last_error = error.what();
-      after(listen_retry_delay, [this] { serve(); });
+                std::string(access.has_tls ? "https://" : "http://") + config.address + ":" +
+                std::to_string(config.port));
     }
+    gateway->receive(std::move(frame));
+  }
+
+  // The port stays bound, so that new clients wait, and no local user can take it.
+  void restart_front(const std::string& reason) {
+    gateway.reset();
+    front.reset();
+    if (!std::exchange(has_answered, false)) return close_port("cierzo-front does not start");
+    log::warning("restarting cierzo-front, because " + reason +
+                 "; open HTTP connections are lost, and VMs are not affected");
+    after(front_restart_delay, [this] { start_front(); });
+  }
+
+  void close_port(const std::string& error) {
+    port = UniqueFd();
+    publish();
+    if (std::exchange(last_error, error) == error) return;
+    log::warning("the web page and metrics are unavailable: " + error +
+                 "; retrying every 2 s. Check the http section of agentd.yaml");
+  }
+
+  // ---- The certificate
+
+  void send_certificate() {
+    front->send({api::Frame::Kind::serve, 0, {certificate.pem().chain, certificate.pem().key}});
+  }
+
+  void reload_certificate() {
+    const bool is_new = certificate.reload();
+    if (is_new && front) {
+      log::info("loaded the new TLS certificate " + config.certificate);
+      send_certificate();
+    }
+    const std::string problem = certificate.problem(wall_seconds());
+    if (std::exchange(certificate_problem, problem) == problem && !is_new) return;
+    if (!problem.empty()) log::warning(problem);
+    publish();
+  }
+
+  void publish() {
+    asio::post(main_loop, [&shown = logins, has_port = bool(port), facts = certificate.facts(),
+                           problem = certificate_problem] {
+      shown.fingerprint = has_port ? std::optional(facts.fingerprint) : std::nullopt;
+      shown.certificate_expires = facts.expires;
+      shown.certificate_problem = problem;
+    });
   }
 
   const HttpConfig config;
-  const api::TokenTable& tokens;
+  const api::WebAccess access;
   api::Logins& logins;
   asio::io_context& main_loop;
   const api::Handler main_handler;  // Runs on the main loop.
@@ -155,8 +226,14 @@ struct TcpListener::State {
   bool dispatching = false;
   RateLimiter limiter;  // Limits the use of the main loop's time.
   const std::shared_ptr<api::EventStream> feed;
-  std::unique_ptr<api::Server> server;
-  std::string last_error;  // The last error that was logged.
+  const std::shared_ptr<api::ConsoleHub> consoles = console_hub();
+  api::ServedCertificate certificate{config.certificate, config.key};
+  std::string certificate_problem;
+  UniqueFd port;
+  std::optional<api::FrontProcess> front;
+  std::optional<api::Gateway> gateway;  // That of this run of the front.
+  bool has_answered = false;            // This run has sent a frame, so its start has succeeded.
+  std::string last_error;               // The last error that was logged.
   std::thread thread;
 };
 
@@ -165,5 +242,9 @@ TcpListener::TcpListener(asio::io_context& loop, const HttpConfig& config,
     : state_(std::make_unique<State>(loop, config, tokens, logins, std::move(handler))) {}
 
 TcpListener::~TcpListener() = default;
+
+void TcpListener::reload_certificate() {
+  asio::post(*state_->io, std::bind_front(&State::reload_certificate, state_.get()));
+}
 
 }  // namespace cierzo

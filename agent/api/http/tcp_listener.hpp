@@ -1,5 +1,6 @@
-// Serves the web page, metrics and API over TCP (`http:` in the configuration). It has its own
-// thread, so that slow clients cannot block the main loop.
+// Serves the web page, metrics and API over TCP (`http:` in the configuration). It binds the port,
+// keeps cierzo-front running on it, and limits the rate of its requests. It has its own thread, so
+// that the front cannot block the main loop. (docs/design/FRONT.md)
 #pragma once
 #include <memory>
 
@@ -23,6 +24,9 @@ class TcpListener {
   ~TcpListener();  // Must run before `loop` and the handler's dependencies are destroyed.
   TcpListener(const TcpListener&) = delete;
   TcpListener& operator=(const TcpListener&) = delete;
+
+  // Looks for a new certificate now, instead of within 2 s.
+  void reload_certificate();
 
  private:
   struct State;

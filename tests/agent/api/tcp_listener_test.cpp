@@ -8,7 +8,10 @@
 #include <cstring>
 #include <vector>
 
-#include "agent/api/http/event_stream.hpp"
+#include "agent/api/http/front_process.hpp"
+#include "agent/api/http/gateway.hpp"
+#include "agent/api/http/served_certificate.hpp"
+#include "agent/front/front.hpp"
 #include "agent/runtime/asio_web.hpp"
 #include "agent/runtime/rate_limiter.hpp"
 #include "resources/os/subprocess.hpp"
@@ -19,24 +22,36 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A server on a free port of 127.0.0.1, on a thread of its own.
+// A front on a free port of 127.0.0.1 and the agent's side of it, both on one thread of their own.
 class WebServer {
  public:
   explicit WebServer(WebAccess access = {true, {}, {}}, const std::string& certificate = {},
-                     const std::string& key = {})
-      : server_(std::make_unique<Server>(
-            io_, TcpEndpoint{"127.0.0.1", 0, certificate, key}, std::move(access), answer,
-            std::make_shared<EventStream>(answer,
-                                          [this](Duration, std::function<void()> then) {
-                                            due_.push_back(std::move(then));
-                                          }))),
-        port(server_->port()),
-        thread_([this] { io_.run(); }) {}
+                     const std::string& key = {}) {
+    UniqueFd socket = listen_on_tcp("127.0.0.1", 0);
+    sockaddr_in address{};
+    socklen_t size = sizeof address;
+    ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&address), &size);
+    port = ntohs(address.sin_port);
+    int ends[2];
+    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    const auto fail = [](const std::string& reason) { ADD_FAILURE() << reason; };
+    front_.emplace(io_, UniqueFd(ends[0]), std::move(socket), fail);
+    const auto channel = std::make_shared<Channel>(
+        io_, UniqueFd(ends[1]), FrameSender::front,
+        [this](Frame frame) { gateway_->receive(std::move(frame)); }, fail);
+    const auto after = [this](Duration, std::function<void()> then) { due_.push_back(then); };
+    gateway_.emplace(GatewayDependencies{
+        std::bind_front(&Channel::send, channel),
+        [access](ExchangeId, const WebRequest& request) { return authorize(access, request, 0); },
+        answer, std::make_shared<EventStream>(answer, after)});
+    ServedCertificate files(certificate, key);
+    files.reload();
+    channel->send({Frame::Kind::serve, 0, {files.pem().chain, files.pem().key}});
+    channel->start();
+    thread_ = std::thread([this] { io_.run(); });
+  }
   ~WebServer() {
-    asio::post(io_, [this] {
-      server_.reset();
-      io_.stop();
-    });
+    io_.stop();
     thread_.join();
   }
   // Runs the live view's pending timers. Returns the number of timers that they set.
@@ -51,6 +66,8 @@ class WebServer {
   WebServer(const WebServer&) = delete;
   WebServer& operator=(const WebServer&) = delete;
 
+  std::uint16_t port = 0;
+
  private:
   static void answer(const ApiRequest& request, const Answer& answer) {
     if (request.target.starts_with("/v1/events")) return;
@@ -58,12 +75,8 @@ class WebServer {
   }
   asio::io_context io_{1};
   std::vector<std::function<void()>> due_;
-  std::unique_ptr<Server> server_;
-
- public:
-  const std::uint16_t port;
-
- private:
+  std::optional<Gateway> gateway_;
+  std::optional<Front> front_;
   std::thread thread_;
 };
 

@@ -1,8 +1,8 @@
-#include "agent/api/http/request_parser.hpp"
+#include "agent/http/request_parser.hpp"
 
 #include <algorithm>
 
-#include "agent/api/http/server.hpp"
+#include "agent/http/limits.hpp"
 
 namespace cierzo::api {
 
