@@ -10,6 +10,8 @@
 namespace cierzo::api {
 namespace {
 
+using Kind = Frame::Kind;
+
 std::size_t field_count(Frame::Kind kind) {
   using enum Frame::Kind;
   if (kind == request || kind == upgrade) return 8;
@@ -42,7 +44,6 @@ std::string encode_frame(const Frame& frame) {
 }
 
 std::optional<Frame> decode_frame(std::string_view& input, FrameSender sender) {
-  using Kind = Frame::Kind;
   std::string_view rest = input;
   Frame frame;
   if (!take_integer(rest, frame.kind)) return std::nullopt;
