@@ -63,7 +63,10 @@ void run_guarded(const Route* route, const Answer& answer, const std::function<v
     answer(report_bug(route, error->text));
 }
 
-bool Call::awaits_catalog() const { return mutates() && catalog.is_writing(); }
+bool Call::awaits_catalog() const {
+  const Leader* leader = cluster.active_leader();
+  return mutates() && (catalog.is_writing() || (leader != nullptr && leader->is_starved()));
+}
 
 void Call::reply(const google::protobuf::Message& view) const {
   if (mutates() || view.ByteSizeLong() <= inline_bytes_max) return answer({200, to_json(view)});

@@ -50,7 +50,7 @@ struct Call : Dependencies {
   [[nodiscard]] bool mutates() const {
     return target.route != nullptr && target.route->mutates == Mutates::yes;
   }
-  // Returns whether a change must wait, because it would be computed from an outdated catalog.
+  // Returns whether a change must wait for pending writes, or for a plan that writes have starved.
   [[nodiscard]] bool awaits_catalog() const;
   // Answers for a helper, which then returns an empty optional so that its handler stops.
   [[nodiscard]] std::nullopt_t finish(const ApiResponse& response) const {

@@ -41,13 +41,13 @@ void get_metrics(const Call&);
 void refuse_on_socket(const Call&);
 
 // apply.cpp
-// These two parse the body themselves, because a large one is parsed on another thread.
+// These two parse the body in a child process.
 void plan_manifests(const Call&, Leader*);
 void apply_manifests(const Call&, Leader*);
-// The same for declarations that another handler has made.
-void admit_declarations(const Call&, Leader&, Declarations, bool dry_run);
+// The same for the JSON of an ApplyRequest that another handler has made.
+void admit_declarations(const Call&, std::string json, bool dry_run, Time give_up);
 // The same for one resource from manifest text, which is stored with it.
-void admit_manifest(const Call&, Leader&, Declarations, ManifestSource, bool dry_run, Time give_up);
+void admit_manifest(const Call&, Declarations, ManifestSource, bool dry_run, Time give_up);
 void export_catalog(const Call&, Leader&);
 
 // ../manifests/handlers.cpp

@@ -80,8 +80,6 @@ void Router::begin(Call call, Time give_up) {
 
 // A change is computed from the committed catalog, so it waits for pending writes.
 bool Router::must_wait(const Call& call) const {
-  const Leader* leader = deps_.cluster.active_leader();
-  if (call.mutates() && leader != nullptr && leader->is_starved()) return true;
   return call.awaits_catalog() || deps_.executor.now() < rests_until_;
 }
 

@@ -42,9 +42,7 @@ std::optional<DesiredResource> from_declaration(const backup::Declaration& decla
       outputs[one->key] = std::move(one->outputs);
   }
   // Whoever can write to the repository has chosen all of this.
-  ExpansionSize size;
-  size.add(*resource);
-  if (error = size.problem(); !error.empty()) return std::nullopt;
+  if (error = find_too_many_addresses({&*resource}); !error.empty()) return std::nullopt;
   DesiredResource desired =
       make_desired(std::make_shared<const Resource>(std::move(*resource)),
                    std::make_shared<const Type>(std::move(*read.type)), std::move(outputs));

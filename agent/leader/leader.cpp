@@ -306,27 +306,11 @@ BackupCoordinator& Leader::backups() const { return jobs_->backups(); }
 
 const std::set<Kept>& Leader::kept() const { return recorder_->kept(); }
 
-ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const {
+ClusterState Leader::cluster() const {
   ClusterState cluster;
   cluster.desired = desired_.list();  // Sorted by name.
   cluster.disk_records = desired_.disk_records();
-  for (const DesiredResource& resource : changed) {
-    const auto name_of = [](const DesiredResource& one) { return one.resource->name; };
-    std::erase_if(cluster.desired, [&](const DesiredResource& one) {
-      return one.resource->name == resource.resource->renamed_from;
-    });
-    const auto at = std::ranges::lower_bound(cluster.desired, name_of(resource), {}, name_of);
-    if (at != cluster.desired.end() && name_of(*at) == name_of(resource)) {
-      *at = resource;
-    } else {
-      cluster.desired.insert(at, resource);
-    }
-  }
   observe(cluster);
-  for (const DesiredResource& resource : changed) {
-    if (cluster.quarantined.erase(resource.resource->name) > 0)
-      cluster.unreadable.erase(resource.resource->name);
-  }
   return cluster;
 }
 

@@ -113,8 +113,8 @@ class Leader {
   [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }
   // Returns the instances that may run on the host, including those of pending commands. (rule 14)
   [[nodiscard]] std::vector<InstanceName> possible_instances(HostId host) const;
-  // Returns the planner's input, with `changed` replacing the resources of the same names.
-  [[nodiscard]] ClusterState cluster(const std::vector<DesiredResource>& changed = {}) const;
+  // Returns the planner's input.
+  [[nodiscard]] ClusterState cluster() const;
   // Returns cluster() as the leader plans it: in safe mode, with every resource set aside.
   [[nodiscard]] ClusterState snapshot() const;
   [[nodiscard]] std::vector<NetworkState> network_states(

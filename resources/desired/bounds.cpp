@@ -12,57 +12,25 @@
 #include "resources/model/image.hpp"
 
 namespace cierzo {
-namespace {
 
-constexpr std::uint64_t cluster_addresses_max = 10'000, expanded_mib_max = 64;
-
-std::uint64_t bytes_of_settings(const VmSettings& vm) {
-  std::uint64_t bytes =
-      vm.domain_template.size() + vm.cloud_init.user_data.size() + vm.ssh.key.size();
-  // An element of a list costs its string as well.
-  for (const auto* list : {&vm.cloud_init.ssh_keys, &vm.pool, &vm.allowed_addresses, &vm.cdroms}) {
-    for (const std::string& element : *list) bytes += element.size() + sizeof(std::string);
+std::string find_too_many_addresses(const std::vector<const Resource*>& resources) {
+  constexpr std::size_t cluster_addresses_max = 10'000, lab_addresses_max = 65'536;
+  std::size_t addresses = 0, lab_addresses = 0;
+  for (const Resource* resource : resources) {
+    for (const auto& [name, role] : resource->roles) addresses += role.slots.size();
+    addresses += resource->leaving.size();
+    // A lab claims its unused addresses too, and each later admission checks them for conflicts.
+    for (const std::string& text :
+         list_elements(is_lab(*resource) ? lab_attribute(*resource, "ips") : "")) {
+      if (const auto range = parse_range(text)) lab_addresses += range->size();
+      if (lab_addresses <= lab_addresses_max) continue;
+      return "the labs may have at most " + std::to_string(lab_addresses_max) +
+             " addresses in `ips` together; use shorter ranges";
+    }
   }
-  return bytes + vm.volumes.size() * 256;
-}
-
-}  // namespace
-
-void ExpansionSize::add(const Resource& resource) {
-  std::uint64_t common = bytes_of_settings(resource);
-  // A lab claims each of its addresses, and each of its seats blocks all of their ranges.
-  for (const std::string& text :
-       list_elements(is_lab(resource) ? lab_attribute(resource, "ips") : "")) {
-    if (bytes > expanded_mib_max << 20) return;
-    if (const auto range = parse_range(text)) bytes += range->size() * 1024;
-    common += text.size() + sizeof(std::string);
-  }
-  const auto add_slots = [&](const RoleSpec& role, std::size_t count) {
-    addresses += count;
-    bytes += (common + bytes_of_settings(role.overrides.values)) * count;
-  };
-  for (const auto& [name, role] : resource.roles) {
-    add_slots(role, role.slots.size());
-    for (const Slot& slot : role.slots) bytes += slot.interfaces.size() * 512;
-  }
-  for (const LeavingSlot& one : resource.leaving) add_slots(resource.role(one.role), 1);
-}
-
-std::string ExpansionSize::problem() const {
-  if (addresses > cluster_addresses_max) {
-    return "the resources would have " + std::to_string(addresses) + " addresses, and at most " +
-           std::to_string(cluster_addresses_max) + " are supported; use shorter ranges";
-  }
-  if (bytes <= expanded_mib_max << 20) return {};
-  return "the templates and settings of all instances would take " + std::to_string(bytes >> 20) +
-         " MiB, and at most " + std::to_string(expanded_mib_max) +
-         " MiB are supported; use fewer addresses, or a shorter vm_domain or user_data";
-}
-
-bool is_large_cluster(const ClusterState& cluster) {
-  ExpansionSize size;
-  for (const DesiredResource& desired : cluster.desired) size.add(*desired.resource);
-  return size.is_large();
+  if (addresses <= cluster_addresses_max) return {};
+  return "the resources would have " + std::to_string(addresses) + " addresses, and at most " +
+         std::to_string(cluster_addresses_max) + " are supported; use shorter ranges";
 }
 
 std::string find_unsafe_name(const DesiredResource& desired) {

@@ -5,8 +5,10 @@
 
 #include "agent/api/access/declarations.hpp"
 #include "agent/api/access/scope.hpp"
+#include "agent/api/child.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/cost.hpp"
 #include "agent/api/handlers/labs.hpp"
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/renames.hpp"
@@ -22,6 +24,7 @@
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
+#include "resources/common/digest.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/references.hpp"
@@ -117,13 +120,11 @@ std::vector<std::string> cluster_warnings(ClusterState cluster,
   return warnings;
 }
 
-// One attempt to admit a request. It owns copies of all that it reads, so any thread may run it.
+// One attempt to admit a request. It runs in a child process, on copies of all that it reads.
 struct Admission {
-  Declarations requested;
   Identity identity;
   OperatorAllowances allowed;
   Desired desired;
-  election::Catalog catalog;  // It is empty unless a rollback needs it.
   ClusterState cluster;
   ClusterAddresses addresses;
   std::int64_t now = 0;
@@ -131,23 +132,26 @@ struct Admission {
   Incarnation upcoming;
   std::string cluster_id;
   std::shared_ptr<const ManifestSource> source;  // Null unless the request has manifest text.
+  std::vector<HostFacts> hosts;
+  JobRecords jobs;
+  std::string user, time;          // For the history.
+  backup::FormerName former_name;  // What a rename tells the backups, without the name.
+  bool dry_run = false, measures_cost = false;
+  Declarations requested{};
 
   // The results. `desired` and `cluster` get the new names of what the request renames.
-  std::vector<std::shared_ptr<const Resource>> seen{};  // The stored resources, by name.
   std::vector<Rename> renames{};
   Declared made{};
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
   HostQuestions questions{};             // What the hosts must report on.
   std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
 
-  void run() {
-    for (const auto& [name, stored] : desired.resources()) seen.push_back(stored.resource);
-    if (size_after(requested, desired).problem().empty())
-      made.errors = find_invalid_records(requested, desired);
+  void run(const election::Catalog& catalog) {
+    if (check_address_count().empty()) made.errors = find_invalid_records(requested, desired);
     if (!made.errors.empty()) return;
     auto errors = add_rollbacks(requested, catalog, desired);
     std::vector<std::string> warnings;
-    if (source && size_after(requested, desired).problem().empty()) {
+    if (source && check_address_count().empty()) {
       errors = find_client_errors(requested, desired, source->keep_disks);
       warnings = source->warnings;
     }
@@ -164,7 +168,7 @@ struct Admission {
       if (!is_in_scope(identity, resource.name.value))
         forbidden.push_back(resource.name.value + ": the token is limited to other resources");
     }
-    if (const std::string problem = size_after(requested, desired).problem(); !problem.empty())
+    if (const std::string problem = check_address_count(); !problem.empty())
       made.errors.push_back(problem);
     if (!forbidden.empty() || !made.errors.empty()) return;
     admit_labs(requested, desired, now, errors, warnings);
@@ -223,33 +227,30 @@ struct Admission {
     }
   }
 
-  static ExpansionSize size_after(const Declarations& requested, const Desired& desired) {
-    ExpansionSize size;
+  [[nodiscard]] std::string check_address_count() const {
+    std::vector<const Resource*> all;
     std::set<ResourceName> replaced;
     for (const Resource& resource : requested.resources) {
-      size.add(resource);
+      all.push_back(&resource);
       replaced.insert(resource.name);
     }
     for (const auto& [name, stored] : desired.resources()) {
-      if (!replaced.contains(name)) size.add(*stored.resource);
+      if (!replaced.contains(name)) all.push_back(stored.resource.get());
     }
-    return size;
+    return find_too_many_addresses(all);
   }
 };
 
 using CatalogValues = std::map<std::string, std::optional<std::string>>;
 
 // Makes the renames in `catalog`, and returns their changes.
-CatalogValues store_renames(const Leader& leader, const Admission& admission,
-                            election::Catalog& catalog) {
+CatalogValues store_renames(const Admission& admission, election::Catalog& catalog) {
   CatalogValues values;
   for (const Rename& rename : admission.renames) {
-    backup::FormerName backups;
+    backup::FormerName backups = admission.former_name;
     backups.set_name(rename.from.value);
-    backups.set_cluster(leader.backups().cluster_id());
-    backups.set_until(leader.backups().make_job({}, jobs::BACKUP, {}, {}).sequence());
     auto changes = rename_in_catalog(catalog, rename, admission.cluster.desired, backups);
-    for (auto& change : leader.desired().settlement_changes(rename.from))
+    for (auto& change : admission.desired.settlement_changes(rename.from))
       changes.push_back(std::move(change));
     for (const election::CatalogChange& change : changes) {
       values[change.key] = change.value;
@@ -260,22 +261,21 @@ CatalogValues store_renames(const Leader& leader, const Admission& admission,
   return values;
 }
 
-void store_declared(const Call& call, Leader& leader, const Admission& admission,
-                    const ApplyAnswer& accepted) {
+Verdict store_declared(const Admission& admission, const election::Catalog& committed,
+                       const ApplyAnswer& accepted) {
   const Declarations& requested = admission.requested;
   const Declared& made = admission.made;
   std::optional<election::Catalog> renamed;
   CatalogValues values;
-  if (!admission.renames.empty())
-    values = store_renames(leader, admission, renamed.emplace(call.cluster.committed()));
-  const election::Catalog& catalog = renamed ? *renamed : call.cluster.committed();
+  if (!admission.renames.empty()) values = store_renames(admission, renamed.emplace(committed));
+  const election::Catalog& catalog = renamed ? *renamed : committed;
   const BackupRecords backups = read_backup_records(catalog);
   std::vector<Revision> changed;
   for (std::size_t i = 0; i < made.resources.size(); ++i) {
     Resource resource = *made.resources[i].resource;
     const ResourceName old_name = std::exchange(resource.renamed_from, {});
     const ChangeRow& row = made.changes[i];
-    for (auto& change : leader.desired().settlement_changes(resource.name)) {
+    for (auto& change : admission.desired.settlement_changes(resource.name)) {
       values[change.key] = std::move(change.value);
     }
     // The text of an earlier manifest may have secrets that are now obsolete.
@@ -289,22 +289,21 @@ void store_declared(const Call& call, Leader& leader, const Admission& admission
       values[key] = *text;
     }
     if (row.change() == ChangeKind::unchanged) continue;
-    if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
-      const auto left = disks_on_drained_hosts(leader.cluster(),
-                                               old_name.value.empty() ? resource.name : old_name);
-      if (!left.empty()) return call.answer(would_lose_disks(left));
+    if (resource.ensure == Ensure::running && !admission.desired.maintenance().drained.empty()) {
+      const auto left = disks_on_drained_hosts(admission.cluster, resource.name);
+      if (!left.empty()) return would_lose_disks(left);
     }
     if (const auto history =
             end_lineage(backups, admission.cluster, made.resources[i], requested.new_disks)) {
       values[backup_history_key(resource.name.value)] = history->SerializeAsString();
     }
     if (const auto files = made.type_files.find(resource.type_digest);
-        files != made.type_files.end() && !leader.desired().type(resource.type_digest)) {
+        files != made.type_files.end() && !admission.desired.type(resource.type_digest)) {
       values[type_key(resource.type_digest)] = encode_type_files(files->second);
     }
     changed.push_back({0,
-                       wall_clock(),
-                       call.request.user,
+                       admission.time,
+                       admission.user,
                        revision_change(requested, row),
                        {row.details().begin(), row.details().end()},
                        std::move(resource)});
@@ -314,192 +313,229 @@ void store_declared(const Call& call, Leader& leader, const Admission& admission
       values[change.key] = std::move(change.value);
     }
   }
+  for (const InstanceName& name : admission.stops) values[instance_stop_key(name)] = admission.user;
+  Verdict verdict(ApiResponse{200, to_json(accepted)});
+  for (auto& [key, value] : values) verdict.changes.push_back({key, std::move(value)});
+  if (renamed)
+    verdict.also_read = {disk_prefix, outputs_prefix, api_token_prefix, snapshot_key({}),
+                         job_key({})};
+  verdict.also_read.push_back(backup_history_key({}));
+  return verdict;
+}
+
+// An apply gets only the warnings and the changes.
+PlanView preview_admitted(const Admission& admission, const election::Catalog& catalog) {
+  const Declared& made = admission.made;
+  ClusterState after = with_resources(admission.cluster, made.resources);
   for (const InstanceName& name : admission.stops)
-    values[instance_stop_key(name)] = call.request.user;
-  std::vector<election::CatalogChange> changes;
-  for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
-  write_changes(call, std::move(changes), accepted);
+    after.stopped.emplace(name, admission.identity.user);
+  PlanView view;
+  if (admission.dry_run) {
+    view = plan_view(cierzo::plan(after), admission.hosts);
+    const bool has_effects = std::ranges::any_of(
+        made.changes, [](const auto& change) { return !change.effects().empty(); });
+    if (has_effects && view.actions().empty() && view.blocked().empty())
+      view.set_summary("no action is due yet");
+    add_lab_capacity(after, made.resources, view);
+    for (const DesiredResource& one : made.resources) {
+      if (one.resource->imported_from.empty() || one.instances.empty()) continue;
+      (*view.mutable_imported()->mutable_names())[one.resource->name.value] =
+          one.instances.front().name.value;
+    }
+  }
+  const BackupRecords backups = read_backup_records(catalog);
+  std::vector<std::string> about_backups;
+  for (const DesiredResource& desired : made.resources) {
+    std::string missing = missing_repository(backups, *desired.resource);
+    if (!missing.empty()) about_backups.push_back(std::move(missing));
+  }
+  append(*view.mutable_warnings(), made.warnings);
+  append(*view.mutable_warnings(),
+         cluster_warnings(std::move(after), made.resources, about_backups));
+  append(*view.mutable_changes(), made.changes);
+  return view;
+}
+
+Verdict judge_admission(const Admission& admission, const election::Catalog& catalog) {
+  if (!admission.forbidden.empty()) {
+    return failure(403,
+                   "the manifest needs more than the role " + role_name(admission.identity.role) +
+                       " allows; nothing was changed",
+                   "ask an admin to apply it, or see the allowlist in docs/guides/security.md",
+                   admission.forbidden);
+  }
+  const std::string refusal =
+      admission.dry_run ? "the manifest was rejected" : "nothing was changed";
+  if (!admission.made.errors.empty()) return refused(refusal, admission.made.errors);
+  if (admission.measures_cost) {
+    const std::string cost = find_excessive_cost(admission.cluster, admission.made.resources);
+    if (!cost.empty()) return refused(refusal, {cost});
+  }
+  const PlanView view = preview_admitted(admission, catalog);
+  if (admission.dry_run) return ApiResponse{200, to_json(view)};
+  if (auto busy = find_jobs_in_the_way(admission.renames, admission.jobs); !busy.empty())
+    return refused(refusal, std::move(busy));
+  ApplyAnswer accepted = accepted_answer();
+  *accepted.mutable_warnings() = view.warnings();
+  *accepted.mutable_changes() = view.changes();
+  return store_declared(admission, catalog, accepted);
+}
+
+// The questions leave the child in the message that takes them to the hosts.
+std::string encode_questions(const HostQuestions& questions) {
+  if (questions.empty()) return {};
+  return encode(ReportRequest{
+      .images = {},
+      .storage = {questions.sources.begin(), questions.sources.end()},
+      .marked = {questions.disks.begin(), questions.disks.end()},
+      .requirements = {questions.requirements.begin(), questions.requirements.end()}});
+}
+
+std::optional<HostQuestions> decode_questions(const std::string& bytes, std::string& error) {
+  const auto message = decode(bytes, error);
+  if (!message) return std::nullopt;
+  const auto& asked = std::get<ReportRequest>(*message);
+  return HostQuestions{{asked.marked.begin(), asked.marked.end()},
+                       {asked.storage.begin(), asked.storage.end()},
+                       {asked.requirements.begin(), asked.requirements.end()}};
 }
 
 // A plan or an apply, from its declarations to its answer. Its pending callbacks keep it alive.
 class Submission : public std::enable_shared_from_this<Submission> {
  public:
-  Submission(Call call, bool dry_run)
+  // The JSON of an ApplyRequest, or what the manifest parser has made.
+  using Input = std::variant<std::string, Declarations>;
+
+  Submission(Call call, Input input, bool dry_run, Time give_up,
+             std::shared_ptr<const ManifestSource> source = {})
       : call_(std::move(call)),
+        input_(std::make_shared<const Input>(std::move(input))),
         dry_run_(dry_run),
-        term_(call_.cluster.leader_term()),
-        give_up_(call_.executor.now() + planning_limit) {}
-  Submission(Call call, bool dry_run, ManifestSource source, Time give_up)
-      : call_(std::move(call)),
-        dry_run_(dry_run),
-        term_(call_.cluster.leader_term()),
         give_up_(give_up),
-        source_(std::make_shared<const ManifestSource>(std::move(source))) {
-    is_large_ = true;  // The size of a text says nothing about what it has expanded to.
+        source_(std::move(source)) {
+    call_.request.body = {};
   }
 
-  void parse(Leader& leader) {
-    constexpr std::size_t large_body = 128 * 1024;
-    if (dry_run_ && call_.request.body.empty()) return begin(leader, {});
-    const auto parsed = std::make_shared<std::variant<Declarations, JsonError>>();
-    is_large_ = call_.request.body.size() > large_body;
-    compute_aside(
-        call_, leader, lane(), give_up_,
-        [parsed, body = std::move(call_.request.body)] { *parsed = read_declarations(body); },
-        [self = shared_from_this(), parsed](Leader& still) {
-          if (const auto* error = std::get_if<JsonError>(parsed.get()))
-            return self->call_.answer(usage("invalid request body: " + error->text));
-          self->begin(still, std::get<Declarations>(std::move(*parsed)));
-        });
-  }
-
-  void begin(Leader& leader, Declarations declarations) {
-    constexpr std::size_t large_history = 256 * 1024;
-    declarations_ = std::move(declarations);
-    is_large_ = is_large_ || Admission::size_after(declarations_, leader.desired()).is_large() ||
-                Admission::size_after({}, leader.desired()).is_large() ||
-                (!declarations_.rollback.empty() && call_.cluster.catalog_bytes() > large_history);
-    admit(leader);
+  void admit() {
+    decide_in_child(call_, {dry_run_ ? Lane::preview : Lane::change, give_up_,
+                            std::bind_front(&Submission::prepare, shared_from_this()),
+                            std::bind_front(&Submission::finish, shared_from_this())});
   }
 
  private:
-  using Step = void (Submission::*)(Leader&);
-
-  [[nodiscard]] Lane lane() const { return dry_run_ ? Lane::preview : Lane::change; }
-  std::function<void(Leader&)> then(Step step) { return std::bind_front(step, shared_from_this()); }
-  void later(Step step) {
-    call_.executor.after(std::chrono::milliseconds(50), [self = shared_from_this(), step] {
-      const Call& call = self->call_;
-      Leader* leader = call.cluster.active_leader();
-      if (leader == nullptr || call.cluster.leader_term() != self->term_)
-        return call.answer(no_leader("the leader has changed; nothing was changed"));
-      if (call.executor.now() < self->give_up_) return ((*self).*step)(*leader);
-      call.answer(
-          failure(429, "the leader is busy with other changes; nothing was changed", "try again"));
-    });
+  [[nodiscard]] std::string report_digests(const Leader& leader) const {
+    std::string digests;
+    for (const HostFacts& host : call_.cluster.hosts()) {
+      if (const Report* report = leader.report_of(host.id)) digests += report->digest;
+    }
+    return digests;
   }
 
-  void admit(Leader& leader) {
-    std::function<std::string()> generate = [] { return random_id() + random_id(); };
-    admission_ = std::make_shared<Admission>(Admission{
-        declarations_, call_.request.identity, operator_allowances(call_.host.config()),
-        leader.desired(),
-        declarations_.rollback.empty() ? election::Catalog{} : call_.cluster.committed(),
-        leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), std::move(generate),
-        leader.upcoming_incarnation(), leader.backups().cluster_id(), source_});
-    compute_aside(
-        call_, leader, lane(), give_up_, [admission = admission_] { admission->run(); },
-        then(&Submission::judge));
+  Decide prepare(Leader& leader) {
+    reports_seen_ = report_digests(leader);
+    // The seed comes from the host, so that a simulation can be repeated.
+    const auto generate = [seed = call_.host.random_secret(), count = 0]() mutable {
+      return sha256_of({seed, std::to_string(++count)});
+    };
+    backup::FormerName former;
+    former.set_cluster(leader.backups().cluster_id());
+    former.set_until(leader.backups().make_job({}, jobs::BACKUP, {}, {}).sequence());
+    const auto admission = std::make_shared<Admission>(Admission{
+        call_.request.identity, operator_allowances(call_.host.config()), leader.desired(),
+        leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), generate,
+        leader.upcoming_incarnation(), leader.backups().cluster_id(), source_,
+        call_.cluster.hosts(), leader.jobs().records(), call_.request.user, wall_clock(), former,
+        dry_run_, call_.may_fork});
+    return [admission, input = input_](const election::Catalog& catalog) -> Verdict {
+      const auto* json = std::get_if<std::string>(input.get());
+      auto parsed = json ? read_declarations(*json) : std::get<Declarations>(*input);
+      if (const auto* error = std::get_if<JsonError>(&parsed))
+        return usage("invalid request body: " + error->text);
+      admission->requested = std::get<Declarations>(std::move(parsed));
+      admission->run(catalog);
+      Verdict verdict = judge_admission(*admission, catalog);
+      verdict.next = encode_questions(admission->questions);
+      return verdict;
+    };
   }
 
   // Only the hosts' reports reveal that two names denote one disk, so the verdict waits for them.
+  // It is also made again if one has arrived while the child was running.
+  void finish(Leader& leader, Verdict verdict) {
+    if (!questions_ && !verdict.next.empty()) {
+      std::string error;
+      questions_ = decode_questions(verdict.next, error);
+      if (questions_ &&
+          (leader.probe_storage(*questions_) || reports_seen_ != report_digests(leader)))
+        return await_reports(leader);
+      if (!questions_ && verdict.response.status == 200)
+        return call_.answer(refused("the hosts cannot be asked about the manifest", {error}));
+    }
+    store_verdict(call_, std::move(verdict));
+  }
+
   void await_reports(Leader& leader) {
-    has_probed_ = true;
-    leader.probe_storage(admission_->questions) ? later(&Submission::await_reports) : admit(leader);
-  }
-
-  void judge(Leader& leader) {
-    if (!admission_->forbidden.empty()) {
-      return call_.answer(
-          failure(403,
-                  "the manifest needs more than the role " +
-                      role_name(call_.request.identity.role) + " allows; nothing was changed",
-                  "ask an admin to apply it, or see the allowlist in docs/guides/security.md",
-                  admission_->forbidden));
-    }
-    if (!has_probed_ && !admission_->questions.empty() &&
-        leader.probe_storage(admission_->questions))
-      return later(&Submission::await_reports);
-    Declared& made = admission_->made;
-    if (!made.errors.empty()) {
-      return call_.answer(refused(dry_run_ ? "the manifest was rejected" : "nothing was changed",
-                                  std::move(made.errors)));
-    }
-    std::vector<std::string> about_backups;
-    for (const DesiredResource& desired : made.resources) {
-      std::string missing = missing_repository(leader, *desired.resource);
-      if (!missing.empty()) about_backups.push_back(std::move(missing));
-    }
-    const auto preview = [admission = admission_, view = view_, about_backups, dry_run = dry_run_,
-                          after = std::make_shared<ClusterState>(leader.cluster(made.resources)),
-                          hosts = call_.cluster.hosts()] {
-      const Declared& admitted = admission->made;
-      for (const InstanceName& name : admission->stops)
-        after->stopped.emplace(name, admission->identity.user);
-      view->Clear();
-      if (dry_run) {
-        *view = plan_view(cierzo::plan(*after), hosts);
-        const bool has_effects = std::ranges::any_of(
-            admitted.changes, [](const auto& change) { return !change.effects().empty(); });
-        if (has_effects && view->actions().empty() && view->blocked().empty())
-          view->set_summary("no action is due yet");
-        add_lab_capacity(*after, admitted.resources, *view);
-        for (const DesiredResource& one : admitted.resources) {
-          if (one.resource->imported_from.empty() || one.instances.empty()) continue;
-          (*view->mutable_imported()->mutable_names())[one.resource->name.value] =
-              one.instances.front().name.value;
-        }
-      }
-      append(*view->mutable_warnings(), admitted.warnings);
-      append(*view->mutable_warnings(),
-             cluster_warnings(std::move(*after), admitted.resources, about_backups));
-      append(*view->mutable_changes(), admitted.changes);
-    };
-    compute_aside(call_, leader, lane(), give_up_, preview,
-                  then(dry_run_ ? &Submission::reply : &Submission::store));
-  }
-
-  void reply(Leader& leader) {
-    reply_aside(call_, leader, lane(), give_up_, [view = view_] { return to_json(*view); });
-  }
-
-  // The admission is valid only while the stored resources are the ones that it has seen.
-  void store(Leader& leader) {
-    if (call_.catalog.is_writing()) return later(&Submission::store);
-    const auto is_same = [](const auto& a, const auto& b) {
-      return a.second.resource == b || *a.second.resource == *b;
-    };
-    if (!std::ranges::equal(leader.desired().resources(), admission_->seen, is_same))
-      return later(&Submission::admit);
-    if (auto busy = find_jobs_in_the_way(admission_->renames, leader.jobs().records());
-        !busy.empty()) {
-      return call_.answer(refused("nothing was changed", std::move(busy)));
-    }
-    ApplyAnswer accepted = accepted_answer();
-    *accepted.mutable_warnings() = view_->warnings();
-    *accepted.mutable_changes() = view_->changes();
-    store_declared(call_, leader, *admission_, accepted);
+    if (!leader.probe_storage(*questions_)) return admit();
+    call_.executor.after(
+        std::chrono::milliseconds(50),
+        call_.guard([self = shared_from_this(), term = call_.cluster.leader_term()] {
+          if (self->call_.executor.now() >= self->give_up_) return self->call_.answer(too_busy());
+          resume_on_leader(self->call_, term, self->give_up_,
+                           std::bind_front(&Submission::await_reports, self));
+        }));
   }
 
   Call call_;
+  const std::shared_ptr<const Input> input_;
   const bool dry_run_;
-  const std::optional<Term> term_;
   const Time give_up_;
-  const std::shared_ptr<const ManifestSource> source_{};
-  Declarations declarations_;
-  bool is_large_ = false, has_probed_ = false;
-  std::shared_ptr<Admission> admission_;
-  const std::shared_ptr<PlanView> view_ = std::make_shared<PlanView>();
+  const std::shared_ptr<const ManifestSource> source_;
+  std::optional<HostQuestions> questions_;  // Set once the hosts have been asked.
+  std::string reports_seen_;
 };
+
+ApiResponse complete_export(CatalogExport view, const Desired& stored,
+                            const election::Catalog& catalog) {
+  Declarations all;
+  for (const auto& [name, desired] : stored.resources()) {
+    if (desired.resource->ensure == Ensure::absent) continue;  // It is being deleted.
+    Resource resource = *desired.resource;
+    resource.leaving.clear();
+    resource.removed.clear();
+    all.types[resource.type_digest] = desired.type->files;
+    all.resources.push_back(std::move(resource));
+    if (const auto* text = find_value(catalog.entries, manifest_key(name)))
+      all.manifests[name.value] = *text;
+    for (const Instance& one : desired.instances) {
+      if (stored.stopped_instances().contains(one.name)) all.stopped.insert(one.name.value);
+    }
+  }
+  for (const std::string& record : notify_target_records(catalog))
+    view.add_notify_targets()->ParseFromString(record);
+  *view.mutable_declared() = to_request(all);
+  return ApiResponse{200, to_json(view)};
+}
 
 }  // namespace
 
-void plan_manifests(const Call& call, Leader* leader) {
-  std::make_shared<Submission>(call, true)->parse(*leader);
+void plan_manifests(const Call& call, Leader*) {
+  const std::string& body = call.request.body;
+  admit_declarations(call, body.empty() ? "{}" : body, true, call.executor.now() + planning_limit);
 }
 
-void apply_manifests(const Call& call, Leader* leader) {
-  std::make_shared<Submission>(call, false)->parse(*leader);
+void apply_manifests(const Call& call, Leader*) {
+  admit_declarations(call, call.request.body, false, call.executor.now() + planning_limit);
 }
 
-void admit_declarations(const Call& call, Leader& leader, Declarations declarations, bool dry_run) {
-  std::make_shared<Submission>(call, dry_run)->begin(leader, std::move(declarations));
+void admit_declarations(const Call& call, std::string json, bool dry_run, Time give_up) {
+  std::make_shared<Submission>(call, std::move(json), dry_run, give_up)->admit();
 }
 
-void admit_manifest(const Call& call, Leader& leader, Declarations declarations,
-                    ManifestSource source, bool dry_run, Time give_up) {
-  std::make_shared<Submission>(call, dry_run, std::move(source), give_up)
-      ->begin(leader, std::move(declarations));
+void admit_manifest(const Call& call, Declarations declarations, ManifestSource source,
+                    bool dry_run, Time give_up) {
+  std::make_shared<Submission>(call, std::move(declarations), dry_run, give_up,
+                               std::make_shared<const ManifestSource>(std::move(source)))
+      ->admit();
 }
 
 // The export is complete or refused, because an unreadable entry could not be imported again.
@@ -525,29 +561,7 @@ void export_catalog(const Call& call, Leader& leader) {
     added.set_witness(member.witness);
   }
   answer_aside(call, Lane::change,
-               [view, resources = leader.desired().resources(),
-                stopped = leader.desired().stopped_instances(),
-                catalog = call.cluster.committed()]() mutable {
-                 Declarations all;
-                 for (const auto& [name, desired] : resources) {
-                   if (desired.resource->ensure == Ensure::absent)
-                     continue;  // It is being deleted.
-                   Resource resource = *desired.resource;
-                   resource.leaving.clear();
-                   resource.removed.clear();
-                   all.types[resource.type_digest] = desired.type->files;
-                   all.resources.push_back(std::move(resource));
-                   if (const auto* text = find_value(catalog.entries, manifest_key(name)))
-                     all.manifests[name.value] = *text;
-                   for (const Instance& one : desired.instances) {
-                     if (stopped.contains(one.name)) all.stopped.insert(one.name.value);
-                   }
-                 }
-                 for (const std::string& record : notify_target_records(catalog))
-                   view.add_notify_targets()->ParseFromString(record);
-                 *view.mutable_declared() = to_request(all);
-                 return ApiResponse{200, to_json(view)};
-               });
+               std::bind_front(complete_export, view, leader.desired(), call.cluster.committed()));
 }
 
 }  // namespace cierzo::api

@@ -2,6 +2,7 @@
 // until its query has ended, so that no change begins long after its request. (rule 10)
 #include <algorithm>
 
+#include "agent/api/child.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/jobs/submit.hpp"
@@ -285,13 +286,13 @@ std::string single_instance_hint(const std::string& name) {
 
 // Returns "the address A is used by B" for a static address of `restored` that another resource
 // has, or an empty string.
-std::string find_address_user(const Leader& leader, const DesiredResource& restored) {
+std::string find_address_user(const ClusterState& cluster, const DesiredResource& restored) {
   std::set<std::string> wanted;
   for (const Instance& instance : restored.instances) {
     for (const Interface& one : interfaces_of(instance))
       wanted.insert(one.addresses.begin(), one.addresses.end());
   }
-  for (const auto& [name, other] : leader.desired().resources()) {
+  for (const DesiredResource& other : cluster.desired) {
     if (other.resource->ensure == Ensure::absent) continue;
     for (const Instance& instance : other.instances) {
       for (const Interface& one : interfaces_of(instance)) {
@@ -305,32 +306,48 @@ std::string find_address_user(const Leader& leader, const DesiredResource& resto
   return {};
 }
 
+// What the child process needs to decide a restore. Whoever can write to the repository has chosen
+// the declaration, so the agent itself never expands it.
+struct RestoreInput {
+  BackupRequest request;
+  jobs::Status found;  // It lists one backup.
+  BackupAnswer rows;   // Of that backup.
+  jobs::Job job;       // Without what follows from the backup.
+  bool has_job;        // An earlier request has stored it.
+  ClusterState cluster;
+  std::set<std::string> repositories;
+  OperatorAllowances allowed;
+  Role role;
+  std::int64_t now;
+};
+
+// `next` is a job or, if the answer is `pending`, the JSON that declares the resource.
+Verdict restore_verdict(const BackupAnswer& answer, std::string next) {
+  Verdict verdict(ApiResponse{200, to_json(answer)});
+  verdict.next = std::move(next);
+  return verdict;
+}
+
 // Declares the resource as stopped. The repeated request then finds it, and restores its disks.
-void declare_restored(const Call& call, Leader& leader, const DesiredResource& source,
-                      const std::string& repository, bool dry_run, const BackupAnswer& answer) {
+Verdict declare_restored(const RestoreInput& input, const DesiredResource& source,
+                         BackupAnswer answer) {
   Resource resource = *source.resource;
   resource.ensure = Ensure::stopped;
-  if (resource.backup &&
-      !leader.backups().records().repositories.contains(resource.backup->repository))
-    resource.backup->repository = repository;
+  if (resource.backup && !input.repositories.contains(resource.backup->repository))
+    resource.backup->repository = answer.backups(0).repository();
   Declarations declarations;
   declarations.types[resource.type_digest] = source.type->files;
   declarations.resources.push_back(std::move(resource));
-  Call inner = call;
-  inner.answer = [call, dry_run, answer](const ApiResponse& response) {
-    if (response.status != 200) return call.answer(response);
-    dry_run ? call.reply(answer) : answer_pending(call);
-  };
-  admit_declarations(inner, leader, std::move(declarations), dry_run);
+  answer.set_pending(true);
+  return restore_verdict(answer, to_request_json(to_request(declarations)));
 }
 
 // Whoever can write to the repository has chosen the declaration, so even an admin must accept what
 // it takes from the hosts. The digest ties the consent to what was listed.
-std::optional<ApiResponse> refuse_host_access(const Call& call, const BackupRequest& request,
+std::optional<ApiResponse> refuse_host_access(const RestoreInput& input,
                                               const DesiredResource& source,
                                               const std::string& id) {
-  const HostAccess access =
-      find_host_access(source, nullptr, operator_allowances(call.host.config()));
+  const HostAccess access = find_host_access(source, nullptr, input.allowed);
   std::string keys;
   std::vector<std::string> uses;
   for (const auto& [key, text] : access) {
@@ -338,8 +355,8 @@ std::optional<ApiResponse> refuse_host_access(const Call& call, const BackupRequ
     uses.push_back("the backup uses " + text);
   }
   const std::string digest = sha256(keys).substr(0, 16);
-  const bool is_admin = call.request.identity.role == Role::admin;
-  if (access.empty() || (is_admin && request.accept() == digest)) return std::nullopt;
+  const bool is_admin = input.role == Role::admin;
+  if (access.empty() || (is_admin && input.request.accept() == digest)) return std::nullopt;
   const bool is_import = is_only_import(access);
   const std::string what = is_import ? " is of an imported VM, which needs an admin's consent"
                                      : " uses files, devices or programs of the hosts";
@@ -350,9 +367,10 @@ std::optional<ApiResponse> refuse_host_access(const Call& call, const BackupRequ
                  uses);
 }
 
-void restore_into(const Call& call, Leader& leader, const BackupRequest& request,
-                  const DesiredResource& source, const DesiredResource& target,
-                  const backup::Listed& listed, const RestoredNames& names, BackupAnswer answer) {
+Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
+                     const DesiredResource& target, const backup::Listed& listed,
+                     const RestoredNames& names, BackupAnswer answer) {
+  const BackupRequest& request = input.request;
   const std::string& name = target.resource->name.value;
   const bool is_copy = name != request.resource();
   const bool moves = !request.addresses().empty() || !request.first_address().empty();
@@ -363,40 +381,38 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   const std::string command = restore + (only.empty() ? request.resource() : only) + which;
   const std::string elsewhere = "to restore a copy: " + restore + request.resource() + which +
                                 " --as NAME --first-address IP";
-  jobs::Job job = job_of(call, leader, jobs::RESTORE, request, answer.backups(0).repository());
-  if (leader.jobs().records().contains(job.id()))
-    return submit_backup_job(call, leader, job, answer);
-  const bool is_new =
-      target.resource->ensure == Ensure::stopped && !has_run(leader.cluster(), target);
+  jobs::Job job = input.job;
+  if (input.has_job) return restore_verdict(answer, job.SerializeAsString());
+  const bool is_new = target.resource->ensure == Ensure::stopped && !has_run(input.cluster, target);
   if (is_copy && !is_new) {
-    return call.answer(refused("resource " + name + " already exists", {},
-                               "choose another name, or delete it first: agentctl delete " + name));
+    return refused("resource " + name + " already exists", {},
+                   "choose another name, or delete it first: agentctl delete " + name);
   }
   const auto is_in_target = [&](const Instance& one) {
     const Instance* same = find_instance_or_surplus(target, one.name);
     return same && choose_address(interfaces_of(*same)) == choose_address(interfaces_of(one));
   };
   if (moves && !std::ranges::all_of(source.instances, is_in_target))
-    return call.answer(refused(name + " exists with other addresses", {}, elsewhere));
+    return refused(name + " exists with other addresses", {}, elsewhere);
   // This comes before the plan, whose remedies replace disks for the sake of this backup.
   if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
-    return call.answer(refused("this cluster has no backup of " + name + ", but another one has: " +
-                                   describe_cluster(listed.cluster(), listed.origin()),
-                               {}, "to restore that, use --id " + listed.id()));
+    return refused("this cluster has no backup of " + name + ", but another one has: " +
+                       describe_cluster(listed.cluster(), listed.origin()),
+                   {}, "to restore that, use --id " + listed.id());
   }
   std::vector<InstanceName> saved = saved_instances(listed, names);
   if (!only.empty() && std::ranges::count(saved, only, &InstanceName::value) == 0) {
-    return call.answer(refused("backup " + listed.id() + " has no disks of " + only + ", only of " +
-                                   manifests::join(saved, ", ", &InstanceName::value),
-                               {}, "see: agentctl backup list " + only));
+    return refused("backup " + listed.id() + " has no disks of " + only + ", only of " +
+                       manifests::join(saved, ", ", &InstanceName::value),
+                   {}, "see: agentctl backup list " + only);
   }
   if (!only.empty()) saved = {InstanceName{only}};
   const RestorePlan plan = plan_restore(source, target, saved, is_new, !only.empty());
   if (!plan.refusal.empty()) {
     const bool has_remedy = !plan.remedy.empty() && !is_copy;
-    return call.answer(refused(
+    return refused(
         plan.refusal, {},
-        (has_remedy ? plan.remedy + ", and then run `" + command + "`. Or, " : "") + elsewhere));
+        (has_remedy ? plan.remedy + ", and then run `" + command + "`. Or, " : "") + elsewhere);
   }
   job.set_resource(name);
   job.mutable_backup()->set_source(request.resource());
@@ -404,7 +420,7 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   const bool is_partial = !only.empty() || !listed.only_instance().empty();
   if (is_new && is_partial) answer.add_warnings(describe_partial_restore(name));
   job.mutable_backup()->set_start(is_new && !is_partial &&
-                                  describe_expiry(*target.resource, leader.wall_seconds()).empty());
+                                  describe_expiry(*target.resource, input.now).empty());
   for (const std::string& one : listed.instances()) {
     const std::string instance = value_or(names, {one}, {one}).value;
     if (!includes_instance(job, instance)) continue;
@@ -412,7 +428,6 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
     part.set_source(one);
     part.set_instance(instance);
     part.set_volumes_only(plan.volumes_only.contains({part.instance()}));
-    part.set_disk_id(call.host.random_id().substr(0, 8));
   }
   append(*answer.mutable_warnings(), plan.left_out);
   answer.set_created(is_new);
@@ -420,7 +435,88 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
                      manifests::join(job.parts(), ", ", &backup::Part::instance) +
                      (target.resource->ensure == Ensure::running ? ", which will restart" : "") +
                      "; the current disks will be retained");
-  request.dry_run() ? call.reply(answer) : submit_backup_job(call, leader, job, answer);
+  return restore_verdict(answer, job.SerializeAsString());
+}
+
+Verdict decide_restore(const RestoreInput& input, const election::Catalog&) {
+  const BackupRequest& request = input.request;
+  std::string error;
+  const auto stored = from_declaration(input.found.declaration(), error);
+  if (!stored || input.found.backups().empty())
+    return refused("the declaration in the backup cannot be read: " + error, {});
+  const backup::Listed& listed = input.found.backups(0);
+  Resource resource = *stored->resource;
+  // The resource may have been renamed since the backup.
+  if (resource.name.value != listed.resource())
+    resource.former_names.push_back(std::exchange(resource.name, {listed.resource()}));
+  error = rename_resource(resource, *stored->type,
+                          {request.name(),
+                           {request.addresses().begin(), request.addresses().end()},
+                           request.first_address()});
+  if (!error.empty()) return refused(error, {});
+  const DesiredResource* target = input.cluster.find_desired(resource.name);
+  if (target != nullptr) {
+    name_after_target(resource, *target->resource, !input.rows.backups(0).other_cluster());
+  }
+  const DesiredResource source =
+      make_desired(std::make_shared<const Resource>(resource), stored->type);
+  const RestoredNames names = restored_names(*stored, source);
+
+  BackupAnswer answer = input.rows;
+  answer.set_message("backup " + listed.id() + " of " + answer.backups(0).time());
+  if (listed.verification_failed()) answer.add_warnings("this backup failed its last verification");
+  if (answer.backups(0).other_cluster()) {
+    answer.add_warnings(
+        "another cluster made this backup: " + describe_cluster(listed.cluster(), listed.origin()) +
+        "; make sure that its VMs no longer run with the same addresses");
+  }
+  if (target != nullptr) return restore_into(input, source, *target, listed, names, answer);
+  if (const std::string used = find_address_user(input.cluster, source); !used.empty()) {
+    return refused(
+        used, {},
+        "give the restored VMs free addresses with --first-address IP or --address OLD=NEW");
+  }
+  if (auto refusal = refuse_host_access(input, source, listed.id())) return *refusal;
+  const std::string expired = describe_expiry(resource, input.now);
+  if (!expired.empty())
+    answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
+  append(*answer.mutable_warnings(),
+         plan_restore(source, source, saved_instances(listed, names), true).left_out);
+  if (!listed.only_instance().empty())
+    answer.add_warnings(describe_partial_restore(resource.name.value));
+  answer.set_created(true);
+  answer.set_message(answer.message() + " will be restored as the new resource " +
+                     resource.name.value + " with the addresses " +
+                     manifests::join(source.instances, ", ", [](const Instance& one) {
+                       if (!one.address.empty()) return one.address;
+                       return std::string(can_have_address(one) ? "dhcp" : "unmanaged");
+                     }));
+  return declare_restored(input, source, answer);
+}
+
+void finish_restore(const Call& call, bool dry_run, Time give_up, Leader& leader, Verdict verdict) {
+  if (verdict.response.status != 200) return call.answer(verdict.response);
+  auto answer = std::get<BackupAnswer>(from_json<BackupAnswer>(verdict.response.body));
+  if (answer.pending()) {
+    answer.clear_pending();
+    Call inner = call;
+    inner.answer = [call, dry_run, answer](const ApiResponse& response) {
+      if (response.status != 200) return call.answer(response);
+      dry_run ? call.reply(answer) : answer_pending(call);
+    };
+    return admit_declarations(inner, std::move(verdict.next), dry_run, give_up);
+  }
+  if (dry_run) return call.reply(answer);
+  jobs::Job job;
+  if (!job.ParseFromString(verdict.next))
+    return call.answer(refused("the backup has a name that is not valid", {}));
+  // Another job may have been made meanwhile.
+  const jobs::Job newest = leader.jobs().make_job(job.id(), jobs::RESTORE);
+  job.set_number(newest.number());
+  job.set_sequence(newest.sequence());
+  for (backup::Part& part : *job.mutable_parts())
+    part.set_disk_id(call.host.random_id().substr(0, 8));
+  submit_backup_job(call, leader, job, answer);
 }
 
 }  // namespace
@@ -541,62 +637,26 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (found->state() != jobs::SUCCEEDED) {
     return call.answer(refused(found->message(), {}, single_instance_hint(request.resource())));
   }
-  std::string error;
-  const auto stored = from_declaration(found->declaration(), error);
-  if (!stored || found->backups().empty())
-    return call.answer(refused("the declaration in the backup cannot be read: " + error, {}));
-  const backup::Listed& listed = found->backups(0);
-  Resource resource = *stored->resource;
-  // The resource may have been renamed since the backup.
-  if (resource.name.value != listed.resource())
-    resource.former_names.push_back(std::exchange(resource.name, {listed.resource()}));
-  error = rename_resource(resource, *stored->type,
-                          {request.name(),
-                           {request.addresses().begin(), request.addresses().end()},
-                           request.first_address()});
-  if (!error.empty()) return call.answer(refused(error, {}));
-  const DesiredResource* target = leader.desired().find(resource.name);
-  if (target != nullptr) {
-    name_after_target(resource, *target->resource,
-                      listed.cluster() == leader.backups().cluster_id());
-  }
-  const DesiredResource source =
-      make_desired(std::make_shared<const Resource>(resource), stored->type);
-  const RestoredNames names = restored_names(*stored, source);
-
-  BackupAnswer answer;
-  add_rows(leader, repository->name(), *found, answer);
-  answer.set_message("backup " + listed.id() + " of " + answer.backups(0).time());
-  if (listed.verification_failed()) answer.add_warnings("this backup failed its last verification");
-  if (answer.backups(0).other_cluster()) {
-    answer.add_warnings(
-        "another cluster made this backup: " + describe_cluster(listed.cluster(), listed.origin()) +
-        "; make sure that its VMs no longer run with the same addresses");
-  }
-  if (target != nullptr)
-    return restore_into(call, leader, request, source, *target, listed, names, answer);
-  if (const std::string used = find_address_user(leader, source); !used.empty()) {
-    return call.answer(refused(
-        used, {},
-        "give the restored VMs free addresses with --first-address IP or --address OLD=NEW"));
-  }
-  if (auto refusal = refuse_host_access(call, request, source, listed.id()))
-    return call.answer(*refusal);
-  const std::string expired = describe_expiry(resource, leader.wall_seconds());
-  if (!expired.empty())
-    answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
-  append(*answer.mutable_warnings(),
-         plan_restore(source, source, saved_instances(listed, names), true).left_out);
-  if (!listed.only_instance().empty())
-    answer.add_warnings(describe_partial_restore(resource.name.value));
-  answer.set_created(true);
-  answer.set_message(answer.message() + " will be restored as the new resource " +
-                     resource.name.value + " with the addresses " +
-                     manifests::join(source.instances, ", ", [](const Instance& one) {
-                       if (!one.address.empty()) return one.address;
-                       return std::string(can_have_address(one) ? "dhcp" : "unmanaged");
-                     }));
-  declare_restored(call, leader, source, repository->name(), request.dry_run(), answer);
+  const auto prepare = [call, request, found, from = repository->name()](Leader& now) -> Decide {
+    const jobs::Job job = job_of(call, now, jobs::RESTORE, request, from);
+    RestoreInput input{request,
+                       *found,
+                       {},
+                       job,
+                       now.jobs().records().contains(job.id()),
+                       now.cluster(),
+                       {},
+                       operator_allowances(call.host.config()),
+                       call.request.identity.role,
+                       now.wall_seconds()};
+    add_rows(now, from, *found, input.rows);
+    for (const auto& [name, known] : now.backups().records().repositories)
+      input.repositories.insert(name);
+    return std::bind_front(decide_restore, std::move(input));
+  };
+  const Time give_up = call.executor.now() + planning_limit;
+  decide_in_child(call, {Lane::change, give_up, prepare,
+                         std::bind_front(finish_restore, call, request.dry_run(), give_up)});
 }
 
 void begin_extraction(const Call& call, Leader& leader, const BackupRequest& request) {

@@ -71,7 +71,12 @@ Call with_planned_view(const Call& call, std::function<std::string()> make_json)
 
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted) {
-  if (changes.empty()) return call.reply(accepted);
+  write_changes(call, std::move(changes), to_json(accepted));
+}
+
+void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
+                   std::string body) {
+  if (changes.empty()) return call.answer({200, std::move(body)});
   // A whole catalog must fit into one message, or no new leader could ever recover it. (rule 5)
   std::size_t bytes = call.cluster.catalog_bytes();
   for (const election::CatalogChange& change : changes) {
@@ -87,7 +92,7 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
                                    std::to_string(catalog_bytes_max / (1024 * 1024)) + " MiB",
                                {}, "delete unused resources: agentctl delete NAME"));
   }
-  store_changes(call, std::move(changes), to_json(accepted));
+  store_changes(call, std::move(changes), std::move(body));
 }
 
 void store_changes(const Call& call, std::vector<election::CatalogChange> changes,

@@ -35,5 +35,7 @@ void store_changes(const Call& call, std::vector<election::CatalogChange> change
 // dropped, and if that is not enough the call is refused. Without changes it answers at once.
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted);
+void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
+                   std::string body);
 
 }  // namespace cierzo::api

@@ -1,6 +1,7 @@
 // Previews the loss of hosts, for `agentctl plan --assume-lost`.
 #include <algorithm>
 
+#include "agent/api/child.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "manifests/join.hpp"
@@ -61,12 +62,13 @@ LossView with_loss_effects(LossView view, const ClusterState& cluster,
 
 }  // namespace
 
-void preview_host_loss(const Call& call, Leader& leader, const LossRequest& request) {
+void preview_host_loss(const Call& call, Leader&, const LossRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   std::vector<std::string> errors;
   LossView view;
   std::set<HostId> lost;
   for (const std::string& name : request.hosts()) {
+    if (errors.size() > hosts.size()) break;  // Each suggestion takes time.
     if (const auto host = std::ranges::find(hosts, name, &HostFacts::name); host != hosts.end()) {
       if (lost.insert(host->id).second) view.add_hosts(name);
       continue;
@@ -76,10 +78,14 @@ void preview_host_loss(const Call& call, Leader& leader, const LossRequest& requ
   if (request.hosts().empty()) errors.emplace_back("no host was given");
   if (!errors.empty())
     return call.answer(refused("the loss cannot be simulated", std::move(errors)));
-  const auto cluster = std::make_shared<const ClusterState>(leader.cluster());
-  add_failover_obstacles(call, *cluster, lost, view);
-  reply_aside(call, leader, Lane::preview, call.executor.now() + planning_limit,
-              [=] { return to_json(with_loss_effects(view, *cluster, lost)); });
+  const auto prepare = [call, view, lost](Leader& leader) mutable -> Decide {
+    ClusterState now = leader.cluster();
+    add_failover_obstacles(call, now, lost, view);
+    return [view, lost, cluster = std::move(now)](const election::Catalog&) {
+      return ApiResponse{200, to_json(with_loss_effects(view, cluster, lost))};
+    };
+  };
+  decide_in_child(call, {Lane::preview, call.executor.now() + planning_limit, prepare});
 }
 
 }  // namespace cierzo::api

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "agent/api/child.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
@@ -106,18 +107,23 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
                 to_json(unknown));
 }
 
-void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest& request) {
-  const auto view = std::make_shared<RebalanceView>();
-  compute_aside(
-      call, leader, Lane::preview, call.executor.now() + planning_limit,
-      [view, cluster = leader.cluster()] {
-        const Plan now = cierzo::plan(cluster);
-        // During a move the best next move is unknown.
-        const bool moves = cluster.move && !now.move_over;
-        *view = rebalance_view(cluster, now,
-                               moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster));
-      },
-      [call, request, view](Leader& still) { answer_rebalance(call, still, request, *view); });
+void rebalance_cluster(const Call& call, Leader&, const RebalanceRequest& request) {
+  const auto prepare = [](Leader& leader) -> Decide {
+    return [cluster = leader.cluster()](const election::Catalog&) {
+      const Plan now = cierzo::plan(cluster);
+      // During a move the best next move is unknown.
+      const bool moves = cluster.move && !now.move_over;
+      return ApiResponse{200, to_json(rebalance_view(cluster, now,
+                                                     moves ? std::vector<RebalanceMove>()
+                                                           : cierzo::rebalance(cluster)))};
+    };
+  };
+  const auto finish = [call, request](Leader& leader, const Verdict& verdict) {
+    if (verdict.response.status != 200) return call.answer(verdict.response);
+    auto view = std::get<RebalanceView>(from_json<RebalanceView>(verdict.response.body));
+    answer_rebalance(call, leader, request, view);
+  };
+  decide_in_child(call, {Lane::preview, call.executor.now() + planning_limit, prepare, finish});
 }
 
 void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest& request) {

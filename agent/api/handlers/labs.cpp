@@ -8,6 +8,7 @@
 
 #include "agent/api/access/login.hpp"
 #include "agent/api/access/scope.hpp"
+#include "agent/api/child.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/login/urls.hpp"
@@ -53,6 +54,29 @@ std::vector<SeatCapacity> capacity_of(const ClusterState& cluster,
   std::vector<SeatCapacity> labs = find_seat_capacity(cluster);
   std::erase_if(labs, [&](const SeatCapacity& one) { return !names.contains(one.lab); });
   return labs;
+}
+
+Verdict decide_reset(const ClusterState& cluster, const DesiredResource& lab,
+                     const std::set<std::string>& seats) {
+  if (seats.empty()) return usage("no seat was given");
+  for (const std::string& seat : seats) {
+    if (std::ranges::count(lab.instances, seat, &Instance::seat) > 0) continue;
+    return no_seat(*lab.resource, seat);
+  }
+  ApplyAnswer accepted = accepted_answer();
+  Verdict verdict;
+  for (const Instance& instance : lab.instances) {
+    if (!seats.contains(instance.seat)) continue;
+    const DiskDecision decision = request_reset(cluster, instance);
+    if (decision.outcome != DiskDecision::Outcome::changed) {
+      return refused(decision.text, {}, decision.next);
+    }
+    ChangeRow& row = *accepted.add_changes() = change_row(instance.name.value, ChangeKind::reset);
+    row.add_effects(decision.text);
+    verdict.changes.push_back(store_disk_record(decision.record));
+  }
+  verdict.response.body = to_json(accepted);
+  return verdict;
 }
 
 }  // namespace
@@ -145,31 +169,19 @@ void list_seats(const Call& call, Leader& leader) {
 }
 
 // The request is stored in the disk records, so that the next leader continues it.
-void reset_seats(const Call& call, Leader& leader, const SeatResetRequest& request) {
-  const DesiredResource* lab = find_lab(call, leader);
-  if (lab == nullptr) return;
+void reset_seats(const Call& call, Leader&, const SeatResetRequest& request) {
   const std::set<std::string> seats(request.seats().begin(), request.seats().end());
-  if (seats.empty()) return call.answer(usage("no seat was given"));
-  for (const std::string& seat : seats) {
-    if (std::ranges::count(lab->instances, seat, &Instance::seat) > 0) continue;
-    return call.answer(no_seat(*lab->resource, seat));
-  }
-  const ClusterState cluster = leader.cluster();
-  ApplyAnswer accepted = accepted_answer();
-  std::vector<election::CatalogChange> changes;
-  for (const Instance& instance : lab->instances) {
-    if (!seats.contains(instance.seat)) continue;
-    const DiskDecision decision = request_reset(cluster, instance);
-    if (decision.outcome != DiskDecision::Outcome::changed) {
-      return call.answer(refused(decision.text, {}, decision.next));
-    }
-    ChangeRow& row = *accepted.add_changes() = change_row(instance.name.value, ChangeKind::reset);
-    row.add_effects(decision.text);
-    changes.push_back(store_disk_record(decision.record));
-  }
+  const auto prepare = [call, seats](Leader& leader) -> Decide {
+    const DesiredResource* found = find_lab(call, leader);
+    if (found == nullptr) return nullptr;
+    return [lab = *found, cluster = leader.cluster(), seats](const election::Catalog&) {
+      return decide_reset(cluster, lab, seats);
+    };
+  };
   const std::string message =
       call.target.name + ": resetting the seats of " + manifests::join(seats, ", ");
-  write_changes(with_disk_event(call, call.target.name, message), std::move(changes), accepted);
+  decide_in_child(with_disk_event(call, call.target.name, message),
+                  {Lane::change, call.executor.now() + planning_limit, prepare});
 }
 
 }  // namespace cierzo::api

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "agent/api/access/scope.hpp"
+#include "agent/api/child.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/cost.hpp"
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -19,6 +21,7 @@
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/lab/expiry.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 
@@ -50,32 +53,27 @@ const DesiredResource* find_resource(const Call& call, const Leader& leader) {
   return found;
 }
 
-// Writes a changed resource and a revision for its history, together with `changes`.
-void write_resource(const Call& call, const DesiredResource& before, Resource changed,
-                    const std::string& what, std::vector<election::CatalogChange> changes,
-                    const ApplyAnswer& accepted) {
-  const DesiredResource after =
-      make_desired(std::make_shared<const Resource>(changed), before.type, before.outputs);
-  auto noted =
-      revise(call.cluster.committed(), {{0, wall_clock(), call.request.user, what,
-                                         difference(&before, after).details, std::move(changed)}});
-  changes.insert(changes.end(), std::make_move_iterator(noted.begin()),
-                 std::make_move_iterator(noted.end()));
-  write_changes(call, std::move(changes), accepted);
+// Adds to `changes` those that store a changed resource and a revision for its history.
+void add_revision(const election::Catalog& catalog, Revision revision,
+                  std::vector<election::CatalogChange>& changes) {
+  std::ranges::move(revise(catalog, {std::move(revision)}), std::back_inserter(changes));
 }
 
-// Adds to `row` what it would do to store `changed`.
-void add_preview(const DesiredResource& before, const Resource& changed,
+DesiredResource expand_changed(const DesiredResource& before, const Resource& changed) {
+  return make_desired(std::make_shared<const Resource>(changed), before.type, before.outputs);
+}
+
+// Adds to `row` what it would do to store `after`.
+void add_preview(const DesiredResource& before, const DesiredResource& after,
                  const ClusterState& cluster, ChangeRow& row) {
-  const Difference found = difference(
-      &before, make_desired(std::make_shared<const Resource>(changed), before.type, before.outputs),
-      cluster);
+  const Difference found = difference(&before, after, cluster);
   row.set_before(std::to_string(before.resource->revision));
   append(*row.mutable_details(), found.details);
   append(*row.mutable_effects(), found.effects);
   row.set_removes_disks(found.removes_disks);
 }
 
+// Nothing is expanded or planned, so that even the most costly resource can be stopped and deleted.
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
   const DesiredResource* found = leader.desired().find(name);
@@ -131,8 +129,66 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
-  write_resource(call, *found, std::move(resource), what, std::move(changes), accepted);
+  const BuiltInAttribute& ensure = *find_built_in("ensure");
+  std::vector<std::string> details;
+  if (found->resource->ensure != wanted)
+    details.push_back("ensure: " + ensure.print(*found->resource) + " -> " +
+                      ensure.print(resource));
+  add_revision(call.cluster.committed(),
+               {0, wall_clock(), call.request.user, what, details, std::move(resource)}, changes);
+  write_changes(call, std::move(changes), accepted);
 }
+
+// Decides a request to scale, in a child process.
+struct Scaling {
+  ScaleRequest request;
+  DesiredResource stored;
+  ClusterState cluster;
+  std::vector<election::CatalogChange> settlement;
+  std::string user, time;
+  bool measures_cost;
+
+  Verdict operator()(const election::Catalog& catalog) const {
+    const Resource& before = *stored.resource;
+    const ResourceName& name = before.name;
+    Resource resource = before;
+    const auto& roles = request.roles();
+    std::vector<std::string> errors =
+        cierzo::scale(resource, *stored.type, {roles.begin(), roles.end()}, loads_of(cluster, name),
+                      cloud_instances(cluster, name));
+    if (before.ensure == Ensure::absent) errors = {name.value + " is being deleted"};
+    if (!errors.empty()) return refused("nothing was changed", std::move(errors));
+    const DesiredResource after = expand_changed(stored, resource);
+    const auto grows = [&](const auto& role) {
+      return wanted_count(resource, role.first) > wanted_count(before, role.first);
+    };
+    if (measures_cost && std::ranges::any_of(before.roles, grows)) {
+      const std::string cost = find_excessive_cost(cluster, {after});
+      if (!cost.empty()) return refused("nothing was changed", {cost});
+    }
+    const bool same = resource == before;
+    ApplyAnswer accepted =
+        accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
+    accepted.mutable_changes(0)->set_ensure(desired_state(before.ensure));
+    for (const auto& [role, spec] : before.roles) {
+      if (!spec.autoscale || roles.count(role.value) == 0) continue;
+      const AutoscalePolicy& policy = *spec.autoscale;
+      accepted.add_warnings(name.value + "." + role.value +
+                            " is autoscaled, so this number is temporary: the policy can scale out "
+                            "at once, and scale in after " +
+                            format_duration(policy.scale_in_delay) +
+                            ". To keep a number, set min and max to it in the manifest");
+    }
+    if (request.dry_run()) add_preview(stored, after, cluster, *accepted.mutable_changes(0));
+    Verdict verdict(ApiResponse{200, to_json(accepted)});
+    if (same || request.dry_run()) return verdict;
+    verdict.changes = settlement;
+    add_revision(catalog,
+                 {0, time, user, "scaled", difference(&stored, after).details, std::move(resource)},
+                 verdict.changes);
+    return verdict;
+  }
+};
 
 }  // namespace
 
@@ -152,47 +208,32 @@ void stop_resource(const Call& call, Leader& leader) { set_ensure(call, leader, 
 void start_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::running); }
 void delete_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::absent); }
 
-void plan_deletion(const Call& call, Leader& leader) {
-  const DesiredResource* found = find_resource(call, leader);
-  if (found == nullptr) return;
-  Resource resource = *found->resource;
-  resource.ensure = Ensure::absent;
-  PlanView view;
-  ChangeRow& row = *view.add_changes() = change_row(call.target.name, ChangeKind::removed);
-  add_preview(*found, resource, leader.cluster(), row);
-  call.reply(view);
+void plan_deletion(const Call& call, Leader&) {
+  const auto prepare = [call](Leader& leader) -> Decide {
+    const DesiredResource* found = find_resource(call, leader);
+    if (found == nullptr) return nullptr;
+    return [stored = *found, cluster = leader.cluster()](const election::Catalog&) {
+      Resource resource = *stored.resource;
+      resource.ensure = Ensure::absent;
+      PlanView view;
+      ChangeRow& row = *view.add_changes() = change_row(resource.name.value, ChangeKind::removed);
+      add_preview(stored, expand_changed(stored, resource), cluster, row);
+      return ApiResponse{200, to_json(view)};
+    };
+  };
+  decide_in_child(call, {Lane::preview, call.executor.now() + planning_limit, prepare});
 }
 
-void scale_resource(const Call& call, Leader& leader, const ScaleRequest& request) {
-  const ResourceName name{call.target.name};
-  const DesiredResource* found = find_resource(call, leader);
-  if (found == nullptr) return;
-  const Resource& before = *found->resource;
-  Resource resource = before;
-  const auto& roles = request.roles();
-  const ClusterState cluster = leader.cluster();
-  std::vector<std::string> errors =
-      cierzo::scale(resource, *found->type, {roles.begin(), roles.end()}, loads_of(cluster, name),
-                    cloud_instances(cluster, name));
-  if (before.ensure == Ensure::absent) errors = {before.name.value + " is being deleted"};
-  if (!errors.empty()) return call.answer(refused("nothing was changed", std::move(errors)));
-  const bool same = resource == before;
-  ApplyAnswer accepted =
-      accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
-  accepted.mutable_changes(0)->set_ensure(desired_state(before.ensure));
-  for (const auto& [role, spec] : before.roles) {
-    if (!spec.autoscale || roles.count(role.value) == 0) continue;
-    const AutoscalePolicy& policy = *spec.autoscale;
-    accepted.add_warnings(name.value + "." + role.value +
-                          " is autoscaled, so this number is temporary: the policy can scale out "
-                          "at once, and scale in after " +
-                          format_duration(policy.scale_in_delay) +
-                          ". To keep a number, set min and max to it in the manifest");
-  }
-  if (request.dry_run()) add_preview(*found, resource, cluster, *accepted.mutable_changes(0));
-  if (same || request.dry_run()) return call.reply(accepted);
-  write_resource(call, *found, std::move(resource), "scaled",
-                 leader.desired().settlement_changes(name), accepted);
+void scale_resource(const Call& call, Leader&, const ScaleRequest& request) {
+  const auto prepare = [call, request](Leader& leader) -> Decide {
+    const DesiredResource* found = find_resource(call, leader);
+    if (found == nullptr) return nullptr;
+    return Scaling{request,           *found,
+                   leader.cluster(),  leader.desired().settlement_changes(found->resource->name),
+                   call.request.user, wall_clock(),
+                   call.may_fork};
+  };
+  decide_in_child(call, {Lane::change, call.executor.now() + planning_limit, prepare});
 }
 
 // Resets the circuit breakers. The request is stored and the planner acts on it, so that it

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/api/access/scope.hpp"
+#include "agent/api/child.hpp"
 #include "agent/api/manifests/parser.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
@@ -54,7 +55,7 @@ std::string author_of(const ApiRequest& request) {
   return request.identity.token.empty() ? request.user : request.identity.token;
 }
 
-void submit_manifest(Call call, Leader& leader, bool dry_run) {
+void submit_manifest(Call call, bool dry_run) {
   call.answer = with_diagnostics(std::move(call.answer));
   if (call.target.keep_disks && call.target.new_disks)
     return call.answer(usage("the parameters keep_disks and new_disks exclude each other"));
@@ -64,7 +65,7 @@ void submit_manifest(Call call, Leader& leader, bool dry_run) {
                                  name = call.target.name, roots = call.host.config().types] {
     *parsed = parse_manifest_request(body, name, roots);
   };
-  const auto admit = [call, parsed, dry_run, give_up](Leader& still) {
+  const auto admit = [call, parsed, dry_run, give_up](Leader&) {
     if (const auto* refusal = std::get_if<ApiResponse>(parsed.get())) return call.answer(*refusal);
     auto& [declarations, source] = std::get<ParsedManifest>(*parsed);
     const Target& target = call.target;
@@ -74,10 +75,15 @@ void submit_manifest(Call call, Leader& leader, bool dry_run) {
       declarations.planned[declarations.resources.front().name.value] = *target.planned;
     source.keep_disks = target.keep_disks;
     source.manifest.author = author_of(call.request);
-    admit_manifest(call, still, std::move(declarations), std::move(source), dry_run, give_up);
+    admit_manifest(call, std::move(declarations), std::move(source), dry_run, give_up);
   };
-  compute_aside(call, leader, dry_run ? Lane::preview : Lane::change, give_up, std::move(parse),
-                admit);
+  call.executor.offload(
+      child_strand(dry_run ? Lane::preview : Lane::change), planning_limit, std::move(parse),
+      call.guard([call, admit, give_up, term = call.cluster.leader_term()](CallEnd end) {
+        if (end == CallEnd::returned) return resume_on_leader(call, term, give_up, admit);
+        call.answer(end == CallEnd::threw ? report_bug(call.target.route, "an exception")
+                                          : too_busy());
+      }));
 }
 
 // A resource that is being deleted has none, and neither has the VM of an image build.
@@ -112,8 +118,8 @@ ManifestView manifest_view(const Resource& resource, const Type& type, const std
 
 }  // namespace
 
-void plan_manifest(const Call& call, Leader* leader) { submit_manifest(call, *leader, true); }
-void put_manifest(const Call& call, Leader* leader) { submit_manifest(call, *leader, false); }
+void plan_manifest(const Call& call, Leader*) { submit_manifest(call, true); }
+void put_manifest(const Call& call, Leader*) { submit_manifest(call, false); }
 
 void list_manifests(const Call& call, Leader& leader) {
   ManifestsView view;

@@ -63,7 +63,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
     summary.add_problems(text);
     summary.add_problem_kinds(kind);
   };
-  add_problem("repository", missing_repository(leader, *desired.resource));
+  add_problem("repository", missing_repository(leader.backups().records(), *desired.resource));
   add_problem("backup", history.backup_error());
   add_problem("verify", history.verify_error());
   add_problem("prune", history.prune_error());
@@ -103,9 +103,9 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
   }
 }
 
-std::string missing_repository(const Leader& leader, const Resource& resource) {
+std::string missing_repository(const BackupRecords& records, const Resource& resource) {
   const auto& policy = resource.backup;
-  if (!policy || leader.backups().records().repositories.contains(policy->repository)) return {};
+  if (!policy || records.repositories.contains(policy->repository)) return {};
   return resource.name.value + " is not backed up, because there is no repository " +
          policy->repository + "; add it with: agentctl backup repo add " + policy->repository +
          " URL";

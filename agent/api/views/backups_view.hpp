@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "agent/cluster/backup_records.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/proto/api.pb.h"
 
@@ -15,6 +16,7 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
 
 // Returns a warning if the resource's policy names a repository that was not added, or else
 // nothing.
-[[nodiscard]] std::string missing_repository(const Leader& leader, const Resource& resource);
+[[nodiscard]] std::string missing_repository(const BackupRecords& records,
+                                             const Resource& resource);
 
 }  // namespace cierzo::api

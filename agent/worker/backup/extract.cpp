@@ -91,7 +91,7 @@ const backup::Manifest::Disk& choose_disk(const TaskContext& context, OpenBackup
   };
   std::string volume = context.task.extraction().volume();
   if (volume.empty()) {
-    const DesiredResource desired = read_desired(manifest.declaration());
+    const DesiredResource desired = read_saved_desired(manifest.declaration());
     std::string mount;
     for (const auto& [name, declared] : require_instance(desired, instance).volumes) {
       if (declared.mount.empty() || find_disk(name) == manifest.disks().end()) continue;

@@ -40,7 +40,7 @@ void restore_part(const TaskContext& context) {
            part.source() + ", so its volumes cannot be restored without its root disk");
   }
   // cloud-init applies new network settings only to a guest with a new ID.
-  const DesiredResource saved = read_desired(opened.declaration());
+  const DesiredResource saved = read_saved_desired(opened.declaration());
   const Instance* source = find_instance(saved, part.source());
   if (!source || interfaces_of(*source) != interfaces_of(instance)) disks.disk_id.clear();
   context.control.begin_step("converting the disks of " + part.instance());

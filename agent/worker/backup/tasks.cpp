@@ -8,6 +8,7 @@
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/storage/local/disk_format.hpp"
 
 namespace cierzo {
@@ -232,7 +233,7 @@ unsigned OpenBackup::part_of(const std::string& instance) const {
 }
 
 std::string OpenBackup::image_of(const std::string& instance) {
-  const DesiredResource desired = read_desired(manifest(part_of(instance)).declaration());
+  const DesiredResource desired = read_saved_desired(manifest(part_of(instance)).declaration());
   return require_instance(desired, instance).image;
 }
 
@@ -300,6 +301,22 @@ DesiredResource read_desired(const backup::Declaration& declaration) {
   auto desired = from_declaration(declaration, error);
   if (!desired) refuse("the declaration of the resource cannot be read: " + error);
   return std::move(*desired);
+}
+
+// The agent repeats only what a child process has survived.
+DesiredResource read_saved_desired(const backup::Declaration& declaration) {
+  constexpr ChildLimits limits{std::chrono::seconds(60), 512 * 1024 * 1024, 0};
+  const auto expand_only = [&] {
+    std::string error;
+    (void)from_declaration(declaration, error);
+    return std::string();
+  };
+  const ChildResult::End end = compute_in_child(expand_only, limits).end;
+  if (end == ChildResult::End::not_started)
+    refuse("no process could be started to read the declaration in the backup; try again");
+  if (end != ChildResult::End::done)
+    refuse("the declaration in the backup cannot be expanded within 60 s and 512 MiB");
+  return read_desired(declaration);
 }
 
 const Instance& require_instance(const DesiredResource& desired, const std::string& name) {

@@ -303,7 +303,7 @@ int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::st
                    bool& has_booted, bool& is_whole) {
   std::map<std::string, Image> images;
   int passed = 0;
-  const DesiredResource desired = read_desired(opened.declaration());
+  const DesiredResource desired = read_saved_desired(opened.declaration());
   if (const auto errors = find_record_errors(*desired.resource, *desired.type); !errors.empty())
     refuse("the declaration in the backup is invalid: " + errors.front());
   std::set<std::string> left_out;

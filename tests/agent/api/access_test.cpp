@@ -1,5 +1,6 @@
 // What the Router does with the identity of a client: its role, its token and the audit log.
 #include "agent/api/access/audit.hpp"
+#include "agent/api/child.hpp"
 #include "agent/api/route_table.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
@@ -60,8 +61,8 @@ TEST_F(AccessTest, AnOperatorScalesWhatAnAdminHasStored) {
   EXPECT_EQ(apply_as(ana_, with_image("/srv/b.qcow2")), 403);
 }
 
-TEST_F(AccessTest, ALargeManifestIsPlannedOnAnotherThreadAndAHugeOneIsRefused) {
-  executor_.hanging = {"planning " + std::to_string(static_cast<int>(Lane::change))};
+TEST_F(AccessTest, ASlowAdmissionChangesNothingAndAHugeManifestIsRefused) {
+  executor_.hanging = {api::child_strand(Lane::change).name};
   EXPECT_EQ(apply_as(root_, with_image("a.qcow2", 300)), 429);
   EXPECT_TRUE(leader_->desired().resources().empty());
   executor_.hanging.clear();

@@ -10,6 +10,7 @@
 #include "agent/proto/json.hpp"
 #include "resources/schema/type_parser.hpp"
 
+#include "resources/common/digest.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo {
@@ -193,8 +194,9 @@ TEST_F(RouterTest, ASecretIsGeneratedOnceAndNeverShown) {
     const auto& stored = leader_->desired().resources().at(ResourceName{"shop"});
     return stored.resource->secrets.at("key");
   };
-  EXPECT_EQ(apply(with_outputs("10.0.0.11")), "secret-1");
-  EXPECT_EQ(apply(with_outputs("10.0.0.12")), "secret-1") << "another manifest, the same secret";
+  const auto generated = apply(with_outputs("10.0.0.11"));
+  EXPECT_EQ(generated, sha256_of({"secret-1", "1"}));
+  EXPECT_EQ(apply(with_outputs("10.0.0.12")), generated) << "another manifest, the same secret";
   Declarations given = with_outputs("10.0.0.12");
   given.resources[0].secrets["key"] = "mine";
   EXPECT_EQ(apply(given), "mine");
