@@ -72,6 +72,7 @@ SeatScope scope_of(const DesiredResource& lab, const Instance& instance) {
 
 // Returns the digest of each `join` for this instance, by its role and the role that runs it.
 std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& type,
+                                                                  const ScriptDigests& scripts,
                                                                   const Instance& instance) {
   std::map<std::pair<RoleName, RoleName>, std::string> digests;
   for (std::size_t i = 0; i < instance.roles.size(); ++i) {
@@ -80,7 +81,7 @@ std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& ty
     for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {
       if (!edge.join) continue;
       digests[{name, edge.on}] =
-          sha256_of({type.scripts.at(edge.join->script), instance.name.value, instance.address,
+          sha256_of({scripts.at(edge.join->script), instance.name.value, instance.address,
                      name.value, std::to_string(instance.positions[i])});
     }
   }
@@ -145,8 +146,8 @@ std::string print_host_check(const HostCheck& check, const GuestTimeouts& timeou
          std::to_string(timeouts.boot.count()) + " " + std::to_string(timeouts.shutdown.count());
 }
 
-std::string checks_digest(const Resource& resource, const Type& type, const Instance& instance,
-                          const std::vector<std::string>& start_digests) {
+std::string checks_digest(const Resource& resource, const Type& type, const ScriptDigests& scripts,
+                          const Instance& instance, const std::vector<std::string>& start_digests) {
   std::string bytes;
   for (std::size_t i = 0; i < instance.roles.size(); ++i) {
     const RoleType* role = type.role(instance.roles[i]);
@@ -156,14 +157,14 @@ std::string checks_digest(const Resource& resource, const Type& type, const Inst
     if (cpu) append_part(bytes, cpu_metric);
     if (const auto& check = role->check) {
       append_part(bytes, check->from_host ? print_host_check(*check->from_host, instance.timeouts)
-                                          : type.scripts.at(check->script));
+                                          : scripts.at(check->script));
       append_part(bytes, std::to_string(check->every.count()));
       append_part(bytes, std::to_string(check->timeout.count()));
       append_part(bytes, std::to_string(check->failures));
     }
     if (const auto& metrics = role->metrics) {
       append_part(bytes, "metrics");
-      append_part(bytes, type.scripts.at(metrics->script));
+      append_part(bytes, scripts.at(metrics->script));
       append_part(bytes, std::to_string(metrics->every.count()));
       append_part(bytes, std::to_string(metrics->timeout.count()));
     }
@@ -179,12 +180,13 @@ struct SharedDigests {
   std::map<RoleName, std::string> roles{};
 };
 
-SharedDigests shared_digests(const DesiredResource& desired, const Resource& resource,
-                             const std::vector<Instance>& instances, const std::string& hosts) {
+SharedDigests shared_digests(const DesiredResource& desired, const ScriptDigests& scripts,
+                             const Resource& resource, const std::vector<Instance>& instances,
+                             const std::string& hosts) {
   SharedDigests digests{sha256(hosts)};
   for (const RoleType& role : desired.type->roles) {
     digests.roles[role.name] =
-        role_inputs_digest(resource, *desired.type, instances, role.name, desired.outputs);
+        role_inputs_digest(resource, *desired.type, instances, role.name, desired.outputs, scripts);
   }
   return digests;
 }
@@ -221,14 +223,17 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   desired.instances = expand(*resource, *type);
   desired.surplus = surplus_instances(*resource, *type, desired.instances);
   if (resource->ensure == Ensure::running) desired.warm = warm_instances(*resource);
+  const ScriptDigests scripts = script_digests(*type);
   std::map<std::string, SharedDigests> by_seat;  // Outside a lab, the seat is empty.
   for (const Seat& seat : seats_of(*resource)) {
     const SeatScope scope = scope_of(desired, seat);
-    by_seat[seat.user] = shared_digests(desired, scope.resource, scope.instances, scope.hosts());
+    by_seat[seat.user] =
+        shared_digests(desired, scripts, scope.resource, scope.instances, scope.hosts());
   }
   if (by_seat.empty()) {
     desired.hosts_file = hosts_file_of(desired);
-    by_seat[""] = shared_digests(desired, *resource, desired.instances, desired.hosts_file);
+    by_seat[""] =
+        shared_digests(desired, scripts, *resource, desired.instances, desired.hosts_file);
   }
   std::vector<DesiredDigests>& digests = desired.wanted.edit();
   for (const Instance& instance : desired.instances) {
@@ -238,8 +243,8 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
     for (const RoleName& role : instance.roles) {
       wanted.start_digests.push_back(input_digest(shared.roles[role], instance, role));
     }
-    wanted.checks_digest = checks_digest(*resource, *type, instance, wanted.start_digests);
-    wanted.join_digests = join_digests(*type, instance);
+    wanted.checks_digest = checks_digest(*resource, *type, scripts, instance, wanted.start_digests);
+    wanted.join_digests = join_digests(*type, scripts, instance);
     digests.push_back(std::move(wanted));
   }
   return desired;

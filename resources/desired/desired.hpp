@@ -44,10 +44,14 @@ namespace cierzo {
 [[nodiscard]] int position_in(const Instance& instance, const RoleName& role);
 
 // These compute ScriptInput::digest without building the input: first the part that all instances
-// of a role share, then from that the digest of one instance.
+// of a role share, then from that the digest of one instance. `scripts` has the type's
+// script_digests(), so that no script is hashed once for each VM.
+using ScriptDigests = std::map<std::string, std::string>;
+[[nodiscard]] ScriptDigests script_digests(const Type& type);
 [[nodiscard]] std::string role_inputs_digest(const Resource& resource, const Type& type,
                                              const std::vector<Instance>& all, const RoleName& role,
-                                             const std::map<RoleKey, Outputs>& outputs);
+                                             const std::map<RoleKey, Outputs>& outputs,
+                                             const ScriptDigests& scripts);
 [[nodiscard]] std::string input_digest(const std::string& role_digest, const Instance& instance,
                                        const RoleName& role);
 // Describes the difference between two input digests: "the start script has changed".

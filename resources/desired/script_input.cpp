@@ -29,7 +29,8 @@ std::string variable(std::string_view name) {
 
 // Returns a shortened digest. An input digest joins three of them with dots, so that
 // changed_inputs() can name the part that differs.
-std::string part_of(std::string_view bytes) { return sha256(bytes).substr(0, 20); }
+constexpr std::size_t digest_part_length = 20;
+std::string part_of(std::string_view bytes) { return sha256(bytes).substr(0, digest_part_length); }
 
 void append(std::string& list, const std::string& word) {
   if (!list.empty()) list += ' ';
@@ -131,12 +132,21 @@ void add_member(ScriptInput& input, const Member& member, std::string digest) {
   input.digest = std::move(digest);
 }
 
+ScriptDigests script_digests(const Type& type) {
+  ScriptDigests digests;
+  for (const auto& [name, text] : type.scripts) digests[name] = sha256(text);
+  return digests;
+}
+
 std::string role_inputs_digest(const Resource& resource, const Type& type,
                                const std::vector<Instance>& all, const RoleName& role,
-                               const std::map<RoleKey, Outputs>& outputs) {
+                               const std::map<RoleKey, Outputs>& outputs,
+                               const ScriptDigests& scripts) {
   const RoleType* declared = type.role(role);
   if (!declared) return part_of({}) + "." + part_of({}) + "." + part_of({});
-  const std::string start = declared->start ? type.scripts.at(declared->start->script) : "";
+  const std::string start = declared->start
+                                ? scripts.at(declared->start->script).substr(0, digest_part_length)
+                                : part_of({});
   std::string bytes;
   for (const RoleName& read : declared->subscribe) {
     append_part(bytes, read.value);
@@ -147,7 +157,7 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
       bytes += as_parts(value_or(outputs, {member->name, read}));
     }
   }
-  return part_of(start) + "." + part_of(as_parts(attributes_of(resource))) + "." + part_of(bytes);
+  return start + "." + part_of(as_parts(attributes_of(resource))) + "." + part_of(bytes);
 }
 
 std::string input_digest(const std::string& role_digest, const Instance& instance,
@@ -207,8 +217,11 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     environment["CIERZO_ATTRIBUTE_" + variable(name)] = text;
   }
   input.json = json_text(resource, type, all, instance, role, outputs);
+  ScriptDigests start;
+  if (const RoleType* own = type.role(role); own && own->start)
+    start[own->start->script] = sha256(type.scripts.at(own->start->script));
   input.digest =
-      input_digest(role_inputs_digest(resource, type, all, role, outputs), instance, role);
+      input_digest(role_inputs_digest(resource, type, all, role, outputs, start), instance, role);
   return input;
 }
 
