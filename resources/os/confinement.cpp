@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include <linux/futex.h>
 #include "resources/common/shell.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
@@ -114,12 +115,22 @@ bool allow_only_computation() {
   const scmp_filter_ctx filter = ::seccomp_init(SCMP_ACT_ERRNO(EPERM));
   bool ok = filter != nullptr;
   std::istringstream calls(
-      "brk mmap mmap2 mremap mprotect munmap madvise futex futex_time64 sched_yield "
+      "brk mmap mmap2 mremap mprotect munmap madvise sched_yield "
       "clock_gettime clock_gettime64 clock_nanosleep gettimeofday getrandom getpid "
       "gettid geteuid geteuid32 rt_sigprocmask sigaltstack write exit exit_group");
   for (std::string call; calls >> call;) {
     ok = ok && ::seccomp_rule_add(filter, SCMP_ACT_ALLOW,
                                   ::seccomp_syscall_resolve_name(call.c_str()), 0) == 0;
+  }
+  // A fork has one thread, so it can wait only for a lock that will never be released.
+  for (const int call : {SCMP_SYS(futex), SCMP_SYS(futex_time64)}) {
+    for (const int operation : {FUTEX_WAKE, FUTEX_WAIT, FUTEX_WAIT_BITSET}) {
+      const scmp_arg_cmp is_it{1, SCMP_CMP_MASKED_EQ, FUTEX_PRIVATE_FLAG - 1,
+                               static_cast<scmp_datum_t>(operation)};
+      ok = ok && ::seccomp_rule_add_array(filter,
+                                          operation == FUTEX_WAKE ? SCMP_ACT_ALLOW : SCMP_ACT_TRAP,
+                                          call, 1, &is_it) == 0;
+    }
   }
   const scmp_arg_cmp to_itself{0, SCMP_CMP_EQ, static_cast<scmp_datum_t>(::getpid()), 0};
   ok = ok && ::seccomp_rule_add_array(filter, SCMP_ACT_ALLOW, SCMP_SYS(tgkill), 1, &to_itself) == 0;

@@ -17,6 +17,7 @@
 #include <fstream>
 
 #include <sched.h>
+#include <thread>
 #include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/child.hpp"
@@ -96,6 +97,28 @@ ChildResult read_child_result(int pipe, std::size_t bytes_max, Time until) {
   return result;
 }
 
+// Returns none if the child has needed a lock that another thread held at the fork, such as one of
+// protobuf, of libcrypto or of a static initializer. confine_fork() turns that wait into SIGSYS.
+std::optional<ChildResult> fork_and_compute(const std::function<std::string()>& compute,
+                                            const ChildLimits& limits, Time until) {
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return ChildResult{};
+  const UniqueFd input(ends[0]);
+  const pid_t child = ::fork();
+  if (child == 0) compute_and_exit(compute, limits.memory_bytes, ends[1]);
+  ::close(ends[1]);
+  if (child < 0) return ChildResult{};
+  ChildResult result = read_child_result(input.get(), limits.output_bytes, until);
+  if (result.end != ChildResult::End::done) ::kill(child, SIGKILL);
+  int status = -1;
+  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+  }
+  if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS) return std::nullopt;
+  if (WIFEXITED(status) && WEXITSTATUS(status) == fork_not_confined) return ChildResult{};
+  if (result.end == ChildResult::End::done && status != 0) result.end = ChildResult::End::failed;
+  return result;
+}
+
 // Collects the output until the program has ended. Returns none on a timeout or cancellation.
 std::optional<int> collect_output(Child& program, Time until, const ProgramOptions& options,
                                   std::string& output) {
@@ -145,21 +168,12 @@ void run_checked(const std::vector<std::string>& words, Duration limit, const st
 ChildResult compute_in_child(const std::function<std::string()>& compute,
                              const ChildLimits& limits) {
   (void)sha256({});  // libcrypto reads its configuration at the first use.
-  std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return {};
-  const UniqueFd input(ends[0]);
-  const pid_t child = ::fork();
-  if (child == 0) compute_and_exit(compute, limits.memory_bytes, ends[1]);
-  ::close(ends[1]);
-  if (child < 0) return {};
-  ChildResult result = read_child_result(input.get(), limits.output_bytes, now() + limits.time);
-  if (result.end != ChildResult::End::done) ::kill(child, SIGKILL);
-  int status = -1;
-  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+  const Time until = now() + limits.time;
+  for (Duration pause{}; now() + pause < until; pause += std::chrono::milliseconds(2)) {
+    std::this_thread::sleep_for(pause);
+    if (auto result = fork_and_compute(compute, limits, until)) return std::move(*result);
   }
-  if (WIFEXITED(status) && WEXITSTATUS(status) == fork_not_confined) return {};
-  if (result.end == ChildResult::End::done && status != 0) result.end = ChildResult::End::failed;
-  return result;
+  return {ChildResult::End::timed_out};
 }
 
 bool runs_in_systemd_unit() {

@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <fstream>
 
+#include <pthread.h>
+#include <mutex>
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/shared_state.hpp"
@@ -291,6 +293,24 @@ TEST(ComputeInChild, EndsAChildThatExceedsALimit) {
     for (;;) pause();
   };
   EXPECT_EQ(compute_in_child(endless, {50ms, 64 << 20, 1}).end, End::timed_out);
+}
+
+TEST(ComputeInChild, ForksAgainIfALockWasHeldAtTheFork) {
+  static std::mutex mutex;
+  static bool is_held = false;
+  mutex.lock();
+  is_held = true;
+  pthread_atfork(
+      nullptr,
+      [] {
+        if (std::exchange(is_held, false)) mutex.unlock();
+      },
+      nullptr);
+  const auto needs_lock = [] {
+    const std::lock_guard lock(mutex);
+    return std::string("done");
+  };
+  EXPECT_EQ(compute_in_child(needs_lock, {10s, 64 << 20, 100}).output, "done");
 }
 
 const google::protobuf::Descriptor* message_named(std::string_view name) {
