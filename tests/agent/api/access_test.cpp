@@ -307,6 +307,34 @@ TEST_F(AccessTest, ARecoveryIsAuditedWithoutQuorum) {
   EXPECT_NE(ask_as(root_, "GET", "/v1/audit").body.find("/v1/cluster/recover"), std::string::npos);
 }
 
+TEST_F(AccessTest, PaddingDoesNotHideAProgramFromTheAuditLog) {
+  const std::string path = "/v1/instances/a/exec";
+  ask_as(ana_, "POST", path, R"({"command": ["rm", "x"])" + std::string(300'000, ' ') + "}");
+  ask_as(ana_, "POST", path, R"({"command": [")" + std::string(3000, '/') + R"(bin/dd"]})");
+  ASSERT_EQ(actions().size(), 2U);
+  EXPECT_EQ(actions()[0], "POST " + path + " command=rm: refused with status 404");
+  EXPECT_NE(actions()[1].find("/bin/dd"), std::string::npos);
+}
+
+TEST_F(AccessTest, ReadingAManifestIsAudited) {
+  store(plain("shop", "10.0.0.11"));
+  ask_as(root_, "GET", "/v1/manifests/shop");
+  EXPECT_EQ(actions(), test::Texts{"GET /v1/manifests/shop: done"});
+}
+
+TEST_F(AccessTest, NoHintForATokenNamesAnotherResource) {
+  store(plain("bank", "10.0.0.12"));
+  const api::Identity token = token_for_shop();
+  for (const api::Route& route : api::route_table) {
+    std::string path(route.path);
+    const std::size_t at = path.find("{resource}");
+    if (at == path.npos) continue;
+    const auto answer =
+        ask_as(token, std::string(route.method), path.replace(at, 10, "shop"), "{}");
+    EXPECT_EQ(answer.body.find("bank"), std::string::npos) << path << answer.body;
+  }
+}
+
 TEST(Audit, CoversEveryRouteThatEntersAGuest) {
   for (const api::Route& route : api::route_table)
     EXPECT_TRUE(!route.path.starts_with("/v1/instances/") || api::is_audited(route)) << route.path;
