@@ -299,6 +299,12 @@ void Desired::assume_no_quarantine(ClusterState& cluster) {
   cluster.quarantined.clear();
 }
 
+std::map<ResourceName, DesiredResource> Desired::declared() const {
+  std::map<ResourceName, DesiredResource> all = resources_;
+  for (const auto& [name, quarantined] : quarantined_) all[name] = quarantined.desired;
+  return all;
+}
+
 const DesiredResource* Desired::find_declared(const ResourceName& name) const {
   const Quarantined* quarantined = find_value(quarantined_, name);
   return quarantined ? &quarantined->desired : find(name);

@@ -135,7 +135,9 @@ class Desired {
   [[nodiscard]] const std::map<ResourceName, Quarantined>& quarantined() const {
     return quarantined_;
   }
-  // Like find(), but it also finds a quarantined resource, which must not be expanded or planned.
+  // Like resources() and find(), but with the quarantined ones, which must not be expanded or
+  // planned.
+  [[nodiscard]] std::map<ResourceName, DesiredResource> declared() const;
   [[nodiscard]] const DesiredResource* find_declared(const ResourceName& name) const;
   // Returns the changes that store the quarantines of failed expansions, and delete obsolete ones.
   [[nodiscard]] const std::vector<election::CatalogChange>& quarantine_changes() const {

@@ -10,7 +10,7 @@ namespace cierzo::api {
 namespace {
 
 bool has_instance_in_scope(const Call& call, const Leader& leader, const InstanceName& name) {
-  return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {
+  return std::ranges::any_of(leader.desired().declared(), [&](const auto& entry) {
     return is_in_scope(call.request.identity, entry.first.value) &&
            find_instance_or_surplus(entry.second, name);
   });

@@ -16,7 +16,7 @@ namespace {
 std::optional<OwnSeatView> find_own_seat(const Identity& client, const Leader& leader) {
   if (client.role != Role::seat) return std::nullopt;
   const std::string user = client.token.substr(0, client.token.rfind(':'));
-  for (const auto& [name, desired] : leader.desired().resources()) {
+  for (const auto& [name, desired] : leader.desired().declared()) {
     const Resource& lab = *desired.resource;
     if (!is_lab(lab) || lab.ensure == Ensure::absent) continue;
     const std::string password = seat_password(lab, user);

@@ -27,6 +27,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/desired/references.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/rebalance.hpp"
@@ -146,7 +147,29 @@ struct Admission {
   HostQuestions questions{};             // What the hosts must report on.
   std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
 
+  // A quarantined resource keeps its names, addresses and disks, so it is compared like any other.
+  // It must not be part of the plans that follow.
   void run(const election::Catalog& catalog) {
+    const std::map<ResourceName, Quarantined> quarantined = cluster.quarantined;
+    for (const auto& [name, one] : quarantined) {
+      const bool is_named = find_by(requested.resources, &Resource::name, name) ||
+                            find_by(requested.resources, &Resource::renamed_from, name) ||
+                            requested.rollback.contains(name.value);
+      if (is_named && identity.role != Role::admin && is_in_scope(identity, name.value))
+        return forbidden.push_back(name.value +
+                                   ": only an admin may change a quarantined resource");
+    }
+    desired.assume_no_quarantine(cluster);
+    admit(catalog);
+    for (std::size_t i = cluster.desired.size(); i-- > 0;) {
+      const ResourceName name = cluster.desired[i].resource->name;
+      if (!quarantined.contains(name)) continue;
+      set_aside(cluster, i, i + 1);
+      cluster.quarantined[name] = quarantined.at(name);
+    }
+  }
+
+  void admit(const election::Catalog& catalog) {
     if (check_address_count().empty()) made.errors = find_invalid_records(requested, desired);
     if (!made.errors.empty()) return;
     auto errors = add_rollbacks(requested, catalog, desired);

@@ -19,6 +19,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/lab/expiry.hpp"
 
 namespace cierzo::api {
@@ -61,6 +62,10 @@ const backup::Repository* find_repository(const Call& call, const Leader& leader
 
 const DesiredResource* find_backed_up(const Call& call, const Leader& leader,
                                       const std::string& name) {
+  if (leader.desired().quarantined().contains({name})) {
+    call.answer(refused(name + " is quarantined", {}, quarantine_advice(name)));
+    return nullptr;
+  }
   const DesiredResource* found = leader.desired().find({name});
   if (found && found->resource->ensure != Ensure::absent) return found;
   call.answer(not_found("there is no resource " + name, "list the resources: agentctl status"));
@@ -178,7 +183,7 @@ void submit_backup_job(const Call& call, const Leader& leader, const jobs::Job& 
 
 std::vector<std::string> users_of(const Leader& leader, const std::string& repository) {
   std::vector<std::string> names;
-  for (const auto& [name, desired] : leader.desired().resources()) {
+  for (const auto& [name, desired] : leader.desired().declared()) {
     const auto& policy = desired.resource->backup;
     if (policy && policy->repository == repository) names.push_back(name.value);
   }
@@ -292,7 +297,8 @@ std::string find_address_user(const ClusterState& cluster, const DesiredResource
     for (const Interface& one : interfaces_of(instance))
       wanted.insert(one.addresses.begin(), one.addresses.end());
   }
-  for (const DesiredResource& other : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& other = *declared;
     if (other.resource->ensure == Ensure::absent) continue;
     for (const Instance& instance : other.instances) {
       for (const Interface& one : interfaces_of(instance)) {

@@ -85,7 +85,8 @@ std::vector<std::string> find_setting_errors(const Call& call, const Cloud& clou
 std::set<std::string> users_of(const ClusterState& cluster, const std::string& cloud,
                                bool is_forced) {
   std::set<std::string> names;
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     if (is_forced && desired.resource->ensure == Ensure::absent) continue;
     for (const auto& [name, role] : desired.resource->roles) {
       if (overflow_to(role.overflow, cloud)) names.insert(desired.resource->name.value);

@@ -46,10 +46,12 @@ class Describer {
 
   // Returns nothing if no object has the name.
   std::optional<api::DescribeView> describe() {
-    for (const DesiredResource& desired : cluster_.desired) {
+    for (const DesiredResource* declared : cluster_.declared()) {
+      const DesiredResource& desired = *declared;
       if (desired.resource->name.value == name_) return resource(desired);
     }
-    for (const DesiredResource& desired : cluster_.desired) {
+    for (const DesiredResource* declared : cluster_.declared()) {
+      const DesiredResource& desired = *declared;
       if (const Instance* one = find_instance_or_surplus(desired, {name_}))
         return instance(desired, *one);
     }
@@ -309,7 +311,7 @@ class Describer {
 // A name that is both a resource and a host means the resource.
 void api::describe_object(const Call& call, Leader& leader) {
   answer_aside(call, Lane::status,
-               [name = call.target.name, cluster = leader.cluster(), hosts = call.cluster.hosts(),
+               [name = call.target.name, cluster = leader.snapshot(), hosts = call.cluster.hosts(),
                 rows = call.cluster.host_rows(), autoscaling = leader.autoscaling(),
                 events = select_events(call, call.target.name)] {
                  Describer describer(name, cluster, hosts, rows);

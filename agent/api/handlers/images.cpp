@@ -36,7 +36,8 @@ std::string find_dependent_disk(const ClusterState& cluster, const std::string& 
   for (const Observed& seen : cluster.observed) {
     if (seen.overlay) with_disk.insert(seen.name);
   }
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     for (const Instance& instance : desired.instances) {
       if (instance.image != image || storage_traits(instance.disk).survives_host_loss) continue;
       const auto record = cluster.disk_records.find(instance.name);

@@ -64,7 +64,7 @@ void locate(const Call& call, Leader& leader, bool must_run, const Located& then
   const auto found = std::make_shared<std::variant<HostId, ApiResponse>>();
   compute_aside(
       call, leader, Lane::change, call.executor.now() + planning_limit,
-      [found, cluster = leader.cluster(), client = call.request.identity, name, must_run] {
+      [found, cluster = leader.snapshot(), client = call.request.identity, name, must_run] {
         *found = find_instance_host(cluster, client, name, must_run);
       },
       [found, call, name, then](Leader&) {
@@ -87,7 +87,7 @@ bool reports_running_vm(const Leader& leader, const HostFacts& host, const std::
 }
 
 bool is_declared_instance(const Leader& leader, const InstanceName& name) {
-  return std::ranges::any_of(leader.desired().resources(), [&name](const auto& entry) {
+  return std::ranges::any_of(leader.desired().declared(), [&name](const auto& entry) {
     return find_instance_or_surplus(entry.second, name) != nullptr;
   });
 }

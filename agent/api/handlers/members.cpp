@@ -32,7 +32,8 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
     }
   }
   if (lost.inventory_known) return names;
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     for (const Instance& instance : desired.instances) {
       if (may_run_on(lost, instance)) names.insert(instance.name.value);
     }

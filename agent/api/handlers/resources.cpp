@@ -18,6 +18,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/text.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/lab/expiry.hpp"
@@ -45,10 +46,22 @@ ApiResponse no_resource(const Call& call, const Desired& desired, const Resource
                                  : "existing resources: " + manifests::join(known, ", "));
 }
 
+// Each change of a quarantined resource runs into its bug again, so only an admin may make one.
+bool refuses_quarantined(const Call& call, const Leader& leader) {
+  const std::string& name = call.target.name;
+  if (!call.mutates() || call.request.identity.role == Role::admin ||
+      !leader.desired().quarantined().contains({name})) {
+    return false;
+  }
+  call.answer(failure(403, name + " is quarantined", quarantine_advice(name)));
+  return true;
+}
+
 // Returns the resource that the path names. If there is none, it answers the call and returns null.
 const DesiredResource* find_resource(const Call& call, const Leader& leader) {
   const ResourceName name{call.target.name};
-  const DesiredResource* found = leader.desired().find(name);
+  if (refuses_quarantined(call, leader)) return nullptr;
+  const DesiredResource* found = leader.desired().find_declared(name);
   if (found == nullptr) call.answer(no_resource(call, leader.desired(), name));
   return found;
 }
@@ -76,7 +89,8 @@ void add_preview(const DesiredResource& before, const DesiredResource& after,
 // Nothing is expanded or planned, so that even the most costly resource can be stopped and deleted.
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
-  const DesiredResource* found = leader.desired().find(name);
+  if (refuses_quarantined(call, leader)) return;
+  const DesiredResource* found = leader.desired().find_declared(name);
   std::vector<election::CatalogChange> changes;
   if (wanted == Ensure::absent) changes = leader.desired().settlement_changes(name);
   if (found == nullptr) {
@@ -217,7 +231,11 @@ void plan_deletion(const Call& call, Leader&) {
       resource.ensure = Ensure::absent;
       PlanView view;
       ChangeRow& row = *view.add_changes() = change_row(resource.name.value, ChangeKind::removed);
-      add_preview(stored, expand_changed(stored, resource), cluster, row);
+      const DesiredResource deleted =
+          stored.is_outline ? make_outline(std::make_shared<const Resource>(resource), stored.type,
+                                           stored.outputs, cluster.disk_records)
+                            : expand_changed(stored, resource);
+      add_preview(stored, deleted, cluster, row);
       return ApiResponse{200, to_json(view)};
     };
   };
@@ -236,8 +254,8 @@ void scale_resource(const Call& call, Leader&, const ScaleRequest& request) {
   decide_in_child(call, {Lane::change, call.executor.now() + planning_limit, prepare});
 }
 
-// Resets the circuit breakers. The request is stored and the planner acts on it, so that it
-// survives a change of leader.
+// Resets the circuit breakers, and ends a quarantine. The request is stored and the planner acts on
+// it, so that it survives a change of leader.
 void retry_resource(const Call& call, Leader& leader, const RetryRequest& request) {
   const ResourceName name{call.target.name};
   const InstanceName only{request.instance()};
@@ -252,6 +270,10 @@ void retry_resource(const Call& call, Leader& leader, const RetryRequest& reques
   }
   ApplyAnswer accepted = accepted_answer();
   std::vector<election::CatalogChange> changes;
+  if (leader.desired().quarantined().contains(name)) {
+    *accepted.add_changes() = change_row(name.value, ChangeKind::reset);
+    changes.push_back({quarantine_key(name), std::nullopt});
+  }
   for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), name, only)) {
     *accepted.add_changes() =
         change_row(breaker.instance.value + " " + breaker.role.value, ChangeKind::reset);

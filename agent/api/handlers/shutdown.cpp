@@ -13,7 +13,8 @@ namespace {
 constexpr std::uint64_t migration_seconds_max = 24 * 3600;
 
 Duration shutdown_timeout_of(const ClusterState& cluster, const InstanceName& name) {
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource* declared : cluster.declared()) {
+    const DesiredResource& desired = *declared;
     if (const Instance* one = find_instance_or_surplus(desired, name))
       return one->timeouts.shutdown;
   }

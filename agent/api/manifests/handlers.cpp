@@ -123,7 +123,7 @@ void put_manifest(const Call& call, Leader*) { submit_manifest(call, false); }
 
 void list_manifests(const Call& call, Leader& leader) {
   ManifestsView view;
-  for (const auto& [name, desired] : leader.desired().resources()) {
+  for (const auto& [name, desired] : leader.desired().declared()) {
     const Resource& resource = *desired.resource;
     if (!has_manifest(resource) || !is_in_scope(call.request.identity, name.value)) continue;
     ManifestRow& row = *view.add_manifests();
@@ -137,7 +137,7 @@ void list_manifests(const Call& call, Leader& leader) {
 
 void get_manifest(const Call& call, Leader& leader) {
   const ResourceName name{call.target.name};
-  const DesiredResource* found = leader.desired().find(name);
+  const DesiredResource* found = leader.desired().find_declared(name);
   if (found == nullptr || !has_manifest(*found->resource))
     return call.answer(no_manifest(name.value));
   std::string record = value_or(call.cluster.committed().entries, manifest_key(name));
@@ -150,7 +150,7 @@ void get_manifest(const Call& call, Leader& leader) {
 
 void delete_manifest(const Call& call, Leader& leader) {
   const std::string& name = call.target.name;
-  const DesiredResource* found = leader.desired().find({name});
+  const DesiredResource* found = leader.desired().find_declared({name});
   // The undeclared VMs that a recovery has kept are deleted only by `agentctl delete`. (rule 22)
   if (found == nullptr || !has_manifest(*found->resource)) return call.answer(no_manifest(name));
   if (call.target.planned && *call.target.planned != std::to_string(found->resource->revision)) {

@@ -23,7 +23,7 @@ const Registration retry_subcommand({.name = "retry",
                                      .summary = "Retry failed services now",
                                      .description = R"(
 Closes their circuit breakers and resets the backoff. The restart policy begins
-again at its first step.
+again at its first step. For an admin, it also ends a quarantine.
 )",
                                      .examples = {"agentctl retry myweb-server-1"}},
                                     declare_resource_name, run_retry);
