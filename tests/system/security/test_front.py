@@ -11,27 +11,21 @@ import subprocess
 
 import pytest
 
-from harness import enclosure
-from harness.cluster import BUILD, Cluster
+from harness.bugs import ClusterWithBugs, inject, log_of
+from harness.cluster import BUILD
 from harness.security import undisturbed
 
 PORT = 7480
 FRONT_USER = "65530"
 
 
-class ClusterWithBugs(Cluster):
+class ClusterWithCertificates(ClusterWithBugs):
     """Hosts that run the test build, each with a certificate of its own."""
 
     def configuration(self, host):
         return super().configuration(host) + (
             f'http: {{listen: "0.0.0.0:{PORT}", certificate: {host.directory}/http.pem, '
             f"key: {host.directory}/http.key}}\n")
-
-
-def inject(line):
-    """Replaces the injected bugs in place, because the processes have mapped the file."""
-    with open(enclosure.scratch() / "bugs", "r+b") as file:
-        file.write(f"{line}\n".encode().ljust(4096, b"\0"))
 
 
 def renew(host, days):
@@ -44,15 +38,9 @@ def renew(host, days):
 
 @pytest.fixture(scope="module", name="cluster")
 def with_bugs():
-    programs = enclosure.scratch() / "programs"
-    programs.mkdir()
-    for name in ("agentd-with-bugs", "agentctl", "cierzo-guard"):
-        (programs / name.removesuffix("-with-bugs")).symlink_to(BUILD / "bin" / name)
-    (enclosure.scratch() / "bugs").touch()
-    inject("")
-    with ClusterWithBugs(programs=programs) as created:
+    with ClusterWithCertificates() as created:
         for host in created.hosts:
-            host.clock = ["env", f"CIERZO_BUGS={enclosure.scratch()}/bugs", "HOOK_PASSWORD=hunter2"]
+            host.clock.append("HOOK_PASSWORD=hunter2")
             renew(host, 90)
         created.start_agents()
         created.wait_until_online()
@@ -83,10 +71,6 @@ def front_of(host):
     pid = subprocess.run(["pgrep", "-P", str(host.daemons["agentd"].pid), "cierzo-front"],
                          check=True, capture_output=True, text=True).stdout
     return pathlib.Path(f"/proc/{int(pid)}")
-
-
-def log_of(host):
-    return (host.directory / "log" / "agentd.log").read_text(encoding="utf-8")
 
 
 def test_the_front_has_no_privilege_file_or_secret(cluster):
