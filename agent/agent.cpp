@@ -17,8 +17,11 @@ namespace cierzo {
 namespace {
 
 constexpr Duration agent_tick_every = std::chrono::milliseconds(500);
-// For so long after a crash, its resource is reported to the leader, or its route is refused.
+// For so long after a crash, its resource or route is reported to the leader, and the route is
+// refused.
 constexpr Duration crash_remembered = std::chrono::minutes(1);
+
+bool names_route(const std::string& subject) { return subject.find(" /") != std::string::npos; }
 
 Duration time_since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
 
@@ -158,8 +161,8 @@ void Agent::start() {
     worker_.set_shared_digest("unconfirmed");
   use_shared_state();
   worker_.start();
-  if (const CrashNote& last = deps_.crashes.last; last.kind == to_string(WorkKind::handler))
-    router_.suspend(last.subject, crash_remembered);
+  if (const std::string& subject = deps_.crashes.last.subject; names_route(subject))
+    router_.suspend(subject, crash_remembered);
   publish_health();
   if (safe_mode_->is_on(now())) {
     deps_.executor.after(safe_mode_->until() - now(), [this] { usage_.start(); });
@@ -204,8 +207,7 @@ void Agent::tick() {
 
 void Agent::publish_health() {
   const CrashHistory& crashes = deps_.crashes;
-  const bool blames_resource = crashes.last.kind != to_string(WorkKind::handler) &&
-                               now() < crashes.started + crash_remembered;
+  const bool is_recent = now() < crashes.started + crash_remembered;
   const std::string safe_mode = safe_mode_->describe(now());
   if (safe_mode != reports_.health().safe_mode) {
     events_.add(
@@ -213,7 +215,7 @@ void Agent::publish_health() {
         config_.name + ": " + (safe_mode.empty() ? "its agent has left safe mode" : safe_mode));
   }
   reports_.set_health({deps_.logins ? deps_.logins->certificate_problem : "", safe_mode,
-                       blames_resource ? crashes.last.subject : "", crashes.is_repeated});
+                       is_recent ? crashes.last.subject : "", crashes.is_repeated});
 }
 
 // ---- Messages
@@ -225,6 +227,9 @@ void Agent::received(HostId from, PeerMessage message) {
   Leader* leader = leadership_.leader();
   if (auto* report = std::get_if<Report>(&message)) {
     report->host = from;
+    // The client that has crashed the last leader is about to try the next one.
+    if (from != config_.self && names_route(report->crashed_for))
+      router_.suspend(report->crashed_for, crash_remembered);
     // A delayed report may come from an earlier run of that agent. The newest acknowledgment names
     // the current run.
     const std::string run = from == config_.self ? process_ : node_.host(from, now()).run;

@@ -52,7 +52,7 @@ struct Report : HostInventory {
   std::string digest{};
   std::string certificate_problem{};  // Of the HTTP port, with advice. Empty if there is none.
   std::string safe_mode{};            // SafeMode::describe(). (rule 32)
-  // The resource whose work has ended the last run of the agent; usually empty. (rule 31)
+  // The resource or route whose work has ended the last run of the agent; usually empty. (rule 31)
   std::string crashed_for{};
   bool crashed_again = false;  // It has ended the run before that too.
 

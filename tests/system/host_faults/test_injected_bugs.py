@@ -122,17 +122,18 @@ def test_a_bug_in_the_front_ends_its_connection(cluster, client, bug):
         assert (status_of("/trigger"), status_of("/")) == ("000", "200")
 
 
-@pytest.mark.parametrize("number, bug", enumerate(BUGS, 1))
-def test_a_bug_in_a_handler_fails_its_requests(cluster, client, number, bug):
-    host = cluster.host(number)
-    cluster.make_leader(host)
+@pytest.mark.parametrize("bug, command, route", [
+    ("exception", "images", "GET /v1/images"), ("abort", "images", "GET /v1/images"),
+    ("loop", "jobs", "GET /v1/jobs")])
+def test_a_bug_in_a_handler_fails_its_requests(cluster, client, bug, command, route):
+    host = cluster.leader()
     with unharmed(cluster, client, deaths=0 if bug == "exception" else 1):
-        inject(f"handler {bug} GET /v1/images")
-        samples.expect_failure(cluster, host, "images")
+        inject(f"handler {bug} {route}")
+        samples.expect_failure(cluster, host, command)
         cluster.wait_until_online()
         for other in cluster.hosts:
-            assert "internal error" in str(samples.expect_failure(cluster, other, "images"))
-    assert bug == "exception" or "(handler: GET /v1/images); stack trace" in log_of(host)
+            assert "internal error" in str(samples.expect_failure(cluster, other, command))
+    assert bug == "exception" or f"(handler: {route}); stack trace" in log_of(host)
 
 
 def test_agents_that_keep_dying_enter_safe_mode(cluster, client):
