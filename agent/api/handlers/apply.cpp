@@ -520,7 +520,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
 ApiResponse complete_export(CatalogExport view, const Desired& stored,
                             const election::Catalog& catalog) {
   Declarations all;
-  for (const auto& [name, desired] : stored.resources()) {
+  for (const auto& [name, desired] : stored.declared()) {
     if (desired.resource->ensure == Ensure::absent) continue;  // It is being deleted.
     Resource resource = *desired.resource;
     resource.leaving.clear();

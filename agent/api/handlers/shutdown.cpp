@@ -104,6 +104,12 @@ void shut_down_cluster(const Call& call, Leader& leader, const ClusterShutdownRe
     record.revisions[name] = resource.revision;
     changes.push_back({resource_key(name), encode_record(resource)});
   }
+  for (const auto& [name, quarantined] : desired.quarantined()) {
+    accepted.add_warnings(name.value +
+                          " is quarantined: its VMs run until their hosts are shut down, and start "
+                          "again only after: agentctl retry " +
+                          name.value);
+  }
   changes.push_back({cluster_shutdown_key, encode_record(record)});
   store_changes(call, std::move(changes), to_json(accepted));
 }
