@@ -207,7 +207,10 @@ void Agent::tick() {
 
 void Agent::publish_health() {
   const CrashHistory& crashes = deps_.crashes;
-  const bool is_recent = now() < crashes.started + crash_remembered;
+  // A later leader must not undo an administrator's retry.
+  is_crash_settled_ = is_crash_settled_ || now() >= crashes.started + crash_remembered ||
+                      (!crashes.is_repeated &&
+                       node_.local_view().entries.contains(quarantine_key({crashes.last.subject})));
   const std::string safe_mode = safe_mode_->describe(now());
   if (safe_mode != reports_.health().safe_mode) {
     events_.add(
@@ -215,7 +218,7 @@ void Agent::publish_health() {
         config_.name + ": " + (safe_mode.empty() ? "its agent has left safe mode" : safe_mode));
   }
   reports_.set_health({deps_.logins ? deps_.logins->certificate_problem : "", safe_mode,
-                       is_recent ? crashes.last.subject : "", crashes.is_repeated});
+                       is_crash_settled_ ? "" : crashes.last.subject, crashes.is_repeated});
 }
 
 // ---- Messages

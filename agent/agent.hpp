@@ -144,6 +144,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
 
   std::set<std::string> invited_;                // The keys that the network was last given.
   std::map<HostId, std::string> refused_peers_;  // With the reason; see peer_refused().
+  bool is_crash_settled_ = false;  // The leader need no longer be told of the last crash.
   SharedState shared_;
   std::optional<std::string> shared_text_;  // None until a leader has sent it.
   std::optional<Time> leaderless_since_;

@@ -391,10 +391,12 @@ void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& e
     setbacks_ = 0;
     if (error->subject.empty() && planned_in_safe_mode_) rests_until_ = now() + retry_in_safe_mode;
     // An administrator may have replaced the culprit meanwhile.
-    const DesiredResource* planned = round.cluster.find_desired({error->subject});
-    const DesiredResource* stored = desired_.find({error->subject});
-    if (!planned || (stored && stored->resource->revision == planned->resource->revision))
-      contain(*error);
+    const DesiredResource* stored = desired_.find_declared({error->subject});
+    const auto is_stored = [&](const DesiredResource* planned) {
+      return planned->resource->name == stored->resource->name &&
+             planned->resource->revision == stored->resource->revision;
+    };
+    if (!stored || std::ranges::any_of(round.cluster.declared(), is_stored)) contain(*error);
     return converge_soon();
   }
   if (premises.is_void || premises.hosts != host_premises()) {  // rule 30

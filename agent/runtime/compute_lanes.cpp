@@ -201,7 +201,8 @@ void ComputeLanes::inspect_soon() {
     for (auto& [lane, queue] : lanes_) {
       if (queue.jobs.empty() || !queue.thread) continue;
       inspect_soon();
-      expire_waiting(queue);
+      // The leader queues little, and would take an expiry for a stall.
+      if (lane != Lane::convergence) expire_waiting(queue);
       inspect(lane);
     }
   }));
@@ -229,6 +230,10 @@ void ComputeLanes::inspect(Lane lane) {
   const std::size_t resident = is_computing ? resident_bytes() : 0;
   if (job.resident_before == 0) job.resident_before = resident;
   const std::size_t grown = resident - std::min(resident, job.resident_before);
+  // Only the growth of the whole process is known. The other lanes are suspected first, because a
+  // wrong guess costs them a request and no quarantine.
+  const bool is_too_large =
+      grown > (lane == Lane::convergence ? memory_bytes_ / 2 * 3 : memory_bytes_);
   if (thread->sample.is_taken) {
     ++job.samples[{thread->sample.kind, thread->sample.subject()}];
     thread->sample.is_taken = false;
@@ -237,8 +242,8 @@ void ComputeLanes::inspect(Lane lane) {
   if (thread->crash.is_taken) {
     error = {InternalError::Cause::crash, thread->crash_signal, thread->crash.kind,
              thread->crash.subject()};
-  } else if (used > job.limit || grown > memory_bytes_) {
-    error.text = grown > memory_bytes_
+  } else if (used > job.limit || is_too_large) {
+    error.text = is_too_large
                      ? "more than " + std::to_string(memory_bytes_ >> 20) + " MiB of memory"
                      : "more than " + format_duration(job.limit) + " of CPU time";
     // The scope that happens to be the last is innocent if others have used up the time.
@@ -256,6 +261,9 @@ void ComputeLanes::inspect(Lane lane) {
   if (!thread->leave_work(Thread::Phase::abandoned)) return;  // Its result is on the way.
   ++abandoned_threads_;
   abandoned_bytes_ += grown;
+  for (auto& [other, queue] : lanes_) {
+    if (!queue.jobs.empty()) queue.jobs.front().resident_before = 0;
+  }
   lanes_[lane].thread = nullptr;
   if (is_computing) halt(thread);
   finish(lane, error);

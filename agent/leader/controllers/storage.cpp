@@ -37,7 +37,6 @@ void update_questions(std::set<Question> wanted, std::map<Question, Time>& probe
 void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
   std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) resources.push_back(&resource);
-  for (const auto& [name, one] : desired_.quarantined()) resources.push_back(&one.desired);
   for (const auto& [name, one] : desired_.quarantined()) {
     if (!one.is_inert) resources.push_back(&one.desired);
   }

@@ -23,11 +23,18 @@ void try_plan(Executor& executor, ClusterState cluster, PlanDone done) {
 // Finds the culprit of an error in the code that spans all resources, by bisection.
 struct CulpritSearch : std::enable_shared_from_this<CulpritSearch> {
   CulpritSearch(Executor& on, const ClusterState& cluster, InternalError first, PlanDone then)
-      : executor(on), round{cluster}, error(std::move(first)), done(std::move(then)) {}
+      : executor(on), round{cluster}, error(std::move(first)), done(std::move(then)) {
+    for (const DesiredResource& one : cluster.desired) suspects.push_back(one.resource->name);
+    for (const auto& [name, one] : cluster.quarantined) {
+      if (!one.is_inert) suspects.push_back(name);
+    }
+  }
 
   void try_without(std::size_t first, std::size_t last, const std::function<void(bool)>& then) {
     ClusterState fewer = round.cluster;
-    set_aside(fewer, first, last);
+    const std::size_t active = fewer.desired.size();
+    set_aside(fewer, std::min(first, active), std::min(last, active));
+    for (std::size_t i = first; i < last; ++i) fewer.quarantined.at(suspects[i]).is_inert = true;
     try_plan(
         executor, std::move(fewer),
         [self = shared_from_this(), then](PlanRound&, const MaybeError& again) { then(!again); });
@@ -35,9 +42,10 @@ struct CulpritSearch : std::enable_shared_from_this<CulpritSearch> {
 
   // The plan succeeds with the first `good` resources, and fails with the first `bad` ones.
   void narrow(std::size_t good, std::size_t bad) {
+    if (bad == 0) return done(round, error);
     const std::size_t middle = (good + bad) / 2;
     if (middle == good) return confirm(good);
-    try_without(middle, round.cluster.desired.size(), [=, this](bool succeeds) {
+    try_without(middle, suspects.size(), [=, this](bool succeeds) {
       succeeds ? narrow(middle, bad) : narrow(good, middle);
     });
   }
@@ -47,9 +55,9 @@ struct CulpritSearch : std::enable_shared_from_this<CulpritSearch> {
     try_without(suspect, suspect + 1, [=, this](bool succeeds_without) {
       if (!succeeds_without) return done(round, error);
       try_without(0, 0, [=, this](bool succeeds_with) {
-        const DesiredResource& culprit = round.cluster.desired[suspect];
-        error.kind = culprit.is_outline ? WorkKind::quarantine : WorkKind::planning;
-        if (!succeeds_with) error.subject = culprit.resource->name.value;
+        const DesiredResource* active = round.cluster.find_desired(suspects[suspect]);
+        error.kind = !active || active->is_outline ? WorkKind::quarantine : WorkKind::planning;
+        if (!succeeds_with) error.subject = suspects[suspect].value;
         done(round, error);
       });
     });
@@ -59,6 +67,7 @@ struct CulpritSearch : std::enable_shared_from_this<CulpritSearch> {
   PlanRound round;
   InternalError error;
   const PlanDone done;
+  std::vector<ResourceName> suspects;  // The desired resources, and then the quarantined ones.
 };
 
 // Reads the types and then expands the resources, each with a limit of its own.
@@ -116,16 +125,14 @@ struct Expander : std::enable_shared_from_this<Expander> {
 }  // namespace
 
 void plan_aside(Executor& executor, ClusterState cluster, PlanDone done) {
-  try_plan(
-      executor, std::move(cluster),
-      [&executor, done = std::move(done)](PlanRound& round, const MaybeError& error) {
-        const std::size_t count = round.cluster.desired.size();
-        if (!error || !error->subject.empty() || error->cause == InternalError::Cause::busy ||
-            count == 0) {
-          return done(round, error);
-        }
-        std::make_shared<CulpritSearch>(executor, round.cluster, *error, done)->narrow(0, count);
-      });
+  try_plan(executor, std::move(cluster),
+           [&executor, done = std::move(done)](PlanRound& round, const MaybeError& error) {
+             if (!error || !error->subject.empty() || error->cause == InternalError::Cause::busy)
+               return done(round, error);
+             const auto search =
+                 std::make_shared<CulpritSearch>(executor, round.cluster, *error, done);
+             search->narrow(0, search->suspects.size());
+           });
 }
 
 void expand_aside(Executor& executor, MissingExpansions missing,
