@@ -69,7 +69,7 @@ TransportConfig transport_config(const Config& config) {
   TransportConfig made;
   made.self = config.self;
   made.listen = config.listen;
-  made.secret_key = config.secret_key.reveal();
+  made.secret_key = config.secret_key;
   made.software = software_version;
   made.data_link = config.migration_link;
   return made;

@@ -24,7 +24,7 @@ constexpr int ticks_until_down = 2;
 }  // namespace
 
 zmq::socket_t TransportContext::socket_to(const std::string& endpoint, const std::string& key) {
-  return sending_socket(context, endpoint, key, {public_key, config.secret_key},
+  return sending_socket(context, endpoint, key, {public_key, config.secret_key.reveal()},
                         config.link_timeout);
 }
 

@@ -162,7 +162,7 @@ std::optional<PeerConnection::DataConnection> PeerConnection::connect_data() con
     const std::uint32_t link = data_link();
     const std::string endpoint = endpoint_of(peer_.addresses[link]).value_or("");
     zmq::socket_t socket = sending_socket(shared_.context, endpoint, peer_.public_key,
-                                          {shared_.public_key, shared_.config.secret_key},
+                                          {shared_.public_key, shared_.config.secret_key.reveal()},
                                           shared_.config.link_timeout);
     socket.set(zmq::sockopt::immediate, 0);
     socket.set(zmq::sockopt::sndhwm, bulk_queued_max);

@@ -181,7 +181,7 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
                  if (events_.join_request) events_.join_request(request, answer);
                }),
       tick_(io) {
-  shared_.public_key = public_key_of(shared_.config.secret_key);
+  shared_.public_key = public_key_of(shared_.config.secret_key.reveal());
   shared_.log = [this](const std::string& text) { log(text); };
   // The tick comes after tick_every at the earliest, so a flapping link cannot cause a busy loop.
   shared_.request_tick = [this] { schedule_tick(); };
@@ -217,7 +217,7 @@ void Transport::Impl::bind() {
     endpoints.push_back(*endpoint);
   }
   zmq::socket_t socket =
-      receiving_socket(shared_.context, endpoints.at(0), shared_.config.secret_key);
+      receiving_socket(shared_.context, endpoints.at(0), shared_.config.secret_key.reveal());
   watch_connections(socket);  // Before any client can connect.
   for (const std::string& endpoint : endpoints) {
     try {

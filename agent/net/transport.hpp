@@ -31,6 +31,7 @@
 #include "agent/links/topology.hpp"
 #include "agent/proto/messages.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 
 namespace boost::asio {
 class io_context;
@@ -71,7 +72,7 @@ struct Peer {
 struct TransportConfig {
   HostId self;
   std::vector<std::string> listen;  // In a form that endpoint_of() accepts. Not empty.
-  std::string secret_key;           // Z85
+  Secret secret_key;                // Z85
   std::vector<Peer> peers;
   std::string software;  // The version sent in Hello, such as "0.1.0".
   // A connection whose data is unacknowledged for this long is reopened, because a half-open one

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "resources/common/outcome.hpp"
+#include "resources/common/secret.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/image.hpp"
@@ -37,11 +38,11 @@ struct DiskInventory {
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.
 struct RootDisk {
   std::string path, format;
-  std::string nvram_path;              // The place for the working copy of the UEFI variables.
-  bool fresh = false;                  // The disk was created in place of another one.
-  std::vector<VolumeDisk> volumes{};   // One for each of the instance's volumes, ordered by name.
-  std::optional<CephLogin> ceph{};     // With it, the paths are "POOL/IMAGE".
-  std::string ceph_key{};              // Never log it.
+  std::string nvram_path;             // The place for the working copy of the UEFI variables.
+  bool fresh = false;                 // The disk was created in place of another one.
+  std::vector<VolumeDisk> volumes{};  // One for each of the instance's volumes, ordered by name.
+  std::optional<CephLogin> ceph{};    // With it, the paths are "POOL/IMAGE".
+  Secret ceph_key{};
   std::vector<BackingFile> backing{};  // The files below the root disk, nearest first.
 };
 

@@ -212,7 +212,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   input.backing = disk.backing;
   input.volumes = disk.volumes;
   input.ceph = disk.ceph;
-  if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key);
+  if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key.reveal());
   find_attachments(config_.networks, input);
   if (!test_driver_ && !start.instance.domain_template.empty()) {
     input.machine_types = machine_types(hypervisor_.link.get());

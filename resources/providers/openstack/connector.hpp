@@ -4,6 +4,7 @@
 #include <functional>
 #include <mutex>
 
+#include "resources/common/secret.hpp"
 #include "resources/model/cloud/launch.hpp"
 #include "resources/providers/http/client.hpp"
 
@@ -14,7 +15,8 @@ using Instant = std::chrono::steady_clock::time_point;
 // The result of an authentication.
 struct Login {
   Cloud cloud;  // It is not used for other settings or credentials.
-  std::string token, project;
+  Secret token;
+  std::string project;
   std::map<std::string, std::string> urls;  // By service type, with the version of the API.
   Instant renew_at, expires_at;
 };

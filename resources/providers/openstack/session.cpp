@@ -223,14 +223,14 @@ Login Session::authenticate() {
       connector_.rejections[cloud_.name] = {cloud_, asked + rejected_password_pause};
     throw Failure{CloudError::refused, rejection_text};
   }
-  if (response.status / 100 != 2 || made.token.empty() || !is_printable_word(made.token) ||
+  if (response.status / 100 != 2 || made.token.empty() || !is_printable_word(made.token.reveal()) ||
       made.project.empty()) {
     throw Failure{response.status == 429 ? CloudError::throttled : CloudError::refused,
                   fmt::format("Keystone: {} answered with HTTP status {} and no token for a "
                               "project. Check auth_url and the state of the cloud",
                               cloud_.endpoint, response.status)};
   }
-  secrets_.push_back(made.token);
+  secrets_.push_back(made.token.reveal());
   for (const Service& service : {nova, neutron, glance})
     made.urls[service.type] = find_url(token, service);
   return made;
@@ -243,7 +243,7 @@ const Login& Session::login() {
                 [this](const auto& entry) { return entry.second.expires_at <= connector_.now(); });
   if (const Login* known = find_value(connector_.logins, cloud_.name);
       known && known->cloud == cloud_) {
-    secrets_.push_back(known->token);
+    secrets_.push_back(known->token.reveal());
     login_ = *known;
     if (connector_.now() < known->renew_at) return *login_;
   }
@@ -303,7 +303,7 @@ Json Session::request(const Service& service, const std::string& method, const s
   const auto attempt = [&] {
     const Login& current = login();
     return send(method, current.urls.at(service.type) + path, body,
-                {"X-Auth-Token: " + current.token, microversion_header});
+                {"X-Auth-Token: " + current.token.reveal(), microversion_header});
   };
   cloud_http::Response response = attempt();
   if (response.status == 401) {  // The token was revoked, and the request had no effect.
