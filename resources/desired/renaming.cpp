@@ -74,6 +74,11 @@ DesiredResource under_new_names(DesiredResource stored, const Rename& rename) {
   for (auto* slots : {&resource.leaving, &resource.removed}) {
     for (LeavingSlot& one : *slots) one.role = present(one.role);
   }
+  // The old name of a role would now denote the resource of that name.
+  for (auto& [role, spec] : resource.roles) {
+    for (const std::string& entry : std::exchange(spec.rules.anti_affinity, {}))
+      spec.rules.anti_affinity.insert(present({entry}).value);
+  }
   resource.attributes = with_renamed_roles(resource.attributes, rename);
   resource.secrets = with_renamed_roles(resource.secrets, rename);
   stored.resource = std::make_shared<const Resource>(std::move(resource));
