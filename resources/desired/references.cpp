@@ -157,8 +157,9 @@ class ScopeCheck {
         return "this token may not add the interface " + value +
                ", because the packet filter would not pin it to its addresses";
       case Reference::written_file:
-        if (is_foreign(one, Reference::read_file)) return "another resource reads " + value;
-        [[fallthrough]];
+        // It may be a backing file of another resource's disk, which no declaration names.
+        return "this token may not add the disk " + value +
+               "; ask an operator to apply the manifest once";
       case Reference::read_file:
         return is_foreign(one, Reference::written_file) ? value + " is a disk of another resource"
                                                         : "";
