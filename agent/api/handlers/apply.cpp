@@ -170,11 +170,14 @@ struct Admission {
   }
 
   void admit(const election::Catalog& catalog) {
-    if (check_address_count().empty()) made.errors = find_invalid_records(requested, desired);
+    // This bounds the cost of the validation. The stored resources count after the renames.
+    if (std::string problem = find_too_many_addresses(requested_resources()); !problem.empty())
+      return made.errors.push_back(std::move(problem));
+    made.errors = find_invalid_records(requested, desired);
     if (!made.errors.empty()) return;
     auto errors = add_rollbacks(requested, catalog, desired);
     std::vector<std::string> warnings;
-    if (source && check_address_count().empty()) {
+    if (source) {
       errors = find_client_errors(requested, desired, source->keep_disks);
       warnings = source->warnings;
     }
@@ -250,13 +253,16 @@ struct Admission {
     }
   }
 
-  [[nodiscard]] std::string check_address_count() const {
+  [[nodiscard]] std::vector<const Resource*> requested_resources() const {
     std::vector<const Resource*> all;
+    for (const Resource& resource : requested.resources) all.push_back(&resource);
+    return all;
+  }
+
+  [[nodiscard]] std::string check_address_count() const {
+    std::vector<const Resource*> all = requested_resources();
     std::set<ResourceName> replaced;
-    for (const Resource& resource : requested.resources) {
-      all.push_back(&resource);
-      replaced.insert(resource.name);
-    }
+    for (const Resource& resource : requested.resources) replaced.insert(resource.name);
     for (const auto& [name, stored] : desired.resources()) {
       if (!replaced.contains(name)) all.push_back(stored.resource.get());
     }
