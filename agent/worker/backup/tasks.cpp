@@ -9,10 +9,24 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "resources/storage/local/disk_format.hpp"
 
 namespace cierzo {
 namespace {
+
+constexpr std::size_t record_error_bytes_max = 1024;
+
+// Runs `examine` in a child process, because the writer of a repository decides what it costs.
+std::string examine_declaration(const std::function<std::string()>& examine) {
+  const ChildResult result = compute_in_child(
+      examine, {std::chrono::seconds(60), 512 * 1024 * 1024, record_error_bytes_max});
+  if (result.end == ChildResult::End::not_started)
+    refuse("no process could be started to read the declaration in the backup; try again");
+  if (result.end != ChildResult::End::done)
+    refuse("the declaration in the backup cannot be expanded within 60 s and 512 MiB");
+  return result.output;
+}
 
 std::vector<StoredBackup> list_stored(const TaskContext& context) {
   context.control.begin_step("reading repository " + context.task.repository().name());
@@ -305,18 +319,20 @@ DesiredResource read_desired(const backup::Declaration& declaration) {
 
 // The agent repeats only what a child process has survived.
 DesiredResource read_saved_desired(const backup::Declaration& declaration) {
-  constexpr ChildLimits limits{std::chrono::seconds(60), 512 * 1024 * 1024, 0};
-  const auto expand_only = [&] {
+  examine_declaration([&] {
     std::string error;
     (void)from_declaration(declaration, error);
     return std::string();
-  };
-  const ChildResult::End end = compute_in_child(expand_only, limits).end;
-  if (end == ChildResult::End::not_started)
-    refuse("no process could be started to read the declaration in the backup; try again");
-  if (end != ChildResult::End::done)
-    refuse("the declaration in the backup cannot be expanded within 60 s and 512 MiB");
+  });
   return read_desired(declaration);
+}
+
+void require_valid_record(const DesiredResource& saved) {
+  const std::string error = examine_declaration([&] {
+    const auto errors = find_record_errors(*saved.resource, *saved.type);
+    return errors.empty() ? "" : errors.front().substr(0, record_error_bytes_max);
+  });
+  if (!error.empty()) refuse("the declaration in the backup is invalid: " + error);
 }
 
 const Instance& require_instance(const DesiredResource& desired, const std::string& name) {

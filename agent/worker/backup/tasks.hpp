@@ -84,6 +84,8 @@ class OpenBackup {
 [[nodiscard]] DesiredResource read_desired(const backup::Declaration& declaration);
 // The same for a declaration from a repository, whose writer decides what expanding it costs.
 [[nodiscard]] DesiredResource read_saved_desired(const backup::Declaration& declaration);
+// Refuses such a declaration if no manifest could have made it. A child process checks that.
+void require_valid_record(const DesiredResource& saved);
 [[nodiscard]] const Instance& require_instance(const DesiredResource& desired,
                                                const std::string& name);
 [[nodiscard]] BackupScripts backup_scripts_of(const DesiredResource& desired,

@@ -16,7 +16,6 @@
 #include "resources/guest/exec.hpp"
 #include "resources/guest/scripts.hpp"
 #include "resources/os/files.hpp"
-#include "resources/schema/export/validation.hpp"
 
 namespace cierzo {
 namespace {
@@ -304,8 +303,7 @@ int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::st
   std::map<std::string, Image> images;
   int passed = 0;
   const DesiredResource desired = read_saved_desired(opened.declaration());
-  if (const auto errors = find_record_errors(*desired.resource, *desired.type); !errors.empty())
-    refuse("the declaration in the backup is invalid: " + errors.front());
+  require_valid_record(desired);
   std::set<std::string> left_out;
   const StoredBackup& stored = opened.stored();
   const std::string& asked = context.task.only_instance();
