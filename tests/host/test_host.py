@@ -145,7 +145,7 @@ agentctl apply --no-wait /root/safe.yaml
 """
 QEMU_PID = f"cat /run/libvirt/qemu/{VM}.pid"
 REPLICA = f"/var/lib/cierzo2/disks/replicas/{VM}.*"
-SERVER_PID = f"cat {REPLICA}/server.pid"
+SERVER_PID = f"cat {REPLICA}/run/server.pid"
 REPLICATION_SECONDS = 600
 
 

@@ -35,6 +35,7 @@ void make_link(const std::string& from, const std::string& to) {
 void plant_seed(const ReplicaDirectory& replica, const std::string& volume,
                 const TaskControl& control) {
   const std::string seed = seed_of(replica, volume), file = replica.file(volume);
+  require_plain_header(volume, seed);
   if (virtual_size(seed) > virtual_size(file)) return;
   if (std::filesystem::hard_link_count(seed) > 1) {
     const std::string duplicate = seed + ".new";
@@ -66,6 +67,7 @@ bool has_layout(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
 bool is_intact(const ReplicaDirectory& replica) {
   const Outcome checked = guarded([&] {
     replica.require_unchanged();
+    replica.require_plain_headers();
     if (replica.is_rolled_back()) refuse("the replica was rolled back");
     (void)check_structure(replica.files(),
                           replica.was_closed_in_order() ? quick_check_limit : reuse_check_limit);

@@ -25,7 +25,9 @@ namespace cierzo {
 namespace {
 
 constexpr const char* server_program = "qemu-storage-daemon";
-constexpr const char* server_pid_file = "/server.pid";
+// The only directory in which the server can make files or links.
+constexpr const char* server_run_directory = "/run";
+constexpr const char* server_pid_file = "/run/server.pid";
 constexpr const char* server_monitor_file = "/monitor";
 constexpr std::size_t server_key_digits = 64;
 // For each disk: the quorum's, the catch-up's, and two of the primary's agent.
@@ -50,8 +52,8 @@ ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
 // The server holds a lock on its PID file, so a reused PID is never mistaken for it.
 pid_t server_pid(const std::string& directory) {
   const std::string path = directory + server_pid_file;
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file && errno == ENOENT) return 0;
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (!file && (errno == ENOENT || errno == ELOOP || errno == ENXIO)) return 0;
   struct flock lock {};
   lock.l_type = F_WRLCK;
   if (!file || ::fcntl(file.get(), F_GETLK, &lock) != 0) refuse_errno(path);
@@ -65,9 +67,15 @@ bool signal_and_wait(int process, int signal, int milliseconds) {
 }
 
 // The server listens on descriptor 3, and its monitor on descriptor 4.
-std::vector<std::string> server_command(const std::string& directory, const VolumePaths& files) {
+std::vector<std::string> server_command(const std::string& directory, const VolumePaths& files,
+                                        const Image& image) {
+  // It gets single files, so that it cannot replace one by a link that the agent would follow.
+  constexpr auto writable = Confinement::File::Access::write;
   Confinement confinement{Confinement::Kind::server,
-                          {{directory, Confinement::File::Access::write}}};
+                          {{directory + server_run_directory, writable},
+                           {directory + "/" + flush_count_name, writable},
+                           {directory + nbd_key_file},
+                           {directory + server_group_file}}};
   std::vector<std::string> words;
   using Json = nlohmann::json;
   const auto add = [&](const char* option, const Json& value) {
@@ -85,9 +93,10 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
   std::size_t position = 0;
   for (const auto& [volume, path] : files) {
     const std::string node = nbd_node_name(position++), digests = node + "-digests";
-    const std::vector<BackingFile> chain = read_chain(path);
-    const auto images = std::span(chain).subspan(1);
-    for (const BackingFile& image : images) confinement.files.push_back({image.path});
+    const auto images = volume.empty() ? image.chain() : std::vector<BackingFile>{};
+    for (const BackingFile& below : images) confinement.files.push_back({below.path});
+    confinement.files.push_back({path, writable});
+    confinement.files.push_back({digests_path(directory, volume)});
     // The deletion of a snapshot would punch a hole for each changed block, while the guest waits.
     add("--blockdev", {{"driver", "qcow2"},
                        {"node-name", node},
@@ -126,7 +135,8 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
 }  // namespace
 
 std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths& files,
-                                const std::string& client) {
+                                const Image& image, const std::string& client) {
+  make_private_directory(directory + server_run_directory);
   write_whole_file(directory + nbd_key_file,
                    std::string(nbd_user) + ":" + random_hex(server_key_digits) + "\n");
   write_whole_file(directory + server_group_file, server_group);
@@ -144,8 +154,9 @@ std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths&
     if (listener_.admit) listener_.admit(port, client);
     if (::listen(socket.get(), SOMAXCONN) != 0)
       refuse_errno("cannot listen on port " + std::to_string(port));
-    const ProgramResult started = run_program(server_command(directory, files), server_start_limit,
-                                              {}, {.descriptors = {socket.get(), monitor.get()}});
+    const ProgramResult started =
+        run_program(server_command(directory, files, image), server_start_limit, {},
+                    {.descriptors = {socket.get(), monitor.get()}});
     if (!started.ok) refuse("cannot start the replica's server: " + started.output);
     return port;
   }

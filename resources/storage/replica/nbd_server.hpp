@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "resources/model/image.hpp"
 #include "resources/storage/disk_rules.hpp"
 #include "resources/storage/nbd/client.hpp"
 
@@ -48,9 +49,9 @@ class NbdServers {
   explicit NbdServers(NbdListener listener) : listener_(std::move(listener)) {}
 
   // Starts a server with a new key for these qcow2 files and their digest files, which must exist.
-  // Returns its port.
+  // `image` is below the root disk, whatever the headers say. Returns its port.
   [[nodiscard]] std::uint16_t start(const std::string& directory, const VolumePaths& files,
-                                    const std::string& client);
+                                    const Image& image, const std::string& client);
 
  private:
   const NbdListener listener_;

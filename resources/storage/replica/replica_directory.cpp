@@ -5,7 +5,9 @@
 #include <sstream>
 
 #include "resources/os/files.hpp"
+#include "resources/storage/image_format.hpp"
 #include "resources/storage/local/disk_check.hpp"
+#include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
@@ -25,6 +27,12 @@ std::uint64_t progress_count(const std::string& text) {
 }
 
 }  // namespace
+
+void require_plain_header(const std::string& volume, const std::string& path) {
+  const auto links = read_qcow2_links(first_bytes(path, image_header_bytes));
+  if (links && (links->has_data_file || (links->has_backing_file && !volume.empty())))
+    refuse(FailureKind::unfit, path + " is damaged: its header names another file");
+}
 
 std::string ReplicaDirectory::file(const std::string& volume) const {
   return path + (volume.empty() ? "/disk.qcow2" : "/volumes/" + volume + ".qcow2");
@@ -104,6 +112,10 @@ void ReplicaDirectory::require_unchanged() const {
   refuse(FailureKind::unfit,
          "the replica was changed while it was closed; to use it anyway, remove " + path +
              closed_file);
+}
+
+void ReplicaDirectory::require_plain_headers() const {
+  for (const auto& [volume, one] : files()) require_plain_header(volume, one);
 }
 
 bool ReplicaDirectory::is_rolled_back() const {

@@ -29,6 +29,10 @@ struct ReplicaMarker {
   bool complete = false;
 };
 
+// Refuses with `unfit` if the header, which a server may have written, names a data file, or a
+// backing file of a volume. Whoever uses a root disk compares its backing file with the image.
+void require_plain_header(const std::string& volume, const std::string& path);
+
 struct ReplicaDirectory {
   std::string path;
 
@@ -55,6 +59,8 @@ struct ReplicaDirectory {
   [[nodiscard]] bool was_closed_in_order() const;
   // Refuses with `unfit` if a file has changed since note_closed().
   void require_unchanged() const;
+  // Calls require_plain_header() for each file.
+  void require_plain_headers() const;
   // True if a file is from before the last note_progress().
   [[nodiscard]] bool is_rolled_back() const;
 

@@ -13,6 +13,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/disk_check.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/nbd/digests.hpp"
@@ -251,7 +252,7 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   marker.method = SyncMethod::bitmap;
   marker.complete = false;
   replica.store(marker);
-  start_server(replica, marker, step.address);
+  start_server(replica, marker, image, step.address);
   return true;
 }
 
@@ -272,7 +273,7 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
   sync_directory(fs::path(root_).parent_path());
   const ReplicaMarker marker{step.resource.value, 0, step.layout.used_bytes,
                              seed ? SyncMethod::comparison : step.method};
-  if (marker.method == SyncMethod::full) return start_server(replica, marker, step.address);
+  if (marker.method == SyncMethod::full) return start_server(replica, marker, image, step.address);
   if (seed) link_seeds(*seed, step.layout, image, replica);
   if (seed && step.reuses != 0 && step.lacks_space) {
     if (step.reuses_disk) disks_.remove(name);
@@ -283,7 +284,7 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
       std::make_shared<BackgroundTask>([=, this, client = step.address](TaskControl& control) {
         plant_seeds(replica, control);
         hash_disks(digests, hash_rate_, control);
-        start_server(replica, marker, client);
+        start_server(replica, marker, image, client);
       });
   Preparation preparation{step.generation, std::move(task)};
   const std::lock_guard lock(mutex_);
@@ -291,12 +292,12 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
 }
 
 void ReplicaStore::start_server(const ReplicaDirectory& replica, ReplicaMarker marker,
-                                const std::string& client) {
+                                const Image& image, const std::string& client) {
   // libvirt may have left a file to QEMU's user, who has no business with a replica.
   for (const auto& [volume, path] : replica.files()) {
-    if (::chown(path.c_str(), ::geteuid(), ::getegid()) != 0) refuse_errno(path);
+    if (::lchown(path.c_str(), ::geteuid(), ::getegid()) != 0) refuse_errno(path);
   }
-  marker.port = servers_.start(replica.path, replica.files(), client);
+  marker.port = servers_.start(replica.path, replica.files(), image, client);
   replica.store(marker);
 }
 
@@ -364,6 +365,10 @@ ReplicaDirectory ReplicaStore::require_in_sync(const InstanceName& name,
   const ReplicaDirectory replica = directory_of(name, generation);
   if (!require_marker(replica).complete || !is_nbd_server_running(replica.path))
     refuse("the replica of " + name.value + " is not in sync");
+  replica.require_plain_headers();
+  const auto images = read_owner(replica.owner_path()).samples;
+  if (!images.empty() && !images.contains(backing_file(replica.file(""))))
+    refuse(FailureKind::unfit, replica.file("") + " is damaged: its header names another image");
   return replica;
 }
 
@@ -405,6 +410,7 @@ void ReplicaStore::revert(const InstanceName& name, std::uint64_t generation) {
   std::optional<ReplicaMarker> marker = replica.marker();
   if (!marker || !marker->reverts) return;
   close(name, generation);
+  replica.require_plain_headers();
   replica.reopen();
   SnapshotChange(replica.file("")).run([&] {
     for (const auto& [volume, path] : replica.files()) apply_snapshot(path, outdated_snapshot);
@@ -421,6 +427,7 @@ bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation) {
   if (!replica.marker()) return false;  // An interrupted promotion has moved it.
   stop(name, generation);
   replica.require_unchanged();
+  replica.require_plain_headers();
   return check_structure(replica.files(), replica_check_limit);
 }
 
@@ -468,6 +475,7 @@ void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,
   const std::optional<ReplicaMarker> marker = replica.marker();
   if (marker) {
     close(name, generation);
+    replica.require_plain_headers();
     repair_after_snapshot_change(replica.files());  // The mark does not move with the files.
     disks_.retention().adopt(name, id, replica.path, "a replica that was being promoted");
   }

@@ -86,7 +86,7 @@ class ReplicaStore {
                                 const EarlierCopy& copy);
   void create(const InstanceName& name, const Replicate& step, const Image& image,
               const std::optional<EarlierCopy>& seed);
-  void start_server(const ReplicaDirectory& replica, ReplicaMarker marker,
+  void start_server(const ReplicaDirectory& replica, ReplicaMarker marker, const Image& image,
                     const std::string& client);
   void refuse_after_failure(const InstanceName& name);
   void close(const InstanceName& name, std::uint64_t generation);

@@ -85,6 +85,7 @@ void change_replica(const ReplicaDirectory& replica, const std::string& id, bool
   if (needs_server) refuse("the replica's server has ended; try again when the disk is in sync");
   // The notes that are written afterward vouch for the files.
   replica.require_unchanged();
+  replica.require_plain_headers();
   if (replica.is_rolled_back()) refuse(FailureKind::unfit, replica.path + " is outdated");
   const bool was_closed_in_order = replica.was_closed_in_order();
   replica.reopen();

@@ -65,7 +65,7 @@ class Instance:
             with contextlib.suppress(OSError):
                 words = arguments(pid)
                 if words[0].endswith("qemu-storage-daemon"):
-                    found[pid] = pathlib.Path(words[words.index("--pidfile") + 1]).parent
+                    found[pid] = pathlib.Path(words[words.index("--pidfile") + 1]).parents[1]
         return {pid: directory for pid, directory in found.items() if directory.stem == self.name}
 
     def disk_file(self, host=None):

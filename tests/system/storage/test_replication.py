@@ -45,7 +45,7 @@ class Instance:
         def only():
             (host, marker), = self.replicas()
             complete = marker.read_text(encoding="utf-8").split()[-1] == "1"
-            return complete and marker.with_name("server.pid").exists() and host
+            return complete and (marker.parent / "run/server.pid").exists() and host
         host = self.cluster.wait_until(only, 60, "the replica is in sync")
         samples.wait_for_state(self.cluster, "safe", "running")
         return host

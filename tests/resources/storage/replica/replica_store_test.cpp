@@ -357,7 +357,7 @@ TEST(Extents, are_coarsened_at_their_smallest_gaps) {
 TEST_F(ReplicaStoreTest, only_a_server_that_stays_frozen_is_killed) {
   store_->serve(name_, serving(2));
   const std::string replica = directory_ / "state/disks/replicas/db-main-1.2";
-  const int pid = std::stoi(file_text(replica + "/server.pid"));
+  const int pid = std::stoi(file_text(replica + "/run/server.pid"));
   const std::string proc = "/proc/" + std::to_string(pid);
   EXPECT_EQ(file_text(proc + "/status").find("Uid:\t0"), std::string::npos);
   EXPECT_EQ(path_exists(proc + "/root/etc"), ::geteuid() != 0) << "root confines the server";
@@ -413,7 +413,7 @@ TEST_F(ReplicaStoreTest, AReplicaWhoseServerDiedIsUnverifiedUntilAScrub) {
   EXPECT_FALSE(list().at(0).unverified);
 
   const std::string replica = store_->directory_of(name_, 3).path;
-  ::kill(std::stoi(file_text(replica + "/server.pid")), SIGKILL);
+  ::kill(std::stoi(file_text(replica + "/run/server.pid")), SIGKILL);
   wait_while([&] { return is_nbd_server_running(replica); });
   store_->serve(name_, reusing(3, 4));
   EXPECT_THROW(store_->mark_verified(name_, 4), Refused);
