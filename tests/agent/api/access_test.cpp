@@ -221,6 +221,26 @@ TEST_F(AccessTest, AScopedTokenKeepsWhatAnOperatorHasStored) {
   EXPECT_EQ(apply_as(token_for_shop(), request), 200);
 }
 
+TEST_F(AccessTest, AScopedTokenKeepsASharedDiskButAddsNone) {
+  config_.operator_directories = {"/srv"};
+  const api::Identity token = token_for_shop();
+  const auto request = edited(plain("shop", "10.0.0.11"), with_shared_disk("/srv/base.qcow2"));
+  EXPECT_EQ(apply_as(token, request), 403);
+  ASSERT_EQ(apply_as(ana_, request), 200);
+  EXPECT_EQ(apply_as(token, edited(request, [](Resource& r) { r.priority = 1; })), 200);
+}
+
+TEST_F(AccessTest, ARenameThatSeemsToExceedTheAddressLimitIsValidated) {
+  Declarations request = with_image("a.qcow2", 5001);
+  store(request);
+  Resource& resource = request.resources[0];
+  resource.renamed_from = std::exchange(resource.name, {"mall"});
+  resource.priority = 1001;
+  const auto answer = ask_as(root_, "POST", "/v1/apply", test::json(request));
+  EXPECT_EQ(answer.status, 409);
+  EXPECT_NE(answer.body.find("priority"), std::string::npos) << answer.body.substr(0, 500);
+}
+
 TEST_F(AccessTest, NoVmGetsAnAddressThatAnotherResourceIsAllowed) {
   const Edit virtual_ip = with_allowed("10.0.0.12");
   ASSERT_EQ(apply_as(token_for_shop(), edited(plain("shop", "10.0.0.11"), virtual_ip)), 200);

@@ -1,11 +1,13 @@
 // Full and incremental backups of a disk in memory, with the real restic and qemu-img.
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <random>
 
 #include "agent/worker/backup/disks.hpp"
+#include "agent/worker/backup/tasks.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
 
 namespace cierzo {
@@ -173,6 +175,18 @@ TEST_F(BackupDisks, EachRepositoryHasAMarkOfItsOwn) {
   EXPECT_EQ(again.kept, (std::set{near.tracking().next, far.tracking().next}));
   write_whole_file(root_ + "/chains/db", "damaged");
   EXPECT_EQ(open("/near").tracking().since, "");
+}
+
+TEST(SavedDeclaration, AChildProcessValidatesIt) {
+  DesiredResource saved;
+  saved.resource = std::make_shared<const Resource>();
+  saved.type = std::make_shared<const Type>();
+  rusage before{}, after{};
+  ::getrusage(RUSAGE_CHILDREN, &before);
+  const Outcome outcome = guarded([&] { require_valid_record(saved); });
+  ::getrusage(RUSAGE_CHILDREN, &after);
+  EXPECT_TRUE(outcome.text.starts_with("the declaration in the backup is invalid")) << outcome.text;
+  EXPECT_GT(after.ru_minflt, before.ru_minflt);
 }
 
 }  // namespace

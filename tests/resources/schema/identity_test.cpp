@@ -6,6 +6,7 @@
 #include "manifests/print.hpp"
 #include "resources/backup/rename.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/references.hpp"
 #include "resources/desired/renaming.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/lab/seats.hpp"
@@ -312,6 +313,19 @@ TEST_F(Identities, ARestoreFindsTheVmOfEachDisk) {
   cluster_ = {};
   admit(data("ips: [10.0.0.13, 10.0.0.11]"));
   EXPECT_EQ(restored(false), (Texts{"kv-n-2", "kv-n-1"}));
+}
+
+TEST_F(Identities, TheOldNameOfARoleDoesNotGiveATokenTheResourceOfThatName) {
+  const std::string avoiding = "a: {image: a, ips: 10.0.0.1, anti_affinity: [web]}, ";
+  ASSERT_EQ(admit(generic(avoiding + "web: {image: a, ips: 10.0.0.2}")).size(), 2U);
+  const DesiredResource stored = last_;
+  ASSERT_EQ(admit(generic(avoiding + "x: {image: a, ips: 10.0.0.2, renamed_from: web}")).size(),
+            2U);
+  Texts errors;
+  cluster_.desired.front() =
+      under_new_names(stored, find_rename(*stored.resource, *last_.resource, errors));
+  EXPECT_EQ(find_scope_violations(last_, {Texts{"kv"}, cluster_, {}, {}}),
+            Texts{"this token may not refer to the resource web"});
 }
 
 }  // namespace

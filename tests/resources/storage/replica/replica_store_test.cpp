@@ -423,5 +423,32 @@ TEST_F(ReplicaStoreTest, AReplicaWhoseServerDiedIsUnverifiedUntilAScrub) {
   EXPECT_FALSE(list().at(0).unverified);
 }
 
+TEST_F(ReplicaStoreTest, AVolumeThatNamesAFileOfTheHostIsNeitherPromotedNorReused) {
+  const std::string secret = directory_ / "secret";
+  write_whole_file(secret, std::string(4096, 's'));
+  store_->serve(name_, serving(2));
+  store_->confirm(name_, 2);
+  stop_nbd_server(store_->directory_of(name_, 2).path);
+  ASSERT_TRUE(
+      run({"qemu-img", "rebase", "-u", "-f", "qcow2", "-F", "raw", "-b", secret, volume_of(2)}).ok);
+  ASSERT_THROW(store_->promote(name_, 2, incarnation_), Refused);
+  store_->serve(name_, reusing(2, 3));
+  const Replica replica = await_server();
+  EXPECT_EQ(replica.method, SyncMethod::comparison);
+  EXPECT_TRUE(through_server("data", replica.key.reveal(), "read -P 0 0 4k").ok);
+  EXPECT_EQ(file_text(volume_of(3)).find(secret), std::string::npos);
+}
+
+TEST_F(ReplicaStoreTest, AServerCannotPutALinkAmongTheFilesOfItsReplica) {
+  if (::geteuid() != 0) GTEST_SKIP() << "only root can confine a server";
+  store_->serve(name_, serving(2));
+  const std::string replica = store_->directory_of(name_, 2).path;
+  const std::string root =
+      "/proc/" + std::to_string(std::stoi(file_text(replica + "/run/server.pid"))) + "/root";
+  fs::create_symlink(image(), root + replica + "/volumes/more.qcow2");
+  EXPECT_FALSE(fs::exists(replica + "/volumes/more.qcow2"));
+  EXPECT_FALSE(fs::exists(root + replica + "/owner"));
+}
+
 }  // namespace
 }  // namespace cierzo
