@@ -43,7 +43,8 @@ class WebServer {
     gateway_.emplace(GatewayDependencies{
         std::bind_front(&Channel::send, channel),
         [access](ExchangeId, const WebRequest& request) { return authorize(access, request, 0); },
-        answer, std::make_shared<EventStream>(answer, after)});
+        answer, std::make_shared<EventStream>(answer, after),
+        std::make_shared<ConsoleHub>(ConsoleHub{answer, answer, after})});
     ServedCertificate files(certificate, key);
     files.reload();
     channel->send({Frame::Kind::serve, 0, {files.pem().chain, files.pem().key}});
@@ -96,7 +97,9 @@ class Client {
   Client& operator=(const Client&) = delete;
 
   std::string ask(const std::string& line, const std::string& until = "}") const {
-    const std::string text = line + " HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    return send(line + " HTTP/1.1\r\nHost: localhost\r\n\r\n", until);
+  }
+  std::string send(const std::string& text, const std::string& until) const {
     ::send(fd_, text.data(), text.size(), MSG_NOSIGNAL);
     std::string got;
     char c = 0;
@@ -168,6 +171,20 @@ TEST(TcpListener, ReplacesTheLongestIdleConnectionOfAnAddress) {
   EXPECT_TRUE(Client(server.port).ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
   EXPECT_EQ(clients.front()->ask("GET /v1/status"), "");
   EXPECT_TRUE(clients.back()->ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
+}
+
+TEST(TcpListener, RefusesAStrangerInsideTheWebSocket) {
+  using namespace std::string_literals;
+  const WebServer server;
+  const Client client(server.port);
+  const std::string upgrade =
+      "GET /v1/instances/a/console HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\n"
+      "Upgrade: websocket\r\nSec-WebSocket-Key: a\r\nSec-WebSocket-Version: 13\r\n\r\n";
+  EXPECT_TRUE(client.send(upgrade, "\r\n\r\n").starts_with("HTTP/1.1 101 "));
+  const std::string empty_greeting = "\x81\x82\0\0\0\0{}"s, normal_close = "\x88\x02\x03\xe8";
+  const std::string answer = client.send(empty_greeting, normal_close);
+  EXPECT_NE(answer.find(R"({"status":401,)"), answer.npos) << answer;
+  EXPECT_TRUE(answer.ends_with(normal_close));
 }
 
 // TCP clients must not starve the main loop.
