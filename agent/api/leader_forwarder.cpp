@@ -17,7 +17,7 @@ constexpr int forward_leases = 11;
 constexpr Duration forward_valid = 3s;
 // Otherwise a change could begin after its timeout.
 static_assert(forward_valid < forward_timeout);
-constexpr Duration host_timeout = 8s;      // In addition to the request's own `wait`.
+constexpr Duration host_timeout = 8s;       // In addition to the request's own `wait`.
 constexpr std::size_t forwards_max = 2048;  // Pending in each direction; a console has up to two.
 
 }  // namespace

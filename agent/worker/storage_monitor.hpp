@@ -65,7 +65,7 @@ class StorageMonitor {
   ReportTrigger& trigger_;
   EventSink& events_;
   std::map<std::string, Questions> questions_;  // By strand.
-  std::set<std::string> identifying_;       // Strands.
+  std::set<std::string> identifying_;           // Strands.
   Answers answers_;
   std::vector<RetainedDisk> retained_;
   std::set<std::string> deleted_;  // IDs that a poll from before their deletion may still list.

@@ -44,7 +44,7 @@ class StorageController final : public Controller {
   // The keys of these two are the current questions. The times are those of ClusterState.
   std::map<std::string, Time> sources_;
   std::map<Requirement, Time> requirements_;
-  std::map<HostId, Time> cut_from_ceph_;                 // ClusterState::cut_from_ceph
+  std::map<HostId, Time> cut_from_ceph_;  // ClusterState::cut_from_ceph
 };
 
 }  // namespace cierzo

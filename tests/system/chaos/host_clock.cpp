@@ -70,9 +70,8 @@ extern "C" int clock_gettime(clockid_t which, timespec* at) noexcept {
 // std::condition_variable waits with this function.
 extern "C" int pthread_cond_clockwait(pthread_cond_t* condition, pthread_mutex_t* mutex,
                                       clockid_t which, const timespec* until) {
-  static const auto real =
-      next<int(pthread_cond_t*, pthread_mutex_t*, clockid_t, const timespec*)>(
-          "pthread_cond_clockwait");
+  static const auto real = next<int(pthread_cond_t*, pthread_mutex_t*, clockid_t, const timespec*)>(
+      "pthread_cond_clockwait");
   const timespec then = is_changed(which) ? scaled(*until, million, rate().rate) : *until;
   return real(condition, mutex, which, &then);
 }
