@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <vector>
 
 #include "resources/guest/scripts.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -17,8 +18,7 @@ class Contract : public testing::TestWithParam<HostKind> {
   void SetUp() override {
     std::string why;
     host_ = make_test_host(GetParam(), why);
-    // tests/system/host_faults/test_provider.py runs the QEMU cases on a host of the harness.
-    if (!host_) GTEST_SKIP() << why;
+    ASSERT_TRUE(host_ != nullptr) << why;
   }
   ComputeDriver& compute() { return host_->drivers().compute; }
   GuestChannel& guests() { return host_->drivers().guests; }
@@ -44,8 +44,6 @@ class Contract : public testing::TestWithParam<HostKind> {
     ASSERT_TRUE(outcome.ok()) << outcome.text;
   }
   void wait_for_guest(const InstanceName& name) {
-    // libvirt's test driver has no guests. The fake host and QEMU run these cases.
-    if (!host_->has_guests()) GTEST_SKIP() << "this host has no guests";
     ASSERT_TRUE(host_->wait([&] { return guests().ping(name).ok(); }, 60));
   }
   GuestProgress run_script(const InstanceName& name, const GuestCommand& command) {
@@ -82,10 +80,25 @@ std::string name_of(const testing::TestParamInfo<HostKind>& info) {
   }
   return "unknown";
 }
+
+// Adds the real QEMU if there is one. tests/system/host_faults/test_provider.py provides it.
+std::vector<HostKind> with_qemu(std::vector<HostKind> kinds) {
+  if (std::getenv("CIERZO_TEST_HYPERVISOR") != nullptr) kinds.push_back(HostKind::qemu);
+  return kinds;
+}
 INSTANTIATE_TEST_SUITE_P(Providers, Contract,
-                         testing::Values(HostKind::simulated, HostKind::test_driver,
-                                         HostKind::qemu),
+                         testing::ValuesIn(with_qemu({HostKind::simulated, HostKind::test_driver})),
                          name_of);
+
+// libvirt's test driver has neither guests nor processes.
+class GuestContract : public Contract {};
+INSTANTIATE_TEST_SUITE_P(Providers, GuestContract,
+                         testing::ValuesIn(with_qemu({HostKind::simulated})), name_of);
+
+// These cases send signals to libvirtd and QEMU.
+class QemuContract : public Contract {};
+INSTANTIATE_TEST_SUITE_P(Providers, QemuContract, testing::ValuesIn(with_qemu({})), name_of);
+GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(QemuContract);
 
 // Rule 17: the CPUs must not run before the term and the host lease are checked again.
 TEST_P(Contract, a_vm_is_created_paused_until_run_is_called) {
@@ -257,9 +270,7 @@ TEST_P(Contract, lifecycle_events_are_emitted) {
 
 // libvirt frees the name some time after the process dies, and a start in between must not fail.
 // The VM keeps its disk. The benchmarks measure the delay; this test only bounds it.
-TEST_P(Contract, a_vm_can_be_recreated_right_after_its_process_died) {
-  // libvirt's test driver has no processes. The fake host and QEMU run this case.
-  if (!host_->has_guests()) GTEST_SKIP() << "this host has no processes";
+TEST_P(GuestContract, a_vm_can_be_recreated_right_after_its_process_died) {
   const auto start = start_of(1, 1);
   create_and_run(start);
   const auto killed = std::chrono::steady_clock::now();
@@ -278,13 +289,13 @@ TEST_P(Contract, a_vm_can_be_recreated_right_after_its_process_died) {
   EXPECT_FALSE(seen(start.instance.name)->metadata.new_disk);
 }
 
-TEST_P(Contract, a_guest_runs_scripts_and_reports_their_results) {
+TEST_P(GuestContract, a_guest_runs_scripts_and_reports_their_results) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   EXPECT_FALSE(guests().ping(name).ok());
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure()) return;
+  if (HasFatalFailure()) return;
   const auto before = probe(name);
   EXPECT_FALSE(before.boot.empty());
   EXPECT_TRUE(before.configured.empty());
@@ -314,12 +325,12 @@ TEST_P(Contract, a_guest_runs_scripts_and_reports_their_results) {
   EXPECT_TRUE(after.stopped.empty());
 }
 
-TEST_P(Contract, a_command_of_an_earlier_boot_is_not_known) {
+TEST_P(GuestContract, a_command_of_an_earlier_boot_is_not_known) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure()) return;
+  if (HasFatalFailure()) return;
   GuestHandle handle;
   const GuestCommand command{"sleep 60", {}, "long", std::chrono::seconds(90)};
   ASSERT_TRUE(guests().start_command(name, command, handle).ok());
@@ -330,23 +341,23 @@ TEST_P(Contract, a_command_of_an_earlier_boot_is_not_known) {
   EXPECT_EQ(guests().command_progress(name, handle).outcome.kind, FailureKind::not_found);
 }
 
-TEST_P(Contract, a_guest_shuts_down_when_asked) {
+TEST_P(GuestContract, a_guest_shuts_down_when_asked) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure()) return;
+  if (HasFatalFailure()) return;
   EXPECT_TRUE(compute().shutdown(name, start.incarnation).ok());
   EXPECT_TRUE(host_->wait([&] { return !seen(name); }, 30));
   EXPECT_EQ(compute().shutdown(name, start.incarnation).kind, FailureKind::not_found);
 }
 
-TEST_P(Contract, a_script_that_hangs_is_killed_with_all_it_started) {
+TEST_P(GuestContract, a_script_that_hangs_is_killed_with_all_it_started) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure() || GetParam() == HostKind::simulated) return;
+  if (HasFatalFailure() || GetParam() == HostKind::simulated) return;
   const GuestCommand hangs{
       "sleep 4321 & echo before; sleep 4321", {}, "hang", std::chrono::seconds(1)};
   const auto progress = run_script(name, hangs);
@@ -357,12 +368,12 @@ TEST_P(Contract, a_script_that_hangs_is_killed_with_all_it_started) {
   EXPECT_EQ(left.last_lines, "");
 }
 
-TEST_P(Contract, daemons_and_large_output_do_not_block_a_script) {
+TEST_P(GuestContract, daemons_and_large_output_do_not_block_a_script) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure() || GetParam() == HostKind::simulated) return;
+  if (HasFatalFailure() || GetParam() == HostKind::simulated) return;
   const std::string script =
       "# " + std::string(150 * 1024, 'x') + "\n" +
       "setsid sleep 1000 & yes 0123456789 | head -c 1000000; echo; echo \"$NASTY\"; exit 7";
@@ -377,10 +388,9 @@ TEST_P(Contract, daemons_and_large_output_do_not_block_a_script) {
 }
 
 // Rule 18: an unreachable daemon proves nothing about the VMs, and none is touched.
-TEST_P(Contract, a_hypervisor_daemon_may_die_and_come_back) {
+TEST_P(QemuContract, a_hypervisor_daemon_may_die_and_come_back) {
   const char* const restart = std::getenv("CIERZO_TEST_START_LIBVIRTD");
-  // tests/system/host_faults/test_provider.py runs this on a host of the harness.
-  if (GetParam() != HostKind::qemu || restart == nullptr) GTEST_SKIP() << "no daemon to kill";
+  ASSERT_TRUE(restart != nullptr) << "set CIERZO_TEST_START_LIBVIRTD";
   const auto start = start_of(1, 1);
   create_and_run(start);
   ASSERT_TRUE(seen(start.instance.name));
@@ -400,10 +410,7 @@ TEST_P(Contract, a_hypervisor_daemon_may_die_and_come_back) {
 
 // A stopped QEMU responds to neither libvirt nor SIGTERM. It must not block other VMs, and it can
 // be destroyed. (rule 13)
-TEST_P(Contract, a_hung_qemu_can_be_destroyed_and_blocks_no_other_vm) {
-  // tests/system/host_faults/test_provider.py runs this with QEMU. The other hosts have no
-  // processes.
-  if (GetParam() != HostKind::qemu) GTEST_SKIP() << "no processes to stop";
+TEST_P(QemuContract, a_hung_qemu_can_be_destroyed_and_blocks_no_other_vm) {
   const auto start = start_of(1, 1);
   create_and_run(start);
   create_and_run(start_of(2, 2));

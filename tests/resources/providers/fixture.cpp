@@ -35,7 +35,6 @@ class FakeTestHost : public TestHost {
     }
     return condition();
   }
-  bool has_guests() const override { return true; }
   void kill_process(const InstanceName& name) override { provider_.crash(name); }
 
  private:
@@ -87,7 +86,6 @@ class LibvirtTestHost : public TestHost {
     }
     return true;
   }
-  bool has_guests() const override { return real_; }
   std::string disk_file(const InstanceName& name) const override {
     for (const auto& entry : fs::recursive_directory_iterator(directory_)) {
       if (entry.path().filename() == name.value + ".qcow2") return entry.path();

@@ -22,7 +22,6 @@ class TestHost {
   [[nodiscard]] virtual HostDrivers drivers() = 0;
   // Lets time pass until the condition holds. Returns false after `seconds`.
   [[nodiscard]] virtual bool wait(const std::function<bool()>& condition, int seconds) = 0;
-  [[nodiscard]] virtual bool has_guests() const = 0;
   virtual void kill_process(const InstanceName& name) = 0;  // Sends SIGKILL to the VM's process.
 
   // Returns the file of the instance's root disk; empty on a host without files.

@@ -1,6 +1,6 @@
 """Runs the driver contract tests against libvirt on a real host with real guests.
 
-The contract is in tests/resources/providers/contract_test.cpp, which skips these cases without a
+The contract is in tests/resources/providers/contract_test.cpp, which has these cases only with a
 host.
 """
 
@@ -21,4 +21,4 @@ def test_the_libvirt_driver_fulfills_the_contract_with_real_guests(cluster):
         stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "[  SKIPPED ]" not in done.stdout, done.stdout
-    assert "[  PASSED  ]" in done.stdout
+    assert "OK ] Providers/QemuContract." in done.stdout, done.stdout
