@@ -8,8 +8,8 @@ import re
 
 import pytest
 
-from harness import enclosure, thesis
-from thesis_scenarios import CommonScenarios, Deployment
+from harness import enclosure, samples, thesis
+from thesis_scenarios import SECONDS, CommonScenarios, Deployment
 
 HEAD = "mytorque-head-1"
 COMPUTE = ["mytorque-compute-1", "mytorque-compute-2", "mytorque-compute-3"]
@@ -79,4 +79,11 @@ def deployment(cluster, request):
 
 
 class TestTorque(CommonScenarios):
-    """The common scenarios for TORQUE."""
+    """The common scenarios for TORQUE, and the command that ends the thesis' example."""
+
+    def test_stop_shuts_down_every_vm(self, deployment):
+        cluster = deployment.cluster
+        assert set(deployment.vms()) == deployment.instances
+        cluster.agentctl(cluster.leader(), "stop", "mytorque", seconds=SECONDS)
+        samples.wait_for_state(cluster, "mytorque", "stopped", SECONDS)
+        assert deployment.vms() == {}
