@@ -20,7 +20,7 @@ if(CCACHE)
 endif()
 
 # Every target of the project links this: warnings, sanitizers and the include root in one place.
-# Warnings are errors only in the developers' presets, so that a newer compiler does not stop a user.
+# Warnings are not errors in the release preset, so that a newer compiler does not stop a user.
 add_library(cierzo_options INTERFACE)
 target_compile_options(cierzo_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow)
 # GCC takes each source of a combined unit for a header, where this warning would be right.

@@ -15,6 +15,7 @@ import shlex
 import socket
 import subprocess
 import sys
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -33,6 +34,7 @@ DATABASE = "myweb-database-1"
 PAGE = "http://10.77.1.10/"  # The balancer's address in the manifest.
 UP_SECONDS = 180  # Enough to boot and configure six emulated VMs on two slow cores.
 RECOVERY_SECONDS = 180
+PROGRESS_SECONDS = 15  # The shortest time between two lines about the build.
 VISITS_BEFORE = 5  # Visits just before the power cut, which the database must not forget.
 ROUTINE_REASONS = ("action_planned", "action_in_progress", "guest_booting")  # These repeat the state.
 
@@ -73,14 +75,50 @@ class Reporter:
 
 # Outside the enclosure: steps that need the network and whose results are kept.
 
+def report_build(lines, reporter, clock=time.monotonic):
+    """Turns ninja's status lines into an estimate of the remaining time, and shows all others."""
+    start = reported = clock()
+    for line in lines:
+        status = re.match(r"\[(\d+)/(\d+)\] ", line)
+        if not status:
+            reporter.show(line)
+        elif clock() - reported >= PROGRESS_SECONDS:
+            reported = clock()
+            done, total = map(int, status.groups())
+            text = f"built {done} of {total}"
+            if done >= total / 4:  # The first steps only generate sources, and are much faster.
+                minutes = (reported - start) * (total - done) / done / 60
+                text += f"; about {max(1, round(minutes))} min left"
+            reporter.info(text)
+
+
 def prepare(reporter):
-    """Builds the programs and the images, unless they are up to date."""
-    reporter.heading("Building the programs and guest images (about 7 minutes on the first run)")
-    out = sys.stderr if reporter.stream is sys.stderr else sys.stdout
-    for command in (["cmake", "--preset", "release", "--log-level=WARNING"],
-                    ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
-                    [str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES)]):
-        subprocess.run(command, cwd=REPOSITORY, stdout=out, stdin=subprocess.DEVNULL, check=True)
+    """Builds the programs. Meanwhile it builds the images, and probes KVM and QEMU."""
+    reporter.heading("Building the programs and guest images, unless they are up to date")
+
+    def run(*command):
+        subprocess.run(command, cwd=REPOSITORY, stdout=reporter.stream, stdin=subprocess.DEVNULL,
+                       check=True)
+    # CMake 3.25 orders libzmq's flags differently in its first run, which tests/run would recompile.
+    for _ in range(1 if (BUILD / "CMakeCache.txt").exists() else 2):
+        run("cmake", "--preset", "quickstart", "--log-level=WARNING")
+    # Without nice, the compilers could delay the probe's guest until KVM is taken for broken.
+    with subprocess.Popen(["nice", "ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
+                          cwd=REPOSITORY, env={**os.environ, "NINJA_STATUS": "[%f/%t] "},
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          errors="replace") as ninja:
+        progress = threading.Thread(target=report_build, args=(ninja.stdout, reporter))
+        progress.start()
+        try:
+            run(str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES))
+            probe = [enclosure.PYTHON, __file__, "--once", "--probe"]
+            if status := enclosure.run(probe):
+                raise subprocess.CalledProcessError(status, probe)
+            if status := ninja.wait():
+                raise subprocess.CalledProcessError(status, ninja.args)
+        finally:
+            ninja.terminate()
+            progress.join()
     reporter.success("programs are in build/bin, images in build/images")
 
 
@@ -462,7 +500,11 @@ def main():
     parser.add_argument("--once", action="store_true")
     parser.add_argument("--output", choices=["text", "json"], default="text")
     parser.add_argument("--inside", type=int, nargs=HOSTS, help=argparse.SUPPRESS)
+    parser.add_argument("--probe", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
+    if options.probe:
+        Cluster(hosts=1).close()  # The results of its probes stay in build/cache.
+        return 0
     if options.output == "json" and not options.once:
         parser.error("--output json requires --once")
     reporter = Reporter(sys.stderr if options.output == "json" else sys.stdout)
