@@ -21,6 +21,7 @@ from .waiting import SLOWDOWN, wait_until
 
 REPOSITORY = enclosure.REPOSITORY
 BUILD = REPOSITORY / "build"
+PROGRAMS = BUILD / os.environ.get("CIERZO_PROGRAMS", "bin")  # `tests/run agents` sets it.
 PREVIOUS = BUILD / "previous"  # The old build that tests/upgrade/previous provides.
 IMAGES = BUILD / "images"
 CACHE = BUILD / "cache"
@@ -70,7 +71,7 @@ class Cluster:
     accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
     """
 
-    def __init__(self, hosts=3, programs=BUILD / "bin", images=IMAGES, types=(),
+    def __init__(self, hosts=3, programs=PROGRAMS, images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
                  disk_space=None, links=1, cpus=8, accelerator=None):
@@ -160,7 +161,7 @@ class Cluster:
             for other in self.hosts if other is host or other.number not in self.outside)
         # Retained disks must not depend on the free space of the test machine. An agentd from
         # another build may be too old for the setting, and would reject it.
-        use_default = self.programs_of(host) == BUILD / "bin" and "retention:" not in self.settings
+        use_default = self.programs_of(host) == PROGRAMS and "retention:" not in self.settings
         retention = "retention: {min_free: 0}" if use_default else ""
         return f"""\
 host: {{id: {host.number}, name: {host.name}}}
