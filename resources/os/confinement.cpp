@@ -21,7 +21,7 @@ namespace cierzo {
 namespace {
 
 // Debian reserves these IDs, so no other process of the host has them.
-constexpr uid_t parser_user = 65533, server_user = 65530, fork_user = 65529;
+constexpr uid_t parser_user = 65533, server_user = 65528, fork_user = 65529;
 constexpr int confinement_failed = 125;
 
 // The new root directory covers /sys, which every host has, and which has no program's files.
