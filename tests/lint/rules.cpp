@@ -167,7 +167,7 @@ constexpr Gate gate_table[] = {
      "resources/providers/openstack/session\\.hpp|"
      "resources/(backup/restic|storage/(import|rbd))/.*\\.cpp"},
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
-    {"seccomp\\.h", "resources/os/confinement\\.cpp"},
+    {"seccomp\\.h", "(agent/front|resources/os)/confinement\\.cpp"},
     {"libnbd\\.h", "resources/storage/nbd/client\\.cpp"},
     {"libssh/.*", "resources/guest/ssh/session\\.cpp"},
     {"spdlog/.*", "(agent|monitor/metrics)/.*\\.cpp"},
@@ -175,7 +175,6 @@ constexpr Gate gate_table[] = {
     {"CLI/.*", "agent/main\\.cpp|agent/ctl/command_line\\.cpp"},
     {"boost/beast.*",
      "agent/(api/http/client|http/(connection|console_socket|request_parser))\\.(hpp|cpp)"},
-    {"seccomp\\.h", "agent/front/confinement\\.cpp"},
     {"boost/asio.*", "agent/runtime/asio(_ip|_web)?\\.(hpp|cpp)|tests/agent/.*"},
     {"rapidcheck.*", "tests/.*"},
     {"gtest/.*", "tests/.*"},
