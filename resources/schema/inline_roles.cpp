@@ -126,7 +126,7 @@ class InlineRoleReader {
              manifests::find_entry(*hash, "interfaces") != nullptr;
     }
     return std::holds_alternative<Array>(entry.value.data) && entry.key != "ssh_authorized_keys" &&
-           entry.key != "cdrom";
+           entry.key != "cdrom" && entry.key != "allowed_addresses";
   }
 
   // If the roles have errors, the type still gets their names, to avoid follow-up errors.
