@@ -190,7 +190,11 @@ class Daemon final : private PeerNetwork, private AgentProcess {
 
   // By itself, glibc returns only the free end of each arena to the kernel.
   void trim_heap() {
-    ::malloc_trim(0);
+    // The call waits for every arena's lock, which a starved thread may hold. It also takes the
+    // main loop's, and so needs that priority.
+    executor_.offload(
+        {Pool::usage, "heap"}, std::chrono::seconds(20),
+        [] { raise_priority([] { ::malloc_trim(0); }); }, [](CallEnd) {});
     executor_.after(std::chrono::seconds(20), [this] { trim_heap(); });
   }
 
