@@ -116,13 +116,15 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
     return print_answer(context, answer, text + "done in " + std::to_string(s) + " s\n");
   }
   for (const std::string& line : progress.open()) context.err << line << "\n";
-  context.err
-      << context.subcommand << " failed: "
-      << (progress.failed()
-              ? progress.failure()
-              : "not converged within " + std::to_string(options.timeout.count()) + " s")
-      << "; the change is stored, and the cluster keeps retrying unless a circuit breaker is open\n"
-      << "see: agentctl status\n";
+  context.err << context.subcommand << " failed: "
+              << (progress.failed()
+                      ? progress.failure()
+                      : "not converged within " + std::to_string(options.timeout.count()) + " s")
+              << "; the change is stored, and "
+              << (progress.is_quarantined()
+                      ? "takes effect when the quarantine ends\n"
+                      : "the cluster keeps retrying unless a circuit breaker is open\n")
+              << "see: agentctl status\n";
   for (const api::ChangeRow& row : answer.changes()) {
     if (row.change() != api::ChangeKind::changed || row.details().empty()) continue;
     context.err << "to undo the change, run: agentctl rollback " << quote_argument(row.name())

@@ -44,7 +44,8 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
       cluster.unreadable.contains(value_or(cluster.disk_records, seen.name).resource)) {
     row.set_state(seen.presence == Presence::absent ? api::Evacuation::disk_only
                                                     : api::Evacuation::blocked);
-    row.set_reason(std::string(quarantined_owner) + "; see: agentctl status");
+    row.set_reason(std::string(quarantined_owner) +
+                   ", and can be neither moved nor stopped; see: agentctl status");
     return row;
   }
   const DesiredResource* desired = find_declaring_resource(cluster, seen.name);

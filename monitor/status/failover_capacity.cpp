@@ -456,6 +456,17 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     effects[at].reason.clear();
     fail_over(placed, effects[at]);
   }
+  for (const auto& [name, quarantined] : cluster_.quarantined) {
+    for (const Observed& vm : cluster_.observed) {
+      if (vm.resource != name || vm.presence == Presence::absent || !lost.contains(vm.host))
+        continue;
+      effects.push_back({vm.name,
+                         index_.host_name(vm.host),
+                         LossEffect::Kind::unavailable,
+                         {},
+                         name.value + " is quarantined, and does not fail over"});
+    }
+  }
   std::ranges::sort(effects, {}, &LossEffect::instance);
   return effects;
 }

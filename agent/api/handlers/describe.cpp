@@ -12,6 +12,7 @@
 #include "manifests/nearest.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/common/text.hpp"
+#include "resources/desired/quarantine.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/resource.hpp"
 #include "resources/model/state_index.hpp"
@@ -131,6 +132,10 @@ class Describer {
     view_.set_kind("resource");
     show_instances([&](const api::InstanceRow& one) { return is_own({one.name()}); });
     const api::ResourceRow* whole = find_by(resources_, &api::ResourceRow::name, it.name.value);
+    if (whole && !whole->quarantine().empty()) {
+      fact("", "quarantined", whole->quarantine());
+      view_.add_hints(quarantine_advice(it.name.value));
+    }
     if (whole && view_.resources().empty()) *view_.add_resources() = *whole;
     for (const RoleType& role : desired.type->roles) {
       if (!it.roles.contains(role.name)) continue;

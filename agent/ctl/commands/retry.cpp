@@ -4,9 +4,27 @@
 #include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
+#include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+// A status plans the resource too, so the first one that succeeds shows whether the bug is gone.
+void confirm_end_of_quarantine(Context& context, const std::string& name) {
+  Waiting waiting(context, std::chrono::minutes(1));
+  do {
+    const auto view = waiting.poll<api::StatusView>("GET", "/v1/status");
+    if (!view || view->local_view()) continue;
+    for (const api::ResourceRow& row : view->resources()) {
+      if (row.name() != name || row.quarantine().empty()) continue;
+      throw Refusal{exit_failed, name + " is quarantined again: " + row.quarantine(),
+                    "apply a changed manifest, or delete the resource"};
+    }
+    return;
+  } while (waiting.again());
+  throw Refusal{exit_failed, "the end of the quarantine cannot be confirmed",
+                "see: agentctl status"};
+}
 
 int run_retry(Context& context, const std::string& name) {
   const std::size_t slash = name.find('/');
@@ -16,6 +34,10 @@ int run_retry(Context& context, const std::string& name) {
   api::RetryRequest request;
   request.set_instance(named.instance);
   const auto answer = api_post(context, resource_path(named.resource) + "/retry", request);
+  for (const api::ChangeRow& row : answer.changes()) {
+    if (row.name() == named.resource && row.change() == api::ChangeKind::reset)
+      confirm_end_of_quarantine(context, named.resource);
+  }
   return print_answer(context, answer, show_changes);
 }
 

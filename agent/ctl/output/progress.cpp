@@ -143,8 +143,10 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   open_[resource.name()] = {
       boots_standby ? "waiting for a standby to boot" : api::word(resource.state()),
       resource.instances()};
-  if (!resource.quarantine().empty())
+  if (!resource.quarantine().empty()) {
+    is_quarantined_ = true;
     failure_ = resource.name() + " is quarantined: " + resource.quarantine();
+  }
   const bool has_failed = resource.state() == api::ResourceState::failed;
   if (!has_failed && !lacks_only_replicas(resource)) {
     failed_since_.erase(resource.name());

@@ -34,6 +34,8 @@ class Progress {
   // Returns true if a resource has been failed, or without a replica, for failure_timeout.
   [[nodiscard]] bool failed() const { return !failure_.empty(); }
   [[nodiscard]] const std::string& failure() const { return failure_; }  // Which of the two.
+  // True if the failure is a quarantine instead.
+  [[nodiscard]] bool is_quarantined() const { return is_quarantined_; }
   // Returns the resource to which another command has given another goal; empty if there is none.
   [[nodiscard]] const std::string& superseded() const { return superseded_; }
   // Returns the progress in one line: "3 of 4 done; myweb-server-2: booting".
@@ -46,6 +48,7 @@ class Progress {
   }
 
  private:
+  bool is_quarantined_ = false;
   struct Pending {
     std::string state;
     google::protobuf::RepeatedPtrField<api::InstanceRow> instances{};

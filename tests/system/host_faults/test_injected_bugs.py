@@ -5,6 +5,7 @@ A client writes to the VM of the resource `bystander` throughout. The bugs are t
 
 import contextlib
 import signal
+import subprocess
 import threading
 import time
 
@@ -106,6 +107,12 @@ def test_a_bug_of_the_leader_quarantines_its_resource(cluster, client, culprit, 
         with contextlib.suppress(CommandFailed):
             cluster.agentctl(leader, "leader", "handover")
         wait_for_quarantine(cluster, cause)
+        if bug == "abort":
+            assert "quarantined again" in str(
+                samples.expect_failure(cluster, leader, "retry", "culprit"))
+            assert "culprit is quarantined" in subprocess.run(
+                cluster.agentctl_command(leader, "plan", "--assume-lost", culprit.primary().name),
+                capture_output=True, text=True, check=False).stdout
         retry(cluster)
     assert culprit.pid() == pid
 
