@@ -266,6 +266,11 @@ void ComputeLanes::inspect(Lane lane) {
   }
   lanes_[lane].thread = nullptr;
   if (is_computing) halt(thread);
+  // The waiting requests have snapshots with the same resource, and would each cost a thread too.
+  if (lane != Lane::convergence && error.kind == WorkKind::planning) {
+    for (Job& waiting : lanes_[lane].jobs) waiting.limit = {};
+    expire_waiting(lanes_[lane]);
+  }
   finish(lane, error);
 }
 

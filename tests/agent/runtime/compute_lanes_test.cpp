@@ -23,7 +23,7 @@ struct Lanes : ::testing::Test {
   InternalError fail(std::function<void()> work, Duration limit = 300ms) {
     std::optional<InternalError> found;
     const auto for_shop = [work] {
-      const WorkScope scope(WorkKind::planning, "shop");
+      const WorkScope scope(WorkKind::handler, "shop");
       work();
     };
     lanes.compute(Lane::status, limit, for_shop, [&](const auto& error) { found = error; });
@@ -53,6 +53,19 @@ TEST_F(Lanes, SurviveRepeatedAborts) {
     EXPECT_EQ(error.text, "SIGABRT");
     EXPECT_EQ(error.subject, "shop");
   }
+}
+
+TEST_F(Lanes, RefuseTheRequestsThatWaitBehindAFailedPlan) {
+  const auto plan = [] {
+    const WorkScope scope(WorkKind::planning, "shop");
+    std::abort();
+  };
+  std::vector<Cause> causes;
+  for (int i = 0; i < 2; ++i)
+    lanes.compute(Lane::status, 1min, plan,
+                  [&](const auto& error) { causes.push_back(error->cause); });
+  io.run();
+  EXPECT_EQ(causes, (std::vector{Cause::crash, Cause::busy}));
 }
 
 TEST_F(Lanes, SurviveAStackOverflow) {
