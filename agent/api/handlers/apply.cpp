@@ -185,11 +185,15 @@ struct Admission {
     if (identity.role != Role::admin && !std::exchange(requested.manifests, {}).empty())
       warnings.emplace_back(
           "the texts of the manifests are left out; only an admin may import them");
-    renames = admit_renames(requested, desired, cluster, errors, warnings);
-    for (const Rename& rename : renames) {
-      if (rename.from != rename.to && !is_in_scope(identity, rename.from.value))
-        forbidden.push_back(rename.from.value + ": the token is limited to other resources");
+    // The answer must not depend on whether that resource exists.
+    for (const Resource& resource : requested.resources) {
+      const ResourceName& from = resource.renamed_from;
+      const DesiredResource* stored = desired.find(resource.name);
+      const bool is_done = stored && std::ranges::count(stored->resource->former_names, from) > 0;
+      if (!from.value.empty() && !is_done && !is_in_scope(identity, from.value))
+        forbidden.push_back(from.value + ": the token is limited to other resources");
     }
+    renames = admit_renames(requested, desired, cluster, errors, warnings);
     for (const Resource& resource : requested.resources) {
       if (!is_in_scope(identity, resource.name.value))
         forbidden.push_back(resource.name.value + ": the token is limited to other resources");
@@ -387,11 +391,14 @@ PlanView preview_admitted(const Admission& admission, const election::Catalog& c
 
 Verdict judge_admission(const Admission& admission, const election::Catalog& catalog) {
   if (!admission.forbidden.empty()) {
-    return failure(403,
-                   "the manifest needs more than the role " + role_name(admission.identity.role) +
-                       " allows; nothing was changed",
-                   "ask an admin to apply it, or see the allowlist in docs/guides/security.md",
-                   admission.forbidden);
+    return failure(
+        403,
+        "the manifest needs more than " +
+            (admission.identity.resources.empty() ? "the role " + role_name(admission.identity.role)
+                                                  : "this limited token") +
+            " allows; nothing was changed",
+        "ask an admin to apply it, or see the allowlist in docs/guides/security.md",
+        admission.forbidden);
   }
   const std::string refusal =
       admission.dry_run ? "the manifest was rejected" : "nothing was changed";
