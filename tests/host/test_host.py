@@ -92,6 +92,7 @@ def test_cluster_init_starts_the_units(host):
     wait_until(lambda: "leader: node1" in host.shell("agentctl status")[1], TIMEOUT,
                "node1 is the leader",
                host.log)
+    assert "<title>" in host.type("curl -sSfk https://10.0.2.15:7480/")
 
 
 # The replica needs a second host. It is a copy of the packaged unit with a libvirtd of its own, so
