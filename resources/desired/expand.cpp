@@ -4,6 +4,7 @@
 #include <set>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/desired/implied_roles.hpp"
 #include "resources/desired/interfaces.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
@@ -53,28 +54,6 @@ std::map<std::string, DeclaredVm> vms_of(const Resource& resource, const Type& t
     }
   }
   return vms;
-}
-
-// Returns the keys of `declared` and, transitively, the roles that they imply: the parts of
-// composites and, with `present`, fallbacks for the roles that the resource has nowhere.
-std::set<RoleName> with_implied_roles(const auto& declared, const Type& type,
-                                      const std::set<RoleName>* present) {
-  std::set<RoleName> roles;
-  std::vector<RoleName> open;
-  for (const auto& entry : declared) open.push_back(entry.first);
-  while (!open.empty()) {
-    const RoleName name = open.back();
-    open.pop_back();
-    if (!roles.insert(name).second) continue;
-    if (const RoleType* role = type.role(name)) {
-      open.insert(open.end(), role->composed_of.begin(), role->composed_of.end());
-    }
-    for (const RoleType& role : type.roles) {
-      if (present && role.fallback_role == name && !present->contains(role.name))
-        open.push_back(role.name);
-    }
-  }
-  return roles;
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/desired/expand.hpp"
+#include "resources/desired/implied_roles.hpp"
 #include "resources/desired/interfaces.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
@@ -54,6 +55,14 @@ std::map<InstanceName, Instance> list_stored_vms(const Resource& resource, const
   return vms;
 }
 
+std::vector<RoleName> all_roles_of(const Instance& vm, const Resource& resource, const Type& type) {
+  std::map<RoleName, int> declared;
+  for (const RoleName& role : vm.roles) declared.emplace(role, 0);
+  const std::set<RoleName> present = with_implied_roles(resource.roles, type, nullptr);
+  const std::set<RoleName> all = with_implied_roles(declared, type, &present);
+  return {all.begin(), all.end()};
+}
+
 VmSettings settings_without_texts(const std::vector<RoleName>& roles, const Resource& resource) {
   VmSettings settings = vm_settings_of(roles, resource);
   settings.domain_template = {};
@@ -84,7 +93,7 @@ DesiredResource make_outline(std::shared_ptr<const Resource> resource,
     const DiskRecord* record = find_value(records, name);
     // A record without external disks exists only for local data.
     vm.stateful = storage_traits(vm.disk).replicated || (record && record->storage.empty()) ||
-                  is_stateful(vm.roles, vm.roles, *resource, *type,
+                  is_stateful(vm.roles, all_roles_of(vm, *resource, *type), *resource, *type,
                               !vm.volumes.empty() || vm.image == blank_image);
     if (has_firmware_state(vm))
       vm.volumes[firmware_volume] = {.bytes = firmware_volume_bytes, .thin = true};
