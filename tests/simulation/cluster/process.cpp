@@ -20,6 +20,17 @@ void HostExecutor::after(Duration delay, std::function<void()> then) {
 
 void HostExecutor::offload(const Strand& strand, Duration deadline, std::function<void()> call,
                            std::function<void(CallEnd)> done) {
+  // Admission neither waits for a hung hypervisor nor outlives the agent.
+  if (strand.pool == Pool::parser) {
+    (void)calls_.add(strand, [this, call, done](CallQueue::CallId id) {
+      at(timeline_.now() + random_.between(call_.min, call_.max), [this, call, done, id] {
+        call();
+        calls_.finish(id);
+        done(CallEnd::returned);
+      });
+    });
+    return;
+  }
   const auto made = std::make_shared<Offloaded>(
       Offloaded{timeline_.now() + deadline, std::move(call), std::move(done)});
   const auto id = calls_.add(strand, std::bind_front(&HostExecutor::begin, this, made));
