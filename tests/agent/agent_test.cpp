@@ -6,7 +6,7 @@
 #include "tests/support/drivers/provider.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::agent_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -69,4 +69,4 @@ TEST(AgentTest, RemovesItsListenerWhenDestroyed) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::agent_test

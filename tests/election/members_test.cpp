@@ -5,7 +5,7 @@
 
 #include <set>
 
-namespace cierzo::election {
+namespace cierzo::election::members_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -102,4 +102,4 @@ TEST(MembersChangeTest, NonVotersChangeInOneWrite) {
 }
 
 }  // namespace
-}  // namespace cierzo::election
+}  // namespace cierzo::election::members_test

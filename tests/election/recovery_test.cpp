@@ -9,7 +9,7 @@
 
 #include "election/node.hpp"
 
-namespace cierzo::election {
+namespace cierzo::election::recovery_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -273,4 +273,4 @@ TEST(RecoveryTest, HostWithALeaderIgnoresTheRivalClusterForGood) {
 }
 
 }  // namespace
-}  // namespace cierzo::election
+}  // namespace cierzo::election::recovery_test

@@ -6,7 +6,7 @@
 #include "election/leases/host_lease.hpp"
 #include "election/leases/leader_lease.hpp"
 
-namespace cierzo::election {
+namespace cierzo::election::rules_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -373,4 +373,4 @@ TEST(IncarnationTest, TheHigherOneWinsAcrossTerms) {
 }
 
 }  // namespace
-}  // namespace cierzo::election
+}  // namespace cierzo::election::rules_test

@@ -23,7 +23,7 @@
 #include "tests/simulation/election/network.hpp"
 #include "tests/support/transcript.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::scenarios_test {
 namespace {
 
 using namespace election;
@@ -192,4 +192,4 @@ INSTANTIATE_TEST_SUITE_P(Election, Scenarios,
                          [](const auto& file) { return test::transcript_name(file.param); });
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::scenarios_test

@@ -4,7 +4,7 @@
 #include "election/durable.hpp"
 #include "election/membership/members.hpp"
 
-namespace cierzo::election {
+namespace cierzo::election::values_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -92,4 +92,4 @@ TEST(DurableTest, APersistKeepsThePartsThatItOmits) {
 }
 
 }  // namespace
-}  // namespace cierzo::election
+}  // namespace cierzo::election::values_test

@@ -10,7 +10,7 @@
 #include "tests/lint/rules.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::lint {
+namespace cierzo::lint::lint_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -167,4 +167,4 @@ TEST(LintRules, let_the_use_of_a_class_in_another_file_pass) {
 }
 
 }  // namespace
-}  // namespace cierzo::lint
+}  // namespace cierzo::lint::lint_test

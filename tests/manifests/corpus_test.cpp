@@ -13,7 +13,7 @@
 #include "manifests/print.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::manifests {
+namespace cierzo::manifests::corpus_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -81,4 +81,4 @@ INSTANTIATE_TEST_SUITE_P(Corpus, Good, testing::ValuesIn(manifests_in("good")), 
 INSTANTIATE_TEST_SUITE_P(Corpus, Bad, testing::ValuesIn(manifests_in("bad")), test_name);
 
 }  // namespace
-}  // namespace cierzo::manifests
+}  // namespace cierzo::manifests::corpus_test

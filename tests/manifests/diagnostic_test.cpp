@@ -4,7 +4,7 @@
 
 #include "manifests/nearest.hpp"
 
-namespace cierzo::manifests {
+namespace cierzo::manifests::diagnostic_test {
 namespace {
 
 TEST(Diagnostic, PrintsAllParts) {
@@ -68,4 +68,4 @@ TEST(Nearest, SuggestsOnlySimilarNames) {
 }
 
 }  // namespace
-}  // namespace cierzo::manifests
+}  // namespace cierzo::manifests::diagnostic_test

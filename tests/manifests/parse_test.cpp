@@ -10,7 +10,7 @@
 #include "manifests/yaml_tree.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::manifests {
+namespace cierzo::manifests::parse_test {
 namespace {
 
 std::string example(const std::string& name) {
@@ -149,4 +149,4 @@ TEST(YamlTree, HasKindsQuotesAndPositions) {
 }
 
 }  // namespace
-}  // namespace cierzo::manifests
+}  // namespace cierzo::manifests::parse_test

@@ -10,7 +10,7 @@
 #include "manifests/print.hpp"
 #include "manifests/yaml_tree.hpp"
 
-namespace cierzo::manifests {
+namespace cierzo::manifests::roundtrip_test {
 namespace {
 
 // Joins random pieces that need quotes or escapes.
@@ -212,4 +212,4 @@ RC_GTEST_PROP(Roundtrip, RandomTextNeverBreaksTheParsers, ()) {
 }
 
 }  // namespace
-}  // namespace cierzo::manifests
+}  // namespace cierzo::manifests::roundtrip_test

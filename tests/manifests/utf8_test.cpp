@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo::manifests {
+namespace cierzo::manifests::utf8_test {
 namespace {
 
 TEST(Utf8, FindsTheFirstInvalidByte) {
@@ -26,4 +26,4 @@ TEST(Utf8, MeasuresTheFirstCharacter) {
 }
 
 }  // namespace
-}  // namespace cierzo::manifests
+}  // namespace cierzo::manifests::utf8_test

@@ -8,7 +8,7 @@
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/desired/desired.hpp"
 
-namespace cierzo {
+namespace cierzo::autoscale_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -280,4 +280,4 @@ TEST(Replay, AJobWaitsForABootOnlyWhenTheRoleIsCold) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::autoscale_test

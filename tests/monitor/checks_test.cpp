@@ -4,7 +4,7 @@
 
 #include "resources/model/restart_policy.hpp"
 
-namespace cierzo {
+namespace cierzo::checks_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -277,4 +277,4 @@ TEST(Checks, AreUnknownAfterAGuestRestart) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::checks_test

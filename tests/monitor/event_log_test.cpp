@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::event_log_test {
 namespace {
 
 Duration noon() { return std::chrono::hours(12); }
@@ -45,4 +45,4 @@ TEST(EventLog, FiltersByName) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::event_log_test

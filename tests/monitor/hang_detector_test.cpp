@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo::test {
+namespace cierzo::test::hang_detector_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -150,4 +150,4 @@ TEST_F(HangDetectorTest, OnlyTheRequestShowsTheShutdownOfAGuestWithoutAnAgent) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::hang_detector_test

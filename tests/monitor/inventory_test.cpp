@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::inventory_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -119,4 +119,4 @@ TEST(Inventory, KnowsNothingOfAHostThatItForgot) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::inventory_test

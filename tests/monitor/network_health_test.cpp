@@ -5,7 +5,7 @@
 
 #include "monitor/inventory/inventory.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::network_health_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -154,4 +154,4 @@ TEST(NetworkStates, ASilentGatewayIsAFaultOnlyIfItAnswersAnotherHost) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::network_health_test

@@ -5,7 +5,7 @@
 #include "monitor/notifications/tracker.hpp"
 #include "resources/common/base64.hpp"
 
-namespace cierzo::notify {
+namespace cierzo::notify::notifications_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -243,4 +243,4 @@ TEST(NotificationTarget, shows_no_path_or_password) {
 }
 
 }  // namespace
-}  // namespace cierzo::notify
+}  // namespace cierzo::notify::notifications_test

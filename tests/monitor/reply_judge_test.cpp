@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::reply_judge_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -114,4 +114,4 @@ TEST_F(ReplyJudgeTest, AnInterruptionOrAnAddressConflictExcusesAnyFailure) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::reply_judge_test

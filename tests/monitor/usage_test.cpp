@@ -5,7 +5,7 @@
 
 #include "monitor/usage/meter.hpp"
 
-namespace cierzo {
+namespace cierzo::usage_test {
 namespace {
 
 class Metering : public testing::Test {
@@ -61,4 +61,4 @@ TEST(UsageAverages, CoverOnlyTheKnownValuesOfTheLastDay) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::usage_test

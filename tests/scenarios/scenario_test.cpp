@@ -5,7 +5,7 @@
 #include "agent/runtime/log.hpp"
 #include "tests/scenarios/scenario.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::scenario_test {
 namespace {
 
 class Scenarios : public testing::TestWithParam<std::filesystem::path> {
@@ -26,4 +26,4 @@ INSTANTIATE_TEST_SUITE_P(Simulator, Scenarios,
                          [](const auto& file) { return test::transcript_name(file.param); });
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::scenario_test

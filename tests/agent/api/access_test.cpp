@@ -7,7 +7,7 @@
 #include "resources/desired/scaling.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::access_test {
 namespace {
 
 class AccessTest : public test::RouterTest {
@@ -361,4 +361,4 @@ TEST(Audit, CoversEveryRouteThatEntersAGuest) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::access_test

@@ -11,7 +11,7 @@
 #include "resources/schema/type_parser.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::apply_test {
 namespace {
 
 class ChangeTest : public test::RouterTest {
@@ -446,4 +446,4 @@ TEST_F(ChangeTest, ReusesAnAddressOnlyAfterTheDeletedVmHasStopped) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::apply_test

@@ -17,7 +17,7 @@
 #include "agent/proto/json.hpp"
 #include "tests/agent/api/api_server.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::authorization_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -234,4 +234,4 @@ TEST_F(Roles, others_cannot_use_up_the_connections) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::authorization_test

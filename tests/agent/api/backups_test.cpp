@@ -4,7 +4,7 @@
 #include "agent/leader/backup/coordinator.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::backups_test {
 namespace {
 
 class BackupRequests : public test::RouterTest {
@@ -114,4 +114,4 @@ TEST_F(BackupRequests, OnlyTheBackupOfADeletedResourceIsPrunedByItsId) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::backups_test

@@ -7,7 +7,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::console_relay_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -136,4 +136,4 @@ TEST_F(ConsoleRelayTest, InputIsBounded) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::console_relay_test

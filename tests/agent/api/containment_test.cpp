@@ -5,7 +5,7 @@
 #include "resources/common/ipv4.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::containment_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -219,4 +219,4 @@ TEST_F(HandlerTest, ASlowResourceIsRefusedUnlessItIsUnchanged) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::containment_test

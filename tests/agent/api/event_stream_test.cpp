@@ -8,7 +8,7 @@
 #include "tests/support/api_messages.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::event_stream_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -131,4 +131,4 @@ TEST_F(EventStreamTest, SendsKeepAlivesWhileTheLeaderIsUnreachable) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::event_stream_test

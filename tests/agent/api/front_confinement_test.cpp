@@ -8,7 +8,7 @@
 
 #include "agent/front/confinement.hpp"
 
-namespace cierzo {
+namespace cierzo::front_confinement_test {
 namespace {
 
 // Exits with the number of the first call that was not forbidden, or with 0.
@@ -33,4 +33,4 @@ TEST(FrontDeathTest, ReachesNoFileSocketOrProcess) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::front_confinement_test

@@ -7,7 +7,7 @@
 #include "agent/api/http/request_queue.hpp"
 #include "agent/http/channel.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::gateway_test {
 namespace {
 
 using Kind = Frame::Kind;
@@ -106,4 +106,4 @@ TEST_F(HostileFront, IsServedOnlyWhileItReads) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::gateway_test

@@ -4,7 +4,7 @@
 #include "agent/cluster/revisions.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::images_test {
 namespace {
 
 class ImageClaimTest : public test::RouterTest {
@@ -121,4 +121,4 @@ TEST(TemporaryResources, HaveNoHistory) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::images_test

@@ -4,7 +4,7 @@
 #include "agent/proto/json.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::inspect_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -192,4 +192,4 @@ TEST_F(RouterTest, RefusesALeaseThatIsTooShortForTheDisks) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::inspect_test

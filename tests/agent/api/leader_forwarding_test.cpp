@@ -1,7 +1,7 @@
 // Forwarding to the leader: a change runs at most once, and begins in time or never. (rule 10)
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::leader_forwarding_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -228,4 +228,4 @@ TEST_F(RouterTest, IgnoresADuplicateOfARefusedChange) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::leader_forwarding_test

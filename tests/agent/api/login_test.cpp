@@ -10,7 +10,7 @@
 #include "tests/agent/api/router_fixture.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::login {
+namespace cierzo::login::login_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -226,4 +226,4 @@ TEST(ConsoleUrl, NamesAnAddressThatABrowserCanReach) {
 }
 
 }  // namespace
-}  // namespace cierzo::login
+}  // namespace cierzo::login::login_test

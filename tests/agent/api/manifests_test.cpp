@@ -14,7 +14,7 @@
 #include "tests/agent/api/router_fixture.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo {
+namespace cierzo::manifests_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -334,4 +334,4 @@ TEST_F(ManifestTest, OpenApiNamesTheRequestThatEachHandlerReads) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::manifests_test

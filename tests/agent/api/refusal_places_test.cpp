@@ -7,7 +7,7 @@
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
 
-namespace cierzo {
+namespace cierzo::refusal_places_test {
 namespace {
 
 const std::string stored_manifest = R"(generic:
@@ -109,4 +109,4 @@ TEST_F(RefusalPlaces, ANameThatAForeignVmHasOnEveryHost) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::refusal_places_test

@@ -10,7 +10,7 @@
 #include "agent/api/openapi/conformance.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::route_table_test {
 namespace {
 
 TEST(RouteTable, IsConsistent) {
@@ -98,4 +98,4 @@ TEST(RouteTable, MatchesTheReferencePage) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::route_table_test

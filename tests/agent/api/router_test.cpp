@@ -13,7 +13,7 @@
 #include "resources/common/digest.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::router_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -591,4 +591,4 @@ TEST_F(RouterTest, RefusesUnknownFieldsAndChangesNothing) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::router_test

@@ -17,7 +17,7 @@
 #include "agent/proto/codec.hpp"
 #include "tests/agent/api/api_server.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::server_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -324,4 +324,4 @@ TEST(Api, MatchesRoutes) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::server_test

@@ -6,7 +6,7 @@
 #include "resources/common/digest.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::snapshots_test {
 namespace {
 
 class SnapshotRequests : public test::RouterTest {
@@ -92,4 +92,4 @@ TEST_F(SnapshotRequests, BadInputAndADryRunBeginNoJob) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::snapshots_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::status_view_test {
 namespace {
 
 api::HostRow row_in(HostState state, const Report* report = nullptr) {
@@ -57,4 +57,4 @@ TEST(HostRow, ARivalClusterOutranksEveryOtherReason) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::status_view_test

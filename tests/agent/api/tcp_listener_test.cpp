@@ -17,7 +17,7 @@
 #include "resources/os/subprocess.hpp"
 #include "tests/agent/api/api_server.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::tcp_listener_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -235,4 +235,4 @@ TEST(TcpListener, UsesTlsWithACertificate) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::tcp_listener_test

@@ -5,7 +5,7 @@
 
 #include "resources/common/digest.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::token_auth_test {
 namespace {
 
 constexpr std::int64_t now = 1'800'000'000;
@@ -87,4 +87,4 @@ TEST(WebAccess, GivesEachTokenItsRole) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::token_auth_test

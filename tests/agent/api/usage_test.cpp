@@ -6,7 +6,7 @@
 #include "tests/agent/api/api_server.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::usage_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -229,4 +229,4 @@ TEST(UsageOfTheKernel, CountsEachByteOnceAndInTheDirectionOfItsSubject) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::usage_test

@@ -6,7 +6,7 @@
 
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::event_replication_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -142,4 +142,4 @@ TEST_F(ReplicatedLogs, ANonVoterCannotForgeEventsOfOthers) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::event_replication_test

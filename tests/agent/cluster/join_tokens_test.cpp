@@ -5,7 +5,7 @@
 #include "agent/proto/token.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::join_tokens_test {
 namespace {
 
 using election::Member;
@@ -261,4 +261,4 @@ TEST(JoinToken, a_damaged_token_is_refused_without_being_quoted) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::join_tokens_test

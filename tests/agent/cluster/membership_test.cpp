@@ -8,7 +8,7 @@
 #include "agent/config/host_keys.hpp"
 #include "tests/support/api_messages.hpp"
 
-namespace cierzo {
+namespace cierzo::membership_test {
 namespace {
 
 using election::Member;
@@ -257,4 +257,4 @@ TEST_F(MembershipTest, AnUnknownNameGetsTheListOfHosts) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::membership_test

@@ -8,7 +8,7 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/daemon.hpp"
 
-namespace cierzo {
+namespace cierzo::config_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -417,4 +417,4 @@ TEST(Config, a_missing_file_is_an_error) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::config_test

@@ -11,7 +11,7 @@
 #include "agent/config/address.hpp"
 #include "agent/runtime/clock.hpp"
 
-namespace cierzo {
+namespace cierzo::host_keys_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -119,4 +119,4 @@ TEST(Clock, formats_wall_time_as_rfc_3339) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::host_keys_test

@@ -5,7 +5,7 @@
 #include "tests/agent/ctl/fixture.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::automation_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -220,4 +220,4 @@ TEST_F(Automation, PuppetModuleReplacesOnlyItsOwnFiles) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::automation_test

@@ -2,7 +2,7 @@
 #include "agent/ctl/output/plot.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::autoscale_test {
 namespace {
 
 constexpr const char* autoscaled_web =
@@ -45,4 +45,4 @@ TEST(Plot, ShowsDemandShortfallBootsAndMissingMetrics) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::autoscale_test

@@ -4,7 +4,7 @@
 #include "resources/os/files.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::backup_test {
 namespace {
 
 TEST_F(Ctl, BackupCancelFailsIfTheJobHasTakenEffect) {
@@ -62,4 +62,4 @@ TEST_F(BackupExtract, LeavesNothingAfterAHostileNameOrAFailedJob) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::backup_test

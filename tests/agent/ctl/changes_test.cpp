@@ -4,7 +4,7 @@
 
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::changes_test {
 namespace {
 
 constexpr const char* manifest =
@@ -255,4 +255,4 @@ TEST_F(CtlChanging, ASharedTypeCountsOnceInAnImport) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::changes_test

@@ -9,7 +9,7 @@
 #include "manifests/parse.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::ctl_test {
 namespace {
 
 api::StatusView cluster(const std::string& state, const std::string& one, const std::string& other,
@@ -694,4 +694,4 @@ TEST(PlanOutput, DoesNotSayThatBlockedSeatsFit) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::ctl_test

@@ -2,7 +2,7 @@
 #include "resources/storage/reasons.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::disk_test {
 namespace {
 
 api::DisksView two_disks() {
@@ -250,4 +250,4 @@ TEST_F(Ctl, DiskPurgeFailsIfTheDiskMayBeOnAnOfflineHost) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::disk_test

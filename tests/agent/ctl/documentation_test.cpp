@@ -19,7 +19,7 @@
 #include "tests/agent/api/api_server.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::documentation_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -377,4 +377,4 @@ TEST(Documents, PagesNamedInSourceCodeExist) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::documentation_test

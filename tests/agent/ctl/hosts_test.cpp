@@ -3,7 +3,7 @@
 #include "agent/ctl/output/format.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::hosts_test {
 namespace {
 
 // The subcommand lists the VMs that it would start and warns of the risk. Without a terminal it
@@ -223,4 +223,4 @@ TEST_F(Ctl, ARequestOmitsTheFieldsThatItDoesNotUse) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::hosts_test

@@ -11,7 +11,7 @@
 #include "tests/agent/ctl/fixture.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::image_test {
 namespace {
 
 class ImageCommands : public Ctl {
@@ -275,4 +275,4 @@ TEST_F(BuildCalls, GeneralizingRemovesTheIdentityAndKeepsTheRest) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::image_test

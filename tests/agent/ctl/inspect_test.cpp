@@ -8,7 +8,7 @@
 #include "agent/problems/problems.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::inspect_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -365,4 +365,4 @@ TEST(ProblemKeys, ALastingFaultHidesNoOther) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::inspect_test

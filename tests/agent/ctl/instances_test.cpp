@@ -1,7 +1,7 @@
 // The subcommands for one instance, and the instance as an argument of the others.
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::instances_test {
 namespace {
 
 api::StatusView with_two_resources() {
@@ -89,4 +89,4 @@ TEST_F(Ctl, DrainEndsWhenItsHostIsUndrained) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::instances_test

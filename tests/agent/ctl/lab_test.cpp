@@ -5,7 +5,7 @@
 #include "resources/os/subprocess.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::lab_test {
 namespace {
 
 api::StatusView class_status() {
@@ -197,4 +197,4 @@ TEST_F(Ctl, LabResetNeedsConfirmation) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::lab_test

@@ -11,7 +11,7 @@
 #include "agent/proto/token.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::setup_test {
 namespace {
 
 const Interface uplink{"eth0", "192.0.2.11", 24, false};
@@ -203,4 +203,4 @@ TEST(ManualTest, HasEverySubcommandAndOption) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::setup_test

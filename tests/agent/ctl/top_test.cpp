@@ -1,7 +1,7 @@
 // agentctl top.
 #include "tests/agent/ctl/fixture.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::ctl::top_test {
 namespace {
 
 TEST_F(Ctl, TopSortsAndSelectsVmsAndTellsUnknownFromZero) {
@@ -25,4 +25,4 @@ TEST_F(Ctl, TopSortsAndSelectsVmsAndTellsUnknownFromZero) {
 }
 
 }  // namespace
-}  // namespace cierzo::ctl
+}  // namespace cierzo::ctl::top_test

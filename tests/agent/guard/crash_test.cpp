@@ -8,7 +8,7 @@
 
 #include "tests/agent/guard/fixture.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::crash_test {
 namespace {
 
 using guard::SharedMemory;
@@ -128,4 +128,4 @@ TEST_F(GuardCrash, between_any_two_writes_loses_no_pause) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::crash_test

@@ -5,7 +5,7 @@
 
 #include <array>
 
-namespace cierzo::guard {
+namespace cierzo::guard::policy_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -287,4 +287,4 @@ TEST_F(GuardRules, a_mutation_turns_its_rule_off) {
 }
 
 }  // namespace
-}  // namespace cierzo::guard
+}  // namespace cierzo::guard::policy_test

@@ -7,7 +7,7 @@
 
 #include "tests/agent/guard/fixture.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::process_test {
 namespace {
 
 TEST_F(GuardProcess, pauses_only_managed_processes_that_are_not_ignored) {
@@ -347,4 +347,4 @@ TEST_F(GuardProcess, missing_shared_memory_is_an_error_with_advice) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::process_test

@@ -12,7 +12,7 @@
 
 #include "tests/agent/guard/fixture.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::program_test {
 namespace {
 
 enum class Rights { inherited, none };
@@ -238,4 +238,4 @@ TEST_F(GuardProgram, the_agent_kills_nothing_before_the_first_lease) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::program_test

@@ -12,7 +12,7 @@
 
 #include "tests/agent/guard/fixture.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::upgrade_test {
 namespace {
 
 using guard::SharedMemory;
@@ -299,4 +299,4 @@ TEST_F(GuardUpgrade, refuses_a_truncated_file) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::upgrade_test

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
-namespace cierzo {
+namespace cierzo::autoscale_host_test {
 namespace {
 
 ProgramCount run_as_program(const std::string& script, mode_t mode = 0755) {
@@ -39,4 +39,4 @@ TEST(ScalingProgram, MustBeExecutableAndSafeFromOtherUsers) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::autoscale_host_test

@@ -7,7 +7,7 @@
 #include "resources/schema/type_parser.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::backup_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -569,4 +569,4 @@ TEST_F(BackupJobs, JumpsOfTheClockChangeNeitherTheScheduleNorTheOrder) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::backup_test

@@ -10,7 +10,7 @@
 #include "tests/agent/api/api_server.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::fence_agent_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -185,4 +185,4 @@ TEST_F(RunFenceTest, ReportsTheErrorWithoutTheSecret) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::fence_agent_test

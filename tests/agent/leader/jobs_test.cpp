@@ -7,7 +7,7 @@
 #include "resources/schema/type_parser.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::jobs_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -474,4 +474,4 @@ TEST_F(ScrubJobs, ConfirmAnUnverifiedReplicaOnItsHost) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::jobs_test

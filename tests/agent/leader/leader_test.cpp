@@ -8,7 +8,7 @@
 #include "resources/desired/desired.hpp"
 #include "tests/agent/leader/fixture.hpp"
 
-namespace cierzo::leader_test {
+namespace cierzo::leader_test::leader_test {
 namespace {
 
 // Hosts report an image with an absolute path only on request. The first host to answer must not
@@ -555,4 +555,4 @@ TEST_F(LeaderTest, EmitsEachTransitionOnce) {
 }
 
 }  // namespace
-}  // namespace cierzo::leader_test
+}  // namespace cierzo::leader_test::leader_test

@@ -7,7 +7,7 @@
 
 #include "resources/autoscale/time_window.hpp"
 
-namespace cierzo {
+namespace cierzo::local_time_test {
 namespace {
 
 TEST(MinuteOfWeek, FollowsDaylightSavingTime) {
@@ -44,4 +44,4 @@ TEST(LatestWeeklyTime, OccursOnceOnTheDaysOnWhichTheClocksChange) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::local_time_test

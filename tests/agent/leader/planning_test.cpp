@@ -3,7 +3,7 @@
 #include "tests/agent/leader/fixture.hpp"
 #include "tests/support/throwing_scopes.hpp"
 
-namespace cierzo::leader_test {
+namespace cierzo::leader_test::planning_test {
 namespace {
 
 // A plan that starts the VM is being computed.
@@ -108,4 +108,4 @@ TEST(CrashHistories, LeadToSafeModeWithABackoff) {
 }
 
 }  // namespace
-}  // namespace cierzo::leader_test
+}  // namespace cierzo::leader_test::planning_test

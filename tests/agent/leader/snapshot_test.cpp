@@ -7,7 +7,7 @@
 #include "resources/schema/type_parser.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::snapshot_test {
 namespace {
 
 class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, LeaderObserver {
@@ -396,4 +396,4 @@ TEST_F(SnapshotJobs, SnapshotsGoWithTheirResource) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::snapshot_test

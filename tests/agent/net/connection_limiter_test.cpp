@@ -5,7 +5,7 @@
 
 #include "agent/net/rate_limit.hpp"
 
-namespace cierzo {
+namespace cierzo::connection_limiter_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -151,4 +151,4 @@ TEST(RateLimit, large_messages_count_by_their_bytes) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::connection_limiter_test

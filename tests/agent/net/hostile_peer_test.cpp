@@ -14,7 +14,7 @@
 
 #include "tests/agent/net/transport_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::hostile_peer_test {
 namespace {
 
 using Tcp = asio::ip::tcp;
@@ -400,4 +400,4 @@ TEST_F(Hostile, without_descriptors_a_link_waits_and_comes_back) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::hostile_peer_test

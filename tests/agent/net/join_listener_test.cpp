@@ -8,7 +8,7 @@
 #include "tests/agent/net/transport_fixture.hpp"
 #include "tests/support/api_messages.hpp"
 
-namespace cierzo {
+namespace cierzo::join_listener_test {
 namespace {
 
 // An address unique to this process, because these tests may run in parallel.
@@ -124,4 +124,4 @@ TEST_F(JoinListenerTest, a_stranger_cannot_answer_in_the_clusters_place) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::join_listener_test

@@ -6,7 +6,7 @@
 #include "agent/links/redundancy.hpp"
 #include "agent/links/topology.hpp"
 
-namespace cierzo {
+namespace cierzo::links_test {
 namespace {
 
 const PeerMessage heartbeat = election::Message{"cluster", election::Heartbeat{}};
@@ -144,4 +144,4 @@ TEST(LinkAddresses, must_be_distinct_and_few) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::links_test

@@ -12,7 +12,7 @@
 #include "agent/net/endpoint.hpp"
 #include "tests/agent/net/transport_fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::transport_test {
 namespace {
 
 TEST_F(TransportTest, carries_messages_both_ways_with_the_authenticated_sender) {
@@ -670,4 +670,4 @@ TEST_F(TransportTest, an_address_in_use_is_reported) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::transport_test

@@ -16,7 +16,7 @@
 #include "tests/agent/proto/samples.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo {
+namespace cierzo::codec_test {
 namespace {
 
 using fields::Dump;
@@ -366,4 +366,4 @@ TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::codec_test

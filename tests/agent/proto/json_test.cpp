@@ -6,7 +6,7 @@
 #include "manifests/yaml_tree.hpp"
 #include "tests/support/api_messages.hpp"
 
-namespace cierzo::api {
+namespace cierzo::api::json_test {
 namespace {
 
 using test::make;
@@ -174,4 +174,4 @@ TEST(CodecApi, RefusesInvalidJson) {
 }
 
 }  // namespace
-}  // namespace cierzo::api
+}  // namespace cierzo::api::json_test

@@ -5,7 +5,7 @@
 
 #include "agent/proto/codec.hpp"
 
-namespace cierzo {
+namespace cierzo::report_digest_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -113,4 +113,4 @@ TEST(ReportDigest, SeparatesAdjacentFields) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::report_digest_test

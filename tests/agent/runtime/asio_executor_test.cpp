@@ -8,7 +8,7 @@
 
 #include "agent/runtime/asio.hpp"
 
-namespace cierzo {
+namespace cierzo::asio_executor_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -146,4 +146,4 @@ TEST_F(AsioExecutorTest, ReportsAnOverrunBeforeTheCallEnds) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::asio_executor_test

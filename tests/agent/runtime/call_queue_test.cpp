@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::call_queue_test {
 namespace {
 
 class CallQueueTest : public ::testing::Test {
@@ -57,4 +57,4 @@ TEST_F(CallQueueTest, AnUrgentCallLendsItsThreadAndKeepsItsPlace) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::call_queue_test

@@ -10,7 +10,7 @@
 #include "agent/runtime/asio_executor.hpp"
 #include "agent/runtime/crash_handler.hpp"
 
-namespace cierzo {
+namespace cierzo::compute_lanes_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -123,4 +123,4 @@ TEST(CrashHandler, LogsTheScopeAndTheStack) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::compute_lanes_test

@@ -12,7 +12,7 @@
 #include <algorithm>
 #include <chrono>
 
-namespace cierzo {
+namespace cierzo::log_test {
 namespace {
 
 using testing::internal::CaptureStderr;
@@ -185,4 +185,4 @@ TEST(Log, NeverWaitsForTheJournal) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::log_test

@@ -9,7 +9,7 @@
 #include <cstdlib>
 #include <string>
 
-namespace cierzo::systemd {
+namespace cierzo::systemd::sd_notify_test {
 namespace {
 
 class Notify : public testing::Test {
@@ -45,4 +45,4 @@ TEST_F(Notify, the_watchdog_interval_is_half_the_timeout) {
 }
 
 }  // namespace
-}  // namespace cierzo::systemd
+}  // namespace cierzo::systemd::sd_notify_test

@@ -9,7 +9,7 @@
 
 #include "tests/agent/api/api_server.hpp"
 
-namespace cierzo {
+namespace cierzo::event_store_test {
 namespace {
 
 class EventFileTest : public testing::Test {
@@ -71,4 +71,4 @@ TEST_F(EventFileTest, AMissingDirectoryOnlyCausesWarnings) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::event_store_test

@@ -17,7 +17,7 @@
 
 #include "agent/runtime/asio.hpp"
 
-namespace cierzo {
+namespace cierzo::store_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -406,4 +406,4 @@ TEST_F(StoreTest, a_full_disk_stops_all_commits_and_is_reported) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::store_test

@@ -16,7 +16,7 @@
 #include "tests/agent/api/api_server.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::event_hooks_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -167,4 +167,4 @@ TEST(HookPrograms, DoNotDelayAStoppingAgent) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::event_hooks_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::metrics_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -118,4 +118,4 @@ TEST(Metrics, RememberTheLowestForAMinuteOrTwo) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::metrics_test

@@ -21,7 +21,7 @@
 #include "resources/os/tcp_socket.hpp"
 #include "resources/os/unix_socket.hpp"
 
-namespace cierzo {
+namespace cierzo::socket_tunnel_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -424,4 +424,4 @@ TEST_F(SocketTunnelTest, a_socket_path_that_is_too_long_is_reported) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::socket_tunnel_test

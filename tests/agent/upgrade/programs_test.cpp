@@ -11,7 +11,7 @@
 #include "resources/os/files.hpp"
 #include "tests/support/scratch_directory.hpp"
 
-namespace cierzo {
+namespace cierzo::programs_test {
 namespace {
 
 using Order = jobs::UpgradeOrder;
@@ -123,4 +123,4 @@ TEST_F(UpgradeProgram, IsRefusedIfOthersCouldReplaceIt) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::programs_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo::upgrade {
+namespace cierzo::upgrade::steps_test {
 namespace {
 
 using jobs::Upgrade;
@@ -77,4 +77,4 @@ TEST_F(UpgradeSteps, DrainedHostComesFirstAndTheClientsHostAfterTheLeader) {
 }
 
 }  // namespace
-}  // namespace cierzo::upgrade
+}  // namespace cierzo::upgrade::steps_test

@@ -10,7 +10,7 @@
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
 
-namespace cierzo {
+namespace cierzo::backup_disks_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -190,4 +190,4 @@ TEST(SavedDeclaration, AChildProcessValidatesIt) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::backup_disks_test

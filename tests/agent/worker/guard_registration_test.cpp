@@ -8,7 +8,7 @@
 #include "tests/support/drivers/provider.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::guard_registration_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -97,4 +97,4 @@ TEST_F(GuardRegistration, IsCompleteIfVmsHaveNoProcesses) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::guard_registration_test

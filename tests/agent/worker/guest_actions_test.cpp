@@ -1,7 +1,7 @@
 // Tests a worker's actions in guests: scripts, health checks, loads, drains, members and hangs.
 #include "tests/agent/worker/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::guest_actions_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -247,4 +247,4 @@ TEST_F(WorkerTest, NoticesARebootByAnUnansweredHealthCheck) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::guest_actions_test

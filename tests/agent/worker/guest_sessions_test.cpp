@@ -5,7 +5,7 @@
 #include "tests/agent/worker/fixture.hpp"
 #include "tests/support/api_messages.hpp"
 
-namespace cierzo {
+namespace cierzo::guest_sessions_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -180,4 +180,4 @@ TEST_F(GuestsTest, TheEchoOfInputGoesToTheRequestThatWaitsForOutput) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::guest_sessions_test

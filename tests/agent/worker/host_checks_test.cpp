@@ -1,7 +1,7 @@
 // Tests the checks from the host, and guests that run no commands, as a worker reports them.
 #include "tests/agent/worker/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::host_checks_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -239,4 +239,4 @@ TEST_F(HostChecksTest, AGuestThatIgnoresItsShutdownDoesNotFailMeanwhile) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::host_checks_test

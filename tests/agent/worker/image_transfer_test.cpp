@@ -6,7 +6,7 @@
 #include "tests/support/drivers/images.hpp"
 #include "tests/support/virtual_executor.hpp"
 
-namespace cierzo {
+namespace cierzo::image_transfer_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -168,4 +168,4 @@ TEST_F(ImageCopierTest, an_abandoned_copy_is_deleted) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::image_transfer_test

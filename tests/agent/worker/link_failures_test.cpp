@@ -3,7 +3,7 @@
 
 #include "agent/worker/instance_state.hpp"
 
-namespace cierzo {
+namespace cierzo::link_failures_test {
 namespace {
 
 // Begins the action on a VM with the links 1 and 2, lets both fail, and returns the count.
@@ -41,4 +41,4 @@ TEST(LinkFailures, OtherActionsExcuseNoLink) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::link_failures_test

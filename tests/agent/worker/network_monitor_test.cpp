@@ -1,7 +1,7 @@
 // Tests which VMs a worker probes on their network.
 #include "tests/agent/worker/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::network_monitor_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -100,4 +100,4 @@ TEST_F(NetworkMonitorTest, APausedVmIsNotProbed) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::network_monitor_test

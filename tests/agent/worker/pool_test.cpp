@@ -9,7 +9,7 @@
 #include "agent/worker/replicator.hpp"
 #include "tests/agent/worker/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::pool_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -137,4 +137,4 @@ TEST_F(PoolTest, KillsAVmWhoseOwnCallIsBlocked) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::pool_test

@@ -14,7 +14,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 
-namespace cierzo {
+namespace cierzo::socket_probe_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -168,4 +168,4 @@ TEST_F(SocketProbeTest, ATraceTellsTheFirewallOfTheHostFromThatOfTheGuest) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::socket_probe_test

@@ -5,7 +5,7 @@
 
 #include "tests/agent/worker/fixture.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::standby_test {
 namespace {
 
 class StandbyWorker : public WorkerTest {
@@ -87,4 +87,4 @@ TEST_F(StandbyWorker, a_dead_standby_is_reported_until_it_is_removed) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::standby_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::task_test {
 namespace {
 
 TEST(RunningTask, FailsAfterAnExceptionOfAnyType) {
@@ -12,4 +12,4 @@ TEST(RunningTask, FailsAfterAnExceptionOfAnyType) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::task_test

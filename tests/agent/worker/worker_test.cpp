@@ -1,7 +1,7 @@
 // Tests a worker with a fake hypervisor, in virtual time.
 #include "tests/agent/worker/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::worker_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -427,4 +427,4 @@ TEST_F(WorkerTest, AdmitsAMigrationOnceAndOnlyIfAnnounced) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::worker_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo::test {
+namespace cierzo::test::inventory_test {
 namespace {
 
 constexpr std::int64_t hour = 3600, day = 24 * hour;
@@ -201,4 +201,4 @@ TEST_F(Inventory, EachOtherClusterOffersItsNewestBackupUnlessThisOneHasAny) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::inventory_test

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace cierzo {
+namespace cierzo::layer_test {
 namespace {
 
 using Content = LayerMap::Content;
@@ -67,4 +67,4 @@ TEST(Layer, IsRefusedIfItIsOfAnotherDiskOrRefersToAFileOfTheHost) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::layer_test

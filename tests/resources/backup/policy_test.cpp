@@ -9,7 +9,7 @@
 #include "resources/desired/expand.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::policy_test {
 namespace {
 
 Read web_with(const std::string& line) {
@@ -217,4 +217,4 @@ TEST(RestoredCopy, ExcludesTheOriginalOfAnImportOnlyAtTheSameAddress) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::policy_test

@@ -8,7 +8,7 @@
 #include "resources/reconciler/volume_changes.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::restore_plan_test {
 namespace {
 
 using Sentences = std::vector<std::string>;
@@ -80,4 +80,4 @@ TEST_F(RestorePlanning, AfterAScaleInTheAdviceIsToScaleOut) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::restore_plan_test

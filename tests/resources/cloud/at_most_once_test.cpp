@@ -3,7 +3,7 @@
 
 #include "resources/cloud/lifecycle.hpp"
 
-namespace cierzo {
+namespace cierzo::at_most_once_test {
 namespace {
 
 class LaunchAtMostOnce : public testing::Test {
@@ -107,4 +107,4 @@ TEST_F(LaunchAtMostOnce, APortIsDialedOnlyWhileItsServerHoldsIt) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::at_most_once_test

@@ -7,7 +7,7 @@
 #include "resources/cloud/user_data.hpp"
 #include "resources/providers/ec2/driver.hpp"
 
-namespace cierzo::ec2 {
+namespace cierzo::ec2::ec2_test {
 namespace {
 
 using State = CloudInstance::State;
@@ -194,4 +194,4 @@ TEST(CloudLifecycle, ASecondInstanceOfOneTokenIsAnOrphan) {
 }
 
 }  // namespace
-}  // namespace cierzo::ec2
+}  // namespace cierzo::ec2::ec2_test

@@ -6,7 +6,7 @@
 #include "resources/providers/openstack/driver.hpp"
 #include "resources/providers/openstack/settings.hpp"
 
-namespace cierzo::openstack {
+namespace cierzo::openstack::openstack_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -266,4 +266,4 @@ TEST_F(OpenStackAccount, ASyntaxErrorQuotesNothingAndAPrivateKeyIsRefused) {
 }
 
 }  // namespace
-}  // namespace cierzo::openstack
+}  // namespace cierzo::openstack::openstack_test

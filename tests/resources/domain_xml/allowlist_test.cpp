@@ -7,7 +7,7 @@
 #include "resources/desired/host_access.hpp"
 #include "resources/domain_xml/domain.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::allowlist_test {
 namespace {
 
 const OperatorAllowances allowed{"/images", {"/srv/labs"}, {"br0"}};
@@ -163,4 +163,4 @@ TEST(Allowlist, ANameCannotLeaveTheDirectoryOfTheDisks) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::allowlist_test

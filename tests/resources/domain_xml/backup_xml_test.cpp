@@ -3,7 +3,7 @@
 
 #include "resources/domain_xml/backup.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::backup_xml_test {
 namespace {
 
 constexpr const char* production = R"(<domain xmlns:qemu="q"><name>db</name>
@@ -62,4 +62,4 @@ TEST(IsolatedDomain, ConnectsOnlyTheInterfaceThatHasTheAddress) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::backup_xml_test

@@ -17,7 +17,7 @@
 #include "resources/domain_xml/template.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::domain_xml_test {
 namespace {
 
 const std::string golden_directory = source_path("tests/resources/domains/");
@@ -374,4 +374,4 @@ TEST(DomainXml, InvalidTemplatesAreRejected) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::domain_xml_test

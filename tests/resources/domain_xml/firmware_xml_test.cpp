@@ -6,7 +6,7 @@
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/domain.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::firmware_xml_test {
 namespace {
 
 class FirmwareXml : public ::testing::Test {
@@ -129,4 +129,4 @@ TEST_F(FirmwareXml, the_disk_boots_before_the_iso_images) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::firmware_xml_test

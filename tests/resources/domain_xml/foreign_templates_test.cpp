@@ -8,7 +8,7 @@
 #include "resources/domain_xml/requirements.hpp"
 #include "resources/domain_xml/template.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::foreign_templates_test {
 namespace {
 
 using Texts = std::vector<std::string>;
@@ -402,4 +402,4 @@ TEST(Discard, ReplicatedScsiDisksMakeTheGuestTrimWithZeros) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::foreign_templates_test

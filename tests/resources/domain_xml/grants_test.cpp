@@ -12,7 +12,7 @@
 #include "resources/domain_xml/standby.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::grants_test {
 namespace {
 
 const TemplateAllowances on_leader = template_allowances({"/images", {}, {"br0", "br1"}});
@@ -159,4 +159,4 @@ TEST(Grants, TheGrantOfATemplateCoversOnlyThatText) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::grants_test

@@ -7,7 +7,7 @@
 #include "resources/domain_xml/import/addressing.hpp"
 #include "resources/domain_xml/template.hpp"
 
-namespace cierzo {
+namespace cierzo::original_test {
 namespace {
 
 std::string original_with(const std::string& devices) {
@@ -129,4 +129,4 @@ TEST(ImportedInterfaces, TheTemplateKeepsTheMacAddressesOfTheOthers) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::original_test

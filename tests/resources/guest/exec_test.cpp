@@ -11,7 +11,7 @@
 #include "resources/common/shell.hpp"
 #include "resources/os/subprocess.hpp"
 
-namespace cierzo {
+namespace cierzo::exec_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -145,4 +145,4 @@ TEST(GuestToolsText, TailAndControls) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::exec_test

@@ -7,7 +7,7 @@
 #include "resources/common/base64.hpp"
 #include "resources/common/json.hpp"
 
-namespace cierzo {
+namespace cierzo::qemu_agent_protocol_test {
 namespace {
 
 TEST(GuestAgent, strings_are_escaped) {
@@ -149,4 +149,4 @@ TEST(GuestAgent, secrets_are_not_in_process_arguments) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::qemu_agent_protocol_test

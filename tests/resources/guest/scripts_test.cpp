@@ -14,7 +14,7 @@
 #include "resources/os/subprocess.hpp"
 #include "tests/support/drivers/script_purpose.hpp"
 
-namespace cierzo {
+namespace cierzo::scripts_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -635,4 +635,4 @@ TEST(Guest, the_load_is_read_from_the_last_load_line) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::scripts_test

@@ -20,7 +20,7 @@
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
 
-namespace cierzo {
+namespace cierzo::ssh_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -424,4 +424,4 @@ TEST_F(SshTest, no_file_stays_open) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::ssh_test

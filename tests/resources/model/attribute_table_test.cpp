@@ -14,7 +14,7 @@
 #include "resources/reconciler/diff.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::attribute_table_test {
 namespace {
 
 Resource resource_without_defaults() {
@@ -159,4 +159,4 @@ TEST(AttributeTable, MatchesTheManual) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::attribute_table_test

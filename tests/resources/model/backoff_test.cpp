@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::backoff_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -19,4 +19,4 @@ TEST(Backoff, GrowsFromTheFirstDelayToTheLongest) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::backoff_test

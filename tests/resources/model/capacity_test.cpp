@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo::test {
+namespace cierzo::test::capacity_test {
 namespace {
 
 constexpr std::uint64_t gib = 1024 * 1024;
@@ -33,4 +33,4 @@ TEST(Capacity, unreserved_cpus_are_overcommitted) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::capacity_test

@@ -7,7 +7,7 @@
 #include "resources/reconciler/diff.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo {
+namespace cierzo::disk_defaults_test {
 namespace {
 
 class DiskDefaults : public ::testing::Test {
@@ -226,4 +226,4 @@ TEST_F(DiskDefaults, TheReplicaNeedsSpaceOnASecondHost) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::disk_defaults_test

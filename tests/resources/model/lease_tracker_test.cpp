@@ -6,7 +6,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 
-namespace cierzo {
+namespace cierzo::lease_tracker_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -138,4 +138,4 @@ TEST(ClaimedAddresses, OnlyUsableAddressesOfTheGuestAgentAreKept) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::lease_tracker_test

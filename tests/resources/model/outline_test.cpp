@@ -2,7 +2,7 @@
 
 #include "resources/desired/quarantine.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::outline_test {
 namespace {
 
 TEST(Outline, AVmIsStatefulThroughAnImpliedRole) {
@@ -20,4 +20,4 @@ TEST(Outline, AVmIsStatefulThroughAnImpliedRole) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::outline_test

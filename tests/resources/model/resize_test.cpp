@@ -12,7 +12,7 @@
 #include "tests/resources/model/one_host.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::resize_test {
 namespace {
 
 std::string sized_manifest(const std::string& fields) {
@@ -157,4 +157,4 @@ TEST(Resize, EachResizeMakesTheGuestNeedItsSetupAgain) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::resize_test

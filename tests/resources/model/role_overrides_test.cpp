@@ -9,7 +9,7 @@
 #include "resources/model/instance.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::role_overrides_test {
 namespace {
 
 using Lines = std::vector<std::string>;
@@ -127,4 +127,4 @@ TEST(RoleOverrides, ComeFromTheLastRoleOfASharedVm) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::role_overrides_test

@@ -7,7 +7,7 @@
 #include "resources/model/resource.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::script_input_test {
 namespace {
 
 Resource web(const std::string& more) {
@@ -50,4 +50,4 @@ TEST(HostsFile, IsSortedByAddress) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::script_input_test

@@ -15,7 +15,7 @@
 #include "tests/resources/model/one_host.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::volumes_test {
 namespace {
 
 constexpr std::uint64_t gibibyte = 1 << 30;
@@ -268,4 +268,4 @@ TEST(VolumeChanges, GrowthAndNewDisksNeedFreeSpace) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::volumes_test

@@ -11,7 +11,7 @@
 
 #include "resources/os/subprocess.hpp"
 
-namespace cierzo {
+namespace cierzo::confinement_test {
 namespace {
 
 constexpr ChildLimits limits{std::chrono::seconds(20), 64 << 20, 1024};
@@ -72,4 +72,4 @@ TEST(ConfinedCommand, RunsForAnOrdinaryUser) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::confinement_test

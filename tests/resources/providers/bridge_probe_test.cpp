@@ -10,7 +10,7 @@
 #include "resources/providers/bridge/packet_socket.hpp"
 #include "resources/providers/bridge/probe.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::bridge_probe_test {
 namespace {
 
 // A bridge whose gateway is behind a port that is no uplink, as a router VM of this host is. The
@@ -109,4 +109,4 @@ TEST(VlanTable, IsReadFromTheListingOfIproute2) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::bridge_probe_test

@@ -16,7 +16,7 @@
 
 #include "resources/providers/libvirt/event_loop.hpp"
 
-namespace cierzo::libvirt {
+namespace cierzo::libvirt::connection_test {
 namespace {
 
 // Returns the URI of a socket in the abstract namespace that accepts connections and never answers.
@@ -78,4 +78,4 @@ TEST(LibvirtLink, shows_concurrent_callers_the_same_test_driver) {
 }
 
 }  // namespace
-}  // namespace cierzo::libvirt
+}  // namespace cierzo::libvirt::connection_test

@@ -10,7 +10,7 @@
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::contract_test {
 namespace {
 
 class Contract : public testing::TestWithParam<HostKind> {
@@ -443,4 +443,4 @@ TEST(SnapshotDeletion, IsNeitherTakenForAHangNorEndedByAReset) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::contract_test

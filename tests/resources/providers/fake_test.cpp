@@ -8,7 +8,7 @@
 #include "resources/model/network/network.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::fake_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -109,4 +109,4 @@ TEST(Networks, the_narrowest_matching_network_is_chosen) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::fake_test

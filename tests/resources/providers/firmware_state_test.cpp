@@ -9,7 +9,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 
-namespace cierzo::firmware {
+namespace cierzo::firmware::firmware_state_test {
 namespace {
 
 State sample_state() {
@@ -88,4 +88,4 @@ TEST(FirmwareState, working_files_are_replaced_and_unused_parts_stay) {
 }
 
 }  // namespace
-}  // namespace cierzo::firmware
+}  // namespace cierzo::firmware::firmware_state_test

@@ -4,7 +4,7 @@
 #include "resources/domain_xml/templates/grants.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
-namespace cierzo {
+namespace cierzo::granted_start_test {
 namespace {
 
 TEST(GrantedStart, a_template_that_reaches_the_host_needs_its_grant) {
@@ -26,4 +26,4 @@ TEST(GrantedStart, a_template_that_reaches_the_host_needs_its_grant) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::granted_start_test

@@ -7,7 +7,7 @@
 
 #include "resources/os/error.hpp"
 
-namespace cierzo {
+namespace cierzo::pending_incarnations_test {
 namespace {
 
 TEST(PendingIncarnations, apply_gives_the_newest_incarnation_of_the_same_domain) {
@@ -34,4 +34,4 @@ TEST(PendingIncarnations, apply_gives_the_newest_incarnation_of_the_same_domain)
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::pending_incarnations_test

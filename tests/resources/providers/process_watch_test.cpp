@@ -17,7 +17,7 @@
 
 #include "resources/os/host_info.hpp"
 
-namespace cierzo {
+namespace cierzo::process_watch_test {
 namespace {
 
 const ProcessName name{"a", "00000000-0000-4000-8000-000000000001"};
@@ -135,4 +135,4 @@ TEST(BlockedThread, IsOneThatStaysInAnUninterruptibleSleep) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::process_watch_test

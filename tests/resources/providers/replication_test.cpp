@@ -9,7 +9,7 @@
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
-namespace cierzo::libvirt {
+namespace cierzo::libvirt::replication_test {
 namespace {
 
 constexpr auto read_error = R"({"node-name":"libvirt-1-format","type":"read","error":"I/O error"})";
@@ -80,4 +80,4 @@ TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
 }
 
 }  // namespace
-}  // namespace cierzo::libvirt
+}  // namespace cierzo::libvirt::replication_test

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include "resources/os/subprocess.hpp"
 
-namespace cierzo {
+namespace cierzo::ruleset_test {
 namespace {
 
 FilterInput example_cluster() {
@@ -95,4 +95,4 @@ TEST(Ruleset, RepeatsNoTextThatIsNotAnAddress) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::ruleset_test

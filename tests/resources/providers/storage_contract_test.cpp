@@ -12,7 +12,7 @@
 #include "tests/support/ceph/fake_ceph.hpp"
 #include "tests/support/drivers/disks.hpp"
 
-namespace cierzo {
+namespace cierzo::storage_contract_test {
 namespace {
 
 enum class DriverUnderTest { local, rbd, fake };
@@ -351,4 +351,4 @@ INSTANTIATE_TEST_SUITE_P(Drivers, StorageContract,
                          [](const auto& driver) { return driver_names.at(driver.index); });
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::storage_contract_test

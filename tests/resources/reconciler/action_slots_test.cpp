@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cierzo {
+namespace cierzo::action_slots_test {
 namespace {
 
 TEST(ActionSlots, StartsThatHangDelayNoRecovery) {
@@ -16,4 +16,4 @@ TEST(ActionSlots, StartsThatHangDelayNoRecovery) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::action_slots_test

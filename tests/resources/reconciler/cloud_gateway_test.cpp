@@ -6,7 +6,7 @@
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::cloud_gateway_test {
 namespace {
 
 class GatewayUplink : public testing::Test {
@@ -104,4 +104,4 @@ TEST(CutOff, IsFinalOnceAHostHasStartedTheInstance) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::cloud_gateway_test

@@ -5,7 +5,7 @@
 #include "resources/reconciler/steps/storage/original.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::original_test {
 namespace {
 
 class ImportedVm : public testing::Test {
@@ -100,4 +100,4 @@ TEST_F(ImportedVm, IsStoppedIfTheOriginalRuns) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::original_test

@@ -10,7 +10,7 @@
 #include "resources/reconciler/plan.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::properties_test {
 namespace {
 
 constexpr int host_count = 4;
@@ -401,4 +401,4 @@ TEST(PlanProperties, VmsRestartInAFullCluster) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::properties_test

@@ -4,7 +4,7 @@
 
 #include "resources/scheduler/placement.hpp"
 
-namespace cierzo {
+namespace cierzo::reason_test {
 namespace {
 
 TEST(Reason, EveryCodeIsParsedFromItsName) {
@@ -56,4 +56,4 @@ TEST(Reason, PlacementNamesTheMostSpecificObstacle) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::reason_test

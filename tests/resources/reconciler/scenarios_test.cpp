@@ -15,7 +15,7 @@
 #include "tests/support/converging.hpp"
 #include "tests/support/transcript.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::scenarios_test {
 namespace {
 
 using manifests::Array;
@@ -678,4 +678,4 @@ INSTANTIATE_TEST_SUITE_P(
     [](const auto& parameter) { return transcript_name(parameter.param); });
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::scenarios_test

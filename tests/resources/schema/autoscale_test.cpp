@@ -6,7 +6,7 @@
 #include "resources/desired/script_input.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::autoscale_test {
 namespace {
 
 // The settings begin in column 18 of line 8.
@@ -162,4 +162,4 @@ TEST(AutoscaleField, ScriptsLearnAllInstancesUpToTheMaximum) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::autoscale_test

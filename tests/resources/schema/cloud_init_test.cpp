@@ -8,7 +8,7 @@
 #include "resources/model/network/network.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::cloud_init_test {
 namespace {
 
 using Lines = std::vector<std::string>;
@@ -168,4 +168,4 @@ TEST(Ssh, TheSeedAuthorizesTheHostKey) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::cloud_init_test

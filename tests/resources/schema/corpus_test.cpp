@@ -19,7 +19,7 @@
 #include "tests/resources/read.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::corpus_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -143,4 +143,4 @@ INSTANTIATE_TEST_SUITE_P(Corpus, Bad, testing::ValuesIn(inputs_in("bad")), test_
 INSTANTIATE_TEST_SUITE_P(Corpus, TypeFile, testing::ValuesIn(inputs_in("types")), test_name);
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::corpus_test

@@ -13,7 +13,7 @@
 #include "tests/resources/read.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::export_test {
 namespace {
 
 using Lines = std::vector<std::string>;
@@ -339,4 +339,4 @@ TEST(LegacyAttributes, AStopManifestWithoutRolesNamesTheCommand) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::export_test

@@ -7,7 +7,7 @@
 #include "resources/scheduler/check_routes.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::host_checks_test {
 namespace {
 
 // The fields of the role are on the line 5, from the column 7.
@@ -143,4 +143,4 @@ TEST(SandboxDhcp, GivesAKnownClientOnlyItsOwnAddress) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::host_checks_test

@@ -15,7 +15,7 @@
 #include "resources/schema/export/validation.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::identity_test {
 namespace {
 
 // Admits manifests as the leader does.
@@ -329,4 +329,4 @@ TEST_F(Identities, TheOldNameOfARoleDoesNotGiveATokenTheResourceOfThatName) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::identity_test

@@ -17,7 +17,7 @@
 #include "resources/schema/export/declaration.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::interfaces_test {
 namespace {
 
 Read read_role(const std::string& role, const std::string& name = "r") {
@@ -255,4 +255,4 @@ TEST(Interfaces, ATestVmKeepsThemAllAndOnlyTheMainOneIsConnected) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::interfaces_test

@@ -14,7 +14,7 @@
 #include "resources/schema/lab/lab_parser.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::lab_test {
 namespace {
 
 using Messages = std::vector<std::string>;
@@ -250,4 +250,4 @@ TEST(RosterHeader, IsSkippedOrReported) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::lab_test

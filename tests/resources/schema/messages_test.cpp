@@ -12,7 +12,7 @@
 
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::messages_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -161,4 +161,4 @@ TEST(Messages, OfTheParsersAreAllTested) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::messages_test

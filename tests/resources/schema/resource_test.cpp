@@ -16,7 +16,7 @@
 #include "tests/resources/read.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::resource_test {
 namespace {
 
 using Lines = std::vector<std::string>;
@@ -575,4 +575,4 @@ TEST(ClusterAddresses, AreForGuestsOnly) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::resource_test

@@ -4,7 +4,7 @@
 #include "resources/domain_xml/standby.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::standby_test {
 namespace {
 
 Read read_with_standby(const std::string& fields) {
@@ -47,4 +47,4 @@ TEST(StandbyAttribute, NeedsDevicesThatCanBeDisconnected) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::standby_test

@@ -13,7 +13,7 @@
 #include "resources/schema/type_parser.hpp"
 #include "tests/resources/read.hpp"
 
-namespace cierzo::test {
+namespace cierzo::test::type_test {
 namespace {
 
 std::string errors_of(const std::string& yaml, std::map<std::string, std::string> files = {}) {
@@ -180,4 +180,4 @@ TEST(TypeLoader, ExplainsWhyADeclarationHasNoType) {
 }
 
 }  // namespace
-}  // namespace cierzo::test
+}  // namespace cierzo::test::type_test

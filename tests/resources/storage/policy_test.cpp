@@ -13,7 +13,7 @@
 #include "resources/storage/same_storage.hpp"
 #include "tests/support/source_path.hpp"
 
-namespace cierzo {
+namespace cierzo::policy_test {
 namespace {
 
 using Lines = std::vector<std::string>;
@@ -310,4 +310,4 @@ TEST(SpareCopies, AreLimitedAndKeepTheFirstOfASeriesOfRestarts) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::policy_test

@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-namespace cierzo {
+namespace cierzo::scrubber_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -198,4 +198,4 @@ TEST(ScrubSchedule, AnUnverifiedReplicaIsScrubbedSoonAndOnce) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::scrubber_test

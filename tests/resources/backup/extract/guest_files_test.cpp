@@ -9,7 +9,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 
-namespace cierzo {
+namespace cierzo::guest_files_test {
 namespace {
 
 using Files = std::map<std::string, std::string>;
@@ -126,4 +126,4 @@ TEST_F(GuestDisk, AProgramHasNoPrivilegesAndSeesNothingOfTheHost) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::guest_files_test

@@ -8,7 +8,7 @@
 #include "resources/os/files.hpp"
 #include "resources/storage/local/volume_files.hpp"
 
-namespace cierzo {
+namespace cierzo::repository_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -104,4 +104,4 @@ TEST_F(ResticRepository, SaysWhenItsServerIsUnreachable) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::repository_test

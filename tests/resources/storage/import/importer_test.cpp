@@ -12,7 +12,7 @@
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
-namespace cierzo {
+namespace cierzo::importer_test {
 namespace {
 
 class ImporterTest : public testing::Test {
@@ -191,4 +191,4 @@ TEST(ImageNames, follow_from_the_source) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::importer_test

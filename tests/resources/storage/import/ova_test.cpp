@@ -10,7 +10,7 @@
 #include "resources/storage/import/imported_disks.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
-namespace cierzo {
+namespace cierzo::ova_test {
 namespace {
 
 constexpr const char* two_disk_ovf = R"(<?xml version="1.0"?>
@@ -163,4 +163,4 @@ TEST_F(OvaTest, imported_disks_become_those_of_the_instance) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::ova_test

@@ -8,7 +8,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/storage/import/ova.hpp"
 
-namespace cierzo {
+namespace cierzo::vendor_ova_test {
 namespace {
 
 // As from ovftool: the controllers in descending order, an escaped blank, a compressed file in
@@ -201,4 +201,4 @@ TEST_F(VendorOva, OneOfVirtualBoxIsRead) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::vendor_ova_test

@@ -10,7 +10,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/local_storage.hpp"
 
-namespace cierzo {
+namespace cierzo::disk_check_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -125,4 +125,4 @@ TEST_P(DiskCheckTest, a_file_that_lacks_a_write_of_its_replica_is_refused) {
 INSTANTIATE_TEST_SUITE_P(Files, DiskCheckTest, testing::Values("", "data"));
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::disk_check_test

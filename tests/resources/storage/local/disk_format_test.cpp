@@ -9,7 +9,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
-namespace cierzo {
+namespace cierzo::disk_format_test {
 namespace {
 
 class DiskFormatTest : public testing::Test {
@@ -115,4 +115,4 @@ TEST_F(DiskFormatTest, AToolIgnoresAHeaderThatChangesAfterTheCheck) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::disk_format_test

@@ -10,7 +10,7 @@
 
 #include "resources/os/subprocess.hpp"
 
-namespace cierzo {
+namespace cierzo::file_image_store_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -298,4 +298,4 @@ TEST_F(ImageFilesTest, checksums_survive_a_restart) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::file_image_store_test

@@ -8,7 +8,7 @@
 
 #include "resources/storage/driver.hpp"
 
-namespace cierzo {
+namespace cierzo::identity_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -106,4 +106,4 @@ TEST_F(StorageIdentity, a_loop_device_is_its_file) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::identity_test

@@ -11,7 +11,7 @@
 #include "resources/os/subprocess.hpp"
 #include "tests/resources/storage/local/test_disks.hpp"
 
-namespace cierzo {
+namespace cierzo::qcow2_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -485,4 +485,4 @@ TEST(Program, is_killed_after_its_timeout) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::qcow2_test

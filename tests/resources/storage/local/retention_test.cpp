@@ -8,7 +8,7 @@
 #include "resources/os/subprocess.hpp"
 #include "tests/resources/storage/local/test_disks.hpp"
 
-namespace cierzo {
+namespace cierzo::retention_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -159,4 +159,4 @@ TEST_F(Retention, purge_deletes_one_disk_and_nothing_outside_the_area) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::retention_test

@@ -6,7 +6,7 @@
 #include "resources/os/files.hpp"
 #include "resources/storage/local/local_storage.hpp"
 
-namespace cierzo {
+namespace cierzo::shared_restore_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -56,4 +56,4 @@ TEST_F(SharedRestore, PurgingTheEntryDeletesOnlyTheFetchedFile) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::shared_restore_test

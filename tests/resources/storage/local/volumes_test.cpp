@@ -8,7 +8,7 @@
 #include "resources/storage/local/standby/disks.hpp"
 #include "tests/resources/storage/local/test_disks.hpp"
 
-namespace cierzo {
+namespace cierzo::volumes_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -267,4 +267,4 @@ TEST_F(LocalVolumes, those_of_an_unfinished_migration_are_discarded) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::volumes_test

@@ -16,7 +16,7 @@
 #include "resources/storage/rbd/rbd_snapshots.hpp"
 #include "tests/support/ceph/fake_ceph.hpp"
 
-namespace cierzo::rbd {
+namespace cierzo::rbd::rbd_storage_test {
 namespace {
 
 using test::FakeCeph;
@@ -668,4 +668,4 @@ TEST(CephTools, FreeSpaceIsLimitedByThePoolAndItsQuota) {
 }
 
 }  // namespace
-}  // namespace cierzo::rbd
+}  // namespace cierzo::rbd::rbd_storage_test

@@ -16,7 +16,7 @@
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/nbd/digests.hpp"
 
-namespace cierzo {
+namespace cierzo::replica_store_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -451,4 +451,4 @@ TEST_F(ReplicaStoreTest, AServerCannotPutALinkAmongTheFilesOfItsReplica) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::replica_store_test

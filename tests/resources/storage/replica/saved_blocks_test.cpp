@@ -4,7 +4,7 @@
 
 #include "resources/os/files.hpp"
 
-namespace cierzo {
+namespace cierzo::saved_blocks_test {
 namespace {
 
 class SavedBlocksTest : public testing::Test {
@@ -54,4 +54,4 @@ TEST_F(SavedBlocksTest, TheyExpire) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::saved_blocks_test

@@ -15,7 +15,7 @@
 #include "resources/storage/replica/replica_store.hpp"
 #include "resources/storage/snapshot/qcow2_snapshots.hpp"
 
-namespace cierzo {
+namespace cierzo::local_snapshots_test {
 namespace {
 
 class LocalSnapshotsTest : public testing::Test {
@@ -268,4 +268,4 @@ TEST_F(LocalSnapshotsTest, AReplicaCanBePromotedAfterItsSnapshotsHaveChanged) {
 }
 
 }  // namespace
-}  // namespace cierzo
+}  // namespace cierzo::local_snapshots_test

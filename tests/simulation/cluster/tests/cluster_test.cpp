@@ -8,7 +8,7 @@
 #include "tests/simulation/cluster/recovery.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::cluster_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -218,4 +218,4 @@ TEST_F(Clusters, a_thousand_instances_on_a_hundred_hosts_converge_and_heal) {
 }
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::cluster_test

@@ -3,7 +3,7 @@
 
 #include "tests/simulation/cluster/simulator.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::data_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -77,4 +77,4 @@ TEST_F(ApplicationData, is_not_replaced_when_its_host_returns_without_disks) {
 }
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::data_test

@@ -6,7 +6,7 @@
 #include "tests/simulation/cluster/cluster_faults.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::links_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -203,4 +203,4 @@ TEST_F(TwoLinks, a_change_is_dropped_if_the_leader_changes_during_the_test) {
 }
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::links_test

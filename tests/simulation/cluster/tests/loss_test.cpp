@@ -8,7 +8,7 @@
 #include "tests/simulation/cluster/simulator.hpp"
 #include "tests/support/api_messages.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::loss_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -407,4 +407,4 @@ TEST_F(Loss, guards_use_a_shorter_lease_once_the_longer_ones_have_expired) {
 }
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::loss_test

@@ -8,7 +8,7 @@
 #include "tests/simulation/election/directed_cluster.hpp"
 #include "tests/simulation/election/schedule.hpp"
 
-namespace cierzo::simulation {
+namespace cierzo::simulation::simulation_test {
 namespace {
 
 std::string joined(const std::vector<std::string>& lines) {
@@ -114,4 +114,4 @@ TEST(RandomSchedules, ReplayExactly) {
 }
 
 }  // namespace
-}  // namespace cierzo::simulation
+}  // namespace cierzo::simulation::simulation_test
