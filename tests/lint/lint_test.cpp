@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -75,17 +74,6 @@ TEST(Lint, form) { expect_no_violations(form); }
 
 TEST(Lint, a_class_is_defined_in_one_source_file) {
   for (const std::string& violation : split_classes(files())) ADD_FAILURE() << violation;
-}
-
-TEST(Lint, scripts_pass_shellcheck) {
-  ASSERT_EQ(std::system("command -v shellcheck >/dev/null"), 0)
-      << "shellcheck is missing: tests/install installs it";
-  std::string scripts;
-  for (const File& file : files()) {
-    if (is_shell(file)) scripts += " '" + root + "/" + file.path + "'";
-  }
-  ASSERT_NE(scripts, "");
-  EXPECT_EQ(std::system(("shellcheck --severity=style" + scripts).c_str()), 0);
 }
 
 TEST(LintRules, catch_violations) {

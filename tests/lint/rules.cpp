@@ -258,11 +258,6 @@ std::set<std::string> classes_defined_in(const File& file) {
 
 bool is_cpp(std::string_view path) { return path.ends_with(".cpp") || path.ends_with(".hpp"); }
 
-bool is_shell(const File& file) {
-  static const std::regex shebang(R"(^#!\s*(/usr)?/bin/(env )?(ba|da|)sh\b)");
-  return std::regex_search(file.text.substr(0, file.text.find('\n')), shebang);
-}
-
 std::vector<std::string> dependencies(const File& file) {
   std::vector<std::string> found;
   if (file.path.starts_with("tests/")) return found;

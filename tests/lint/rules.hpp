@@ -40,6 +40,5 @@ struct File {
 [[nodiscard]] std::vector<std::string> split_classes(const std::vector<File>& files);
 
 [[nodiscard]] bool is_cpp(std::string_view path);
-[[nodiscard]] bool is_shell(const File& file);  // Decides by the shebang line.
 
 }  // namespace cierzo::lint

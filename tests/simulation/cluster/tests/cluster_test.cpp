@@ -1,11 +1,11 @@
-// Tests whole simulated clusters: random runs, directed schedules and self-fencing.
+// Tests whole simulated clusters: self-fencing, and that the checkers can fail. The random and the
+// directed schedules run in `tests/run clusters`.
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"
 #include "tests/simulation/cluster/cluster.hpp"
 #include "tests/simulation/cluster/crowd.hpp"
 #include "tests/simulation/cluster/directed.hpp"
-#include "tests/simulation/cluster/recovery.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
 
 namespace cierzo::simulation::cluster_test {
@@ -23,15 +23,6 @@ class Clusters : public testing::Test {
     return text;
   }
 };
-
-TEST_F(Clusters, operations_survive_a_leader_failure) {
-  for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    const LeaderFailure schedule = leader_failure_of(seed);
-    EXPECT_EQ(joined(run(schedule).failures), "")
-        << to_string(schedule) << "\nreplay: bin/cluster_simulation --hit-leaders 1 --seed "
-        << seed;
-  }
-}
 
 // Shows that the S3 checker can fail, by reporting writes that no agent has seen.
 TEST_F(Clusters, an_acknowledged_change_that_is_lost_is_noticed) {
@@ -179,31 +170,6 @@ TEST_F(Clusters, every_rule_of_recovery_and_promotion_has_a_schedule) {
     EXPECT_TRUE(std::any_of(all.begin(), all.end(), [&](const auto& one) {
       return one.rule == rule;
     })) << rule;
-  }
-}
-
-TEST_F(Clusters, every_directed_schedule_detects_its_mutation) {
-  for (const DirectedCluster& directed : directed_clusters()) {
-    EXPECT_EQ(joined(directed.run({})), "") << directed.description;
-    const std::string failures = joined(directed.run(without_rule(directed.rule)));
-    EXPECT_NE(failures.find(directed.breaks), std::string::npos)
-        << directed.rule << ": " << failures;
-  }
-}
-
-TEST_F(Clusters, a_cluster_converges_after_random_faults) {
-  for (std::uint64_t seed = 1; seed <= 25; ++seed) {
-    const RandomRun random_run = cluster_of(seed);
-    EXPECT_EQ(joined(run(random_run).failures), "")
-        << to_string(random_run) << "\nreplay: bin/cluster_simulation --seed " << seed;
-  }
-}
-
-TEST_F(Clusters, a_cluster_that_has_lost_most_voters_is_recovered_and_whole_again) {
-  for (std::uint64_t seed = 1; seed <= 25; ++seed) {
-    const Recovery recovery = recovery_of(seed);
-    EXPECT_EQ(joined(run(recovery).failures), "")
-        << to_string(recovery) << "\nreplay: bin/cluster_simulation --recoveries 1 --seed " << seed;
   }
 }
 
