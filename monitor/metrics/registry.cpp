@@ -9,7 +9,9 @@ namespace {
 
 constexpr Duration lowest_window = std::chrono::minutes(1);
 
-double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
+double fractional_seconds(Duration duration) {
+  return std::chrono::duration<double>(duration).count();
+}
 
 }  // namespace
 
@@ -53,7 +55,7 @@ void MetricsRegistry::seen(Time now, std::vector<ResourceStatus> status) {
     if (!settled) {
       unsettled_.emplace(resource.name, now);
     } else if (since != unsettled_.end()) {
-      convergence.add(in_seconds(now - since->second));
+      convergence.add(fractional_seconds(now - since->second));
       unsettled_.erase(since);
     }
   }

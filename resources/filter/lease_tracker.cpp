@@ -15,14 +15,14 @@ namespace {
 enum class DhcpType : std::uint64_t { discover = 1, request = 3, ack = 5, nak = 6, inform = 8 };
 enum class DhcpOption : unsigned char { seconds = 51, overload = 52, type = 53, client_id = 61 };
 
-std::uint64_t big_endian(std::string_view bytes) {
+std::uint64_t read_big_endian(std::string_view bytes) {
   std::uint64_t value = 0;
   for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
   return value;
 }
 
 std::string ipv4_text(std::string_view bytes) {
-  return print_ipv4(static_cast<std::uint32_t>(big_endian(bytes)));
+  return print_ipv4(static_cast<std::uint32_t>(read_big_endian(bytes)));
 }
 
 struct DhcpMessage {
@@ -39,7 +39,7 @@ struct DhcpMessage {
   }
   [[nodiscard]] bool is(DhcpType type) const {
     const std::string value = value_or(options, DhcpOption::type);
-    return value.size() == 1 && static_cast<DhcpType>(big_endian(value)) == type;
+    return value.size() == 1 && static_cast<DhcpType>(read_big_endian(value)) == type;
   }
 };
 
@@ -48,17 +48,17 @@ std::optional<DhcpMessage> read_dhcp(std::string_view frame) {
   constexpr std::size_t ethernet = 14, udp = 8, fixed = 240, magic_cookie = 0x63825363;
   if (frame.size() < ethernet + 20) return std::nullopt;
   std::string_view ip = frame.substr(ethernet);
-  const std::size_t header = (big_endian(ip.substr(0, 1)) & 0xf) * 4;
-  const std::size_t total = big_endian(ip.substr(2, 2));
-  const bool is_fragment = (big_endian(ip.substr(6, 2)) & 0x3fff) != 0;
-  if (big_endian(ip.substr(0, 1)) >> 4 != 4 || header < 20) return std::nullopt;
+  const std::size_t header = (read_big_endian(ip.substr(0, 1)) & 0xf) * 4;
+  const std::size_t total = read_big_endian(ip.substr(2, 2));
+  const bool is_fragment = (read_big_endian(ip.substr(6, 2)) & 0x3fff) != 0;
+  if (read_big_endian(ip.substr(0, 1)) >> 4 != 4 || header < 20) return std::nullopt;
   if (is_fragment || total > ip.size() || total < header + udp + fixed) return std::nullopt;
   const std::string_view body = ip.substr(header + udp, total - header - udp);
-  if (big_endian(body.substr(236, 4)) != magic_cookie) return std::nullopt;
+  if (read_big_endian(body.substr(236, 4)) != magic_cookie) return std::nullopt;
   DhcpMessage message{ipv4_text(ip.substr(12, 4)), std::string(body.substr(4, 4)),
                       ipv4_text(body.substr(16, 4)), body[0] == 2};
   message.read_options(body.substr(fixed));
-  const std::uint64_t overload = big_endian(value_or(message.options, DhcpOption::overload));
+  const std::uint64_t overload = read_big_endian(value_or(message.options, DhcpOption::overload));
   if ((overload & 1) != 0) message.read_options(body.substr(108, 128));
   if ((overload & 2) != 0) message.read_options(body.substr(44, 64));
   return message;
@@ -76,7 +76,7 @@ void LeaseTracker::see_request(std::string_view frame) {
   transaction_ = message->transaction;
   const std::string id = value_or(message->options, DhcpOption::client_id);
   poses_as_other_ =
-      id.size() == 7 && id[0] == 1 && print_mac(big_endian(id.substr(1))) != rules_.mac;
+      id.size() == 7 && id[0] == 1 && print_mac(read_big_endian(id.substr(1))) != rules_.mac;
 }
 
 void LeaseTracker::see_reply(std::string_view frame, Time now) {
@@ -88,7 +88,7 @@ void LeaseTracker::see_reply(std::string_view frame, Time now) {
   if (message->is(DhcpType::nak)) return end();
   const std::string seconds = value_or(message->options, DhcpOption::seconds);
   if (!message->is(DhcpType::ack) || seconds.size() != 4) return;
-  const Lease lease{message->offered, static_cast<std::uint32_t>(big_endian(seconds))};
+  const Lease lease{message->offered, static_cast<std::uint32_t>(read_big_endian(seconds))};
   if (poses_as_other_)
     return reject(lease.address, "was requested with the client ID of another system");
   if (const std::string why = objection_to(lease.address); !why.empty())

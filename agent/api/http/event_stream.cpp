@@ -15,7 +15,7 @@ constexpr Duration status_interval = 1s;
 constexpr Duration status_interval_after_event = 100ms;
 constexpr Duration events_interval = 200ms;  // Batches the events of this interval.
 constexpr Duration keep_alive_interval = 2s;
-constexpr Duration retry_interval = 1s;
+constexpr Duration stream_retry_interval = 1s;
 constexpr std::size_t bytes_per_second = 256 * 1024;  // Slows the polling of a large status.
 
 EventStream::Text frame(const std::string& event, const std::string& json) {
@@ -119,7 +119,7 @@ void EventStream::poll_events() {
 void EventStream::on_events(const ApiResponse& response) {
   auto read = response.status == 200 ? from_json<EventsView>(response.body) : JsonError{};
   auto* view = std::get_if<EventsView>(&read);
-  if (view == nullptr) return later(retry_interval, &EventStream::poll_events);
+  if (view == nullptr) return later(stream_retry_interval, &EventStream::poll_events);
   // Another leader has its own sequence numbers, so the stream starts again at 0.
   if (view->source() != source_) {
     source_ = view->source();
@@ -136,7 +136,7 @@ void EventStream::on_events(const ApiResponse& response) {
     broadcast(frame("events", to_json(*view)));
   }
   // Without a leader the request returns at once, so an empty response needs a longer delay.
-  later(events.empty() ? retry_interval : events_interval, &EventStream::poll_events);
+  later(events.empty() ? stream_retry_interval : events_interval, &EventStream::poll_events);
 }
 
 }  // namespace cierzo::api

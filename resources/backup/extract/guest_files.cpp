@@ -16,7 +16,7 @@
 namespace cierzo {
 namespace {
 
-constexpr std::uint64_t sector_bytes = 512;
+constexpr std::uint64_t partition_sector_bytes = 512;
 constexpr std::size_t partitions_max = 128, guest_path_bytes_max = 2048;
 // The list of entries is in memory. This is about a million files.
 constexpr std::size_t listing_bytes_max = 128 << 20;
@@ -51,7 +51,7 @@ std::vector<Partition> list_partitions(const ConfinedDisk& disk, const TaskContr
     unsigned number = 0;
     std::uint64_t start = 0, sectors = 0;
     if (!(line >> number >> start >> sectors)) break;
-    probe(number, start * sector_bytes, sectors * sector_bytes);
+    probe(number, start * partition_sector_bytes, sectors * partition_sector_bytes);
   }
   (void)partx.finish();  // It fails without a partition table.
   return found;

@@ -29,7 +29,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t import_piece_bytes = 1024 * 1024;
-constexpr std::size_t listing_bytes_max = 1024 * 1024;  // Of `qemu-img info` and `tar --list`.
+constexpr std::size_t tool_output_bytes_max = 1024 * 1024;  // Of `qemu-img info` and `tar --list`.
 constexpr int layers_max = 4;  // A compressed disk in a compressed archive.
 constexpr std::uint64_t sector_bytes = 512;
 
@@ -162,7 +162,7 @@ std::string ImageImporter::output_of(const Confinement& confinement,
   std::string output;
   const ProgramResult ended = run(confinement, words, [&](std::string_view bytes) {
     output += bytes;
-    if (output.size() > listing_bytes_max) refuse(words.front() + " printed too much");
+    if (output.size() > tool_output_bytes_max) refuse(words.front() + " printed too much");
     observer_(step, {});
   });
   if (ended.status != 0) refuse(step + " failed: " + ended.output);
