@@ -101,6 +101,9 @@ def make_fake_image(kind, target):
     files = image.perl("strict", "POSIX")
     fake = (FAKES / kind).read_text(encoding="utf-8")
     if kind == "torque":
+        # New nodes are online at once. type_scripts/test_torque.py covers the wait for them.
+        fake, found = re.subn(r"new_node_seconds = \d+", "new_node_seconds = 0", fake)
+        assert found == 1, "the fake has no delay for new nodes"
         programs = [f"/usr/local/sbin/{name}" for name in (
             "pbs_server", "pbs_mom", "pbs_sched", "trqauthd", "qmgr", "qsub", "qstat", "qterm",
             "pbsnodes", "qrerun", "qdel")]
@@ -151,7 +154,8 @@ def type_with_fast_checks(kind, directory):
     copy = directory / "types" / kind
     shutil.copytree(REPOSITORY / "resources" / "types" / kind, copy)
     file = copy / "type.yaml"
-    text, found = re.subn(r"interval: \d+s", "interval: 2s", file.read_text(encoding="utf-8"))
+    text, found = re.subn(r"(health_check: .*?interval:) \d+s", r"\1 2s",
+                          file.read_text(encoding="utf-8"))
     assert found > 0, f"{kind} has no health check"
     file.write_text(text, encoding="utf-8")
     return copy.parent
