@@ -14,10 +14,16 @@ TICKS_TO_ARRIVE = 2
 POLL_INTERVAL = 0.005  # Seconds. Even a VM that fails at once lives longer.
 
 
+def _read(pid, name):
+    """Returns a file of a process. It avoids pathlib and buffers, which would slow every poll."""
+    with open(f"/proc/{pid}/{name}", "rb", buffering=0) as file:
+        return file.read()
+
+
 def domain_of(pid):
     """Returns the name of the VM that a process runs, or None if it is not QEMU."""
     try:
-        words = pathlib.Path("/proc", str(pid), "cmdline").read_bytes().split(b"\0")
+        words = _read(pid, "cmdline").split(b"\0")
     except OSError:
         return None
     if not words[0].endswith(QEMU):
@@ -29,7 +35,7 @@ def domain_of(pid):
 def _started(pid):
     """Returns the start time of a process in ticks, or None if it has exited."""
     try:
-        stat = pathlib.Path("/proc", str(pid), "stat").read_text(encoding="utf-8")
+        stat = _read(pid, "stat").decode()
     except OSError:
         return None
     fields = stat.rpartition(")")[2].split()
@@ -85,7 +91,7 @@ def is_connected(pid):
 
 def arguments(pid):
     """Returns the command line of a process as a list."""
-    return pathlib.Path("/proc", str(pid), "cmdline").read_bytes().decode().split("\0")
+    return _read(pid, "cmdline").decode().split("\0")
 
 
 def disks(pid):
