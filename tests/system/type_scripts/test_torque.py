@@ -193,9 +193,13 @@ pbs_mom -H {node}""")
 def job_on(head, node, *options):
     """Runs one job for each of `options` on a node during the block, and yields their numbers."""
     jobs = [send_job(head, node, option, "exec sleep 1000") for option in options or [""]]
+
+    def schedule():
+        # This starts a scheduling cycle, which a node that comes up does not.
+        head.run("qmgr -c 'set server scheduling = true'")
+        return all(head.jobs()[job] == "R" for job in jobs)
     with pbs_mom(head, node):
-        wait_until(lambda: all(head.jobs()[job] == "R" for job in jobs), SECONDS,
-                   f"the jobs {jobs} are running")
+        wait_until(schedule, SECONDS, f"the jobs {jobs} are running", poll=0.5)
         try:
             yield jobs
         finally:
@@ -215,6 +219,11 @@ def test_a_new_head_has_online_nodes_and_the_directory_modes_that_torque_require
     directories = "spool undelivered server_priv sched_priv"
     assert head.run(f"cd {HOME}; stat -c %a {directories}") == (0, "1777\n1777\n750\n750\n")
     assert head.script("head-check") == (0, "")
+
+
+def test_the_scheduler_runs_often_enough_to_find_a_node_that_came_up(head):
+    assert head.setting("server", "scheduling") == ["True"]
+    assert head.setting("server", "scheduler_iteration") == ["15"]
 
 
 def test_a_second_start_changes_nothing(head):
