@@ -14,7 +14,7 @@ from harness.cluster import Cluster
 from harness.network import run
 from harness.vms import qemu_pids, qemu_pids_on
 
-OUTAGE_SECONDS = 60
+OUTAGE_SECONDS = 20  # Ten host leases, and twice the lifetime of a report on a link.
 MIB = 1024 * 1024
 
 
@@ -96,7 +96,7 @@ def test_a_link_is_added_while_the_cluster_runs(cluster):
 
 
 @pytest.mark.parametrize("link, states", [(0, "down up"), (1, "up down")])
-def test_a_switch_fails_for_a_minute(cluster, link, states):
+def test_a_switch_fails(cluster, link, states):
     before = history(cluster)
     cluster.switch.cut_link(link)
     try:
