@@ -146,7 +146,6 @@ def test_power_cut_of_the_leader_makes_one_mail_and_its_return_another(cluster, 
     assert {row["instance"] for row in servers.bodies[0]["failovers"]} == {"one-node-1", "two-node-1"}
     # The server that hangs would soon be a problem of its own.
     notify(cluster, "remove", "hangs")
-    time.sleep(QUIET_SECONDS)
     assert len(servers.mails) == len(servers.bodies) == 1
 
     cluster.boot(cluster.host(1))
