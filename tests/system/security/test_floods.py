@@ -17,7 +17,7 @@ from harness.cluster import Cluster, CommandFailed
 from harness.replication import Instance
 from harness.security import ROLES, STRANGER, agentctl_as, in_guest, undisturbed
 
-FLOOD_SECONDS = 60
+FLOOD_SECONDS = 30  # Fifteen host leases, and about three rounds of the slowest attack.
 EVIL, CALM = "evil-box-1", "calm-node-1"
 
 # It answers libvirt's synchronization, and gives each of its replies in turn as a command's result.
