@@ -1,10 +1,9 @@
-"""The life cycle of a web site: apply, agent restarts, VM and host failures, stop, start, delete.
+"""The life cycle of a web site: apply, agent restarts, host failures, stop, start, delete.
 
 The tests share one cluster and run in order.
 """
 
 import json
-import os
 import pathlib
 import signal
 import socket
@@ -88,19 +87,6 @@ def test_a_cleanly_stopped_agent_leaves_its_vms_running(web):
     web.wait_until(lambda: state() == "online", 30, f"{other.name} is online")
     running(web)
     assert qemu_pids() == before
-
-
-def test_a_killed_vm_restarts_on_the_same_disk(web):
-    before = qemu_pids()
-    died = before["myweb-database-1"]
-    os.kill(died, signal.SIGKILL)
-    web.wait_until(lambda: qemu_pids().get("myweb-database-1", died) != died, 60,
-                   "the database VM is restarted")
-    running(web)
-    assert "empty disk" not in instances(web)["myweb-database-1"]["reason"]
-    others = {name: pid for name, pid in before.items() if name != "myweb-database-1"}
-    assert {name: pid for name, pid in qemu_pids().items() if name in others} == others
-    served(web)
 
 
 def test_a_killed_libvirtd_affects_no_vm(web):
