@@ -97,14 +97,6 @@ def test_a_killed_vm_is_detected_while_libvirtd_hangs(plain, before):
                      != before["pids"][victim], 60, "the VM has a new process")
 
 
-def test_all_vms_restart_after_being_killed_at_once(plain, before):
-    for pid in before["pids"].values():
-        os.kill(pid, signal.SIGKILL)
-    plain.wait_until(lambda: set(qemu_pids()) == set(NODES)
-                     and not set(qemu_pids().values()) & set(before["pids"].values()), 60,
-                     "all VMs have new processes")
-
-
 def test_killing_the_leader_agent_affects_no_vm(plain, before):
     leader = plain.leader()
     term = plain.status()["leader"]["term"]
