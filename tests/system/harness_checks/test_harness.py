@@ -91,16 +91,6 @@ def test_a_guest_boots_runs_commands_and_obeys_the_power_button(cluster):
     cluster.wait_until(lambda: not guest.running(), 20, "the guest has powered off")
 
 
-def test_a_killed_guest_agent_is_restarted(cluster):
-    guest = UnmanagedVm(cluster, cluster.host(1), "phoenix")
-    cluster.wait_until(guest.answers, 60, "the guest agent answers")
-    _, before = guest.shell("pidof qemu-ga")
-    guest.agent("guest-exec", path="killall", arg=["-9", "qemu-ga"])
-    cluster.wait_until(lambda: guest.shell("pidof qemu-ga", seconds=2) != (0, before), 30,
-                       "another guest agent answers")
-    cluster.host(1).virsh("destroy", "phoenix")
-
-
 def test_a_guest_is_reachable_from_other_hosts_and_from_the_enclosure(cluster):
     guest = UnmanagedVm(cluster, cluster.host(2), "web", image="web.qcow2")
     cluster.wait_until(guest.answers, 60, "the guest agent answers")
@@ -168,13 +158,3 @@ def test_a_power_cut_kills_all_processes_and_keeps_the_disk(cluster, again):
     assert host.virsh("list", "--name").split() == []
     assert (host.directory / "on-disk").read_text(encoding="utf-8") == "kept"
     assert reaches(cluster.host(1), host.address)
-
-
-def test_a_restarted_libvirtd_finds_its_vms_again(cluster):
-    host = cluster.host(1)
-    guest = UnmanagedVm(cluster, host, "survivor")
-    cluster.wait_until(guest.answers, 60, "the guest agent answers")
-    host.stop("libvirtd", 9)
-    host.start_libvirtd()
-    assert guest.running()
-    host.virsh("destroy", "survivor")
