@@ -15,6 +15,7 @@
 #include "resources/os/confinement.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/pid_file.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/tcp_socket.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -49,15 +50,8 @@ ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
 -----END DH PARAMETERS-----
 )";
 
-// The server holds a lock on its PID file, so a reused PID is never mistaken for it.
 pid_t server_pid(const std::string& directory) {
-  const std::string path = directory + server_pid_file;
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
-  if (!file && (errno == ENOENT || errno == ELOOP || errno == ENXIO)) return 0;
-  struct flock lock {};
-  lock.l_type = F_WRLCK;
-  if (!file || ::fcntl(file.get(), F_GETLK, &lock) != 0) refuse_errno(path);
-  return lock.l_type == F_UNLCK ? 0 : lock.l_pid;
+  return pid_file_holder(directory + server_pid_file);
 }
 
 bool signal_and_wait(int process, int signal, int milliseconds) {
