@@ -69,12 +69,13 @@ class Cluster:
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
     accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
+    probed      False starts each libvirtd without its cache of QEMU's capabilities
     """
 
     def __init__(self, hosts=3, programs=PROGRAMS, images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
-                 disk_space=None, links=1, cpus=8, accelerator=None):
+                 disk_space=None, links=1, cpus=8, accelerator=None, probed=True):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -107,7 +108,8 @@ class Cluster:
                     run("mount", "-t", "tmpfs", "-o", f"size={disk_space}", "tmpfs", str(disks))
                     self._mounts.append(disks)
                 host.power_on()
-                host.share_capabilities(CACHE / "emulators")
+                if probed:
+                    host.share_capabilities(CACHE / "emulators")
                 host.start_libvirtd()
         except BaseException:
             self.close()

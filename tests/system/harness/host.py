@@ -1,20 +1,28 @@
 """One host of the harness: its power, network link, daemons and commands."""
 
+import glob
+import hashlib
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
+import warnings
 
 from . import enclosure
 from .network import run, second_address
-from .waiting import wait_until
+from .waiting import SLOWDOWN, wait_until
 
 HOST_INIT = pathlib.Path(__file__).with_name("host_init.py")
 
 # libvirtd logs this four times per second for every booting guest.
 NOISE = "Guest agent is not responding: QEMU guest agent is not connected"
+
+# libvirt probes QEMU again after one of these has changed.
+PROBED_PATHS = ("/usr/bin/qemu-system-*", "/usr/lib/*/qemu", "/usr/sbin/libvirtd")
 
 LIBVIRTD_CONF = """\
 listen_tls = 0
@@ -262,22 +270,44 @@ class Host:
     # Files
 
     def share_capabilities(self, cache):
-        """Copies libvirt's cache of QEMU capabilities from `cache`, or fills an empty `cache`.
+        """Copies libvirt's cache of QEMU capabilities from `cache`, and fills that if necessary.
 
-        Otherwise every libvirtd would probe QEMU for its first VM, which takes seconds.
+        Otherwise every libvirtd would probe QEMU for its first VM, which takes seconds. `cache` has
+        a directory for each state of the installation, which appears atomically and never changes.
         """
         own = self.directory / "cache" / "qemu" / "capabilities"
-        if any(cache.glob("*.xml")):
-            own.mkdir(parents=True, exist_ok=True)
-            for file in cache.glob("*.xml"):
-                shutil.copy2(file, own)
+        shared = cache / self._identify_installation()
+        if shared.exists():
+            shutil.copytree(shared, own, dirs_exist_ok=True)
             return
         self.start_libvirtd()
-        self.virsh("capabilities")  # Probes every emulator.
-        cache.mkdir(parents=True, exist_ok=True)
-        for file in own.glob("*.xml"):
-            shutil.copy2(file, cache)
+        try:
+            subprocess.run([*self.enter, "virsh", "--connect", "qemu:///system", "capabilities"],
+                           stdout=subprocess.DEVNULL, timeout=30 * SLOWDOWN, check=True)
+        except subprocess.TimeoutExpired:
+            # The probe hangs (PITFALLS.md L30), and no agent runs yet that would end it.
+            warnings.warn(f"libvirt's probe of QEMU hung, so {self.name} starts without its cache")
+            self.power_cut()
+            self.power_on()
+            return
         self.stop("libvirtd")
+        cache.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=cache) as staging:
+            try:
+                os.rename(shutil.copytree(own, f"{staging}/new"), shared)
+            except OSError:
+                if not shared.exists():  # Otherwise another cluster was faster.
+                    raise
+
+    @staticmethod
+    def _identify_installation():
+        """Returns a name that changes whenever libvirt would discard its QEMU capabilities."""
+        facts = [os.uname().release, os.uname().version, os.access("/dev/kvm", os.W_OK)]
+        facts += [(path, os.stat(path).st_ctime_ns)
+                  for pattern in PROBED_PATHS for path in sorted(glob.glob(pattern))]
+        facts += re.findall(r"(?m)^(?:model|stepping|microcode|flags)\b.*",
+                            pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8"))
+        return hashlib.sha256(repr(facts).encode()).hexdigest()[:16]
 
     def log_tail(self, lines=25):
         """The last lines of every log of the host."""
