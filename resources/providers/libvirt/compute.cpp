@@ -76,7 +76,9 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       memory_(config.capacity, test_driver_),
       requirements_(hypervisor.link, config.networks, virtualization_),
       keepers_(config, storage) {
-  if (!test_driver_) keepers_.remove_leftovers();
+  if (test_driver_) return;
+  keepers_.remove_leftovers();
+  qemu_probe_.emplace();
 }
 
 // ---- Poll
@@ -160,7 +162,7 @@ HostPoll LibvirtCompute::poll() {
     poll.images = images_.list();
     add_blank_image(poll.images);
     memory_.fill(poll, hypervisor_.link, connection, rows);
-    if (!test_driver_) (void)guarded([&] { qemu_probe_.refresh(hypervisor_.link); });
+    if (qemu_probe_) (void)guarded([&] { qemu_probe_->refresh(hypervisor_.link, poll.repairs); });
   });
   if (poll.outcome.ok()) return poll;
   firewall_.restore();  // The VMs run on without libvirtd.

@@ -107,7 +107,7 @@ class LibvirtCompute : public ComputeDriver {
   // The value of Link::opened() when libvirt was found to support live migration.
   std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;
-  QemuProbe qemu_probe_;
+  std::optional<QemuProbe> qemu_probe_;  // The test driver has none.
   RequirementChecker requirements_;
   FirmwareKeepers keepers_;
   Originals originals_;

@@ -1,11 +1,17 @@
 #include "resources/providers/libvirt/templates/qemu_probe.hpp"
 
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <chrono>
-#include <thread>
+#include <condition_variable>
+#include <csignal>
+#include <ctime>
+#include <map>
 #include <utility>
 
+#include "resources/os/pid_file.hpp"
 #include "resources/providers/libvirt/event_loop.hpp"
 
 namespace cierzo::libvirt {
@@ -26,14 +32,75 @@ std::vector<std::int64_t> identify_installation(const Link& link) {
   return identity;
 }
 
+// libvirt creates a directory qmp-XXXXXX here for each probe. Those of VMs are named domain-*.
+constexpr const char* probe_root = "/var/lib/libvirt/qemu";
+// A whole probe takes about a second. Only idle time counts, so that a slow host can finish it.
+constexpr int probe_idle_seconds_max = 10;
+
+struct ProbeSample {
+  std::string pid_file;
+  pid_t pid = 0;
+  std::int64_t cpu_nanoseconds = 0;
+  auto operator<=>(const ProbeSample&) const = default;
+};
+
+std::vector<ProbeSample> sample_probes() {
+  std::vector<ProbeSample> samples;
+  for (const auto& directory : try_list_directory(probe_root)) {
+    if (!directory.filename().string().starts_with("qmp-")) continue;
+    const std::string pid_file = directory / "qmp.pid";
+    pid_t pid = 0;
+    (void)guarded([&] { pid = pid_file_holder(pid_file); });
+    clockid_t clock{};
+    timespec used{};
+    if (pid > 0 && ::clock_getcpuclockid(pid, &clock) == 0 && ::clock_gettime(clock, &used) == 0)
+      samples.push_back({pid_file, pid, used.tv_sec * 1'000'000'000 + used.tv_nsec});
+  }
+  return samples;
+}
+
+bool kill_probe(const ProbeSample& probe) {
+  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, probe.pid, 0)));
+  return process && pid_file_holder(probe.pid_file) == probe.pid &&
+         ::syscall(SYS_pidfd_send_signal, process.get(), SIGKILL, nullptr, 0) == 0;
+}
+
 }  // namespace
+
+QemuProbe::QemuProbe()
+    : watchdog_([this](const std::stop_token& stop) { kill_hung_probes(stop); }) {}
 
 QemuProbe::~QemuProbe() {
   if (running_.valid()) running_.wait_for(std::chrono::seconds(1));
 }
 
-void QemuProbe::refresh(const Link& link) {
+// It counts equal samples instead of reading a clock, so that a freeze of the host does not count.
+void QemuProbe::kill_hung_probes(const std::stop_token& stop) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any timer;
+  std::map<ProbeSample, int> repeats;
+  const auto is_stopped = [&] { return stop.stop_requested(); };
+  while (!timer.wait_for(lock, stop, std::chrono::seconds(1), is_stopped)) {
+    auto before = std::exchange(repeats, {});
+    for (const ProbeSample& probe : sample_probes()) {
+      repeats[probe] = before[probe] + 1;
+      if (before[probe] < probe_idle_seconds_max) continue;
+      repeats.erase(probe);
+      (void)guarded([&] {
+        if (kill_probe(probe)) has_killed_ = true;
+      });
+    }
+  }
+}
+
+void QemuProbe::refresh(const Link& link, std::vector<std::string>& repairs) {
   const std::lock_guard lock(mutex_);
+  if (has_killed_.exchange(false)) {
+    repairs.push_back("libvirt's probe of QEMU hung for " + std::to_string(probe_idle_seconds_max) +
+                      " s, which blocks the start of VMs: killed its process to probe again");
+    probed_.clear();  // Until the next probe, libvirt takes that emulator for missing.
+  }
   if (running_.valid() && running_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
     return;
   std::vector<std::int64_t> installed = identify_installation(link);

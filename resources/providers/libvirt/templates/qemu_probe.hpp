@@ -1,10 +1,18 @@
 // Makes libvirt probe QEMU before a VM needs that. libvirt otherwise does it in the first start
 // after an installation or an upgrade, which delays a failover by seconds. It keeps the result on
 // disk, so a needless request is cheap. Any thread may call.
+//
+// A probe can hang forever, and then blocks every start on the host (docs/design/PITFALLS.md, L30).
+// This class therefore kills a probe's QEMU that stays idle, whichever client has caused the probe.
+// That process runs no guest, so a needless kill only delays starts: libvirt takes the emulator for
+// missing until it has probed again.
 #pragma once
+#include <atomic>
 #include <cstdint>
 #include <future>
 #include <mutex>
+#include <string>
+#include <thread>
 #include <vector>
 
 #include "resources/providers/libvirt/connection.hpp"
@@ -13,20 +21,26 @@ namespace cierzo::libvirt {
 
 class QemuProbe {
  public:
-  QemuProbe() = default;
+  QemuProbe();
   QemuProbe(const QemuProbe&) = delete;
   QemuProbe& operator=(const QemuProbe&) = delete;
   // Waits about a second for a probe in progress, and then abandons it.
   ~QemuProbe();
 
-  // Begins a probe on a thread of its own, if libvirtd has restarted or QEMU may have changed since
-  // the last one. Call it periodically. Throws Refused if libvirtd is down.
-  void refresh(const Link& link);
+  // Begins a probe on a thread of its own, if the last one was killed, libvirtd has restarted or
+  // QEMU may have changed. Reports a kill in `repairs`. Call it periodically. Throws Refused if
+  // libvirtd is down.
+  void refresh(const Link& link, std::vector<std::string>& repairs);
 
  private:
+  void kill_hung_probes(const std::stop_token& stop);
+
   std::mutex mutex_;
   std::vector<std::int64_t> probed_;  // Identifies what was installed at the last probe.
   std::future<void> running_;
+  std::atomic<bool> has_killed_ = false;  // Since the last refresh.
+  // The poll cannot do this work, because its own calls to libvirt may wait for the probe.
+  std::jthread watchdog_;
 };
 
 }  // namespace cierzo::libvirt
