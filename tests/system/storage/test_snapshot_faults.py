@@ -6,6 +6,7 @@ The tests share three hosts with Ceph. Each has a resource of its own.
 import json
 import os
 import signal
+import socket
 
 import pytest
 
@@ -112,13 +113,17 @@ def test_a_drain_asks_before_it_leaves_a_snapshot_behind(cluster):
 
 def test_a_guest_that_does_not_answer_gets_a_snapshot_without_a_freeze(cluster):
     store = with_snapshot(cluster, "replicated", health_check=None)
-    store.shell("(sleep 1; killall -STOP qemu-ga; sleep 45; killall -CONT qemu-ga) "
-                ">/dev/null 2>&1 &")
+    # The guest agent first reports the end of this command. It continues when the port opens.
+    address, port = cluster.network.control, 7001
+    store.shell("(sleep 1; killall -STOP qemu-ga; "
+                f"until nc -w 1 {address} {port} -e true; do sleep 1; done; "
+                "killall -CONT qemu-ga) </dev/null >/dev/null 2>&1 &")
     guest = samples.ManagedVm(store.primary(), store.name)
     cluster.wait_until(lambda: "respond" in store.row()["reason"], 30, "the guest is silent")
     assert "not frozen" in snapshot(cluster, "create", "db", "b")["warnings"][0]
     assert not listed(cluster, "db")["b"]["frozen"]
-    cluster.wait_until(guest.answers, 60, "the guest answers again")
+    with socket.create_server((address, port)):
+        cluster.wait_until(guest.answers, 60, "the guest answers again")
     store.write("third")
     snapshot(cluster, "rollback", "db", "b", "--yes")
     assert store.read() == "second"
