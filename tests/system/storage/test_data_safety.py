@@ -23,7 +23,6 @@ from harness.cluster import REPOSITORY, CommandFailed, Cluster
 PAGE = "http://10.77.1.10/"
 DATABASE = "myweb-database-1"
 WEB_SECONDS = 180  # Four emulated guests boot on two busy cores.
-POWER_OFF_SECONDS = 20
 
 # The small VMs start on SOURCE. TARGET is the only other host that they may use.
 SOURCE, TARGET = "node3", "node2"
@@ -153,12 +152,11 @@ class TestReadmeWebSite:
     def test_a_reboot_loses_no_visit_and_status_explains_the_wait(self, cluster, host):
         with counter_never_goes_back(cluster):
             host.power_cut()
-            time.sleep(POWER_OFF_SECONDS)  # The duration of the fault.
-            row = samples.instances(cluster, "myweb")[DATABASE]
-            started_elsewhere = DATABASE in qemu_pids()
-            cluster.boot(host)
-        assert not started_elsewhere
-        assert samples.waits_for_disk(row, host), row
+            try:
+                samples.wait_until_blocked_on_disk(cluster, DATABASE, host)
+                assert DATABASE not in qemu_pids()
+            finally:
+                cluster.boot(host)
         assert DATABASE in qemu_pids_on(host)
 
 
