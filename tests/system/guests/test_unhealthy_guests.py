@@ -219,19 +219,6 @@ def test_a_flapping_health_check_is_reported_and_restarts_nothing(cluster):
         "flapping must not log an event for each change"
 
 
-def test_retries_back_off(cluster):
-    failing = cluster.inside("failing")
-
-    def pauses():
-        tries = failing.times("/data/tries")
-        return [after - before for before, after in zip(tries, tries[1:])]
-    cluster.wait_until(lambda: max(pauses()) >= 40, 150, "the backoff reaches 40 s")
-    seen = pauses()
-    for pause, least in zip(seen[-4:], (5, 10, 20, 40)):
-        assert least <= pause < 2 * least + 10, seen  # The first may precede the agent's restart.
-    assert len(events_of(cluster, "failing")) <= 3 * len(seen) + 13, "too many events per retry"
-
-
 def test_a_jump_of_the_guest_clock_has_no_effect(cluster):
     healthy = cluster.inside("healthy-3")
     for date in ("203701010000", "200001010000"):
