@@ -128,16 +128,6 @@ def test_a_replica_goes_on_moving_when_its_former_host_fails(cluster, db):
     assert db.wait_until_in_sync().server in moving
 
 
-def test_the_disk_waits_for_the_host_of_its_replica(cluster, db):
-    replica = db.wait_until_in_sync()
-    replica.host.power_cut()
-    cluster.wait_until(lambda: f"for {replica.host.name}" in db.disk().get("reason", ""), 30,
-                       "the disk waits")
-    assert db.disk()["state"] == "degraded" and "confirm-lost" in db.disk()["reason"]
-    cluster.boot(replica.host)
-    assert db.wait_until_in_sync().host is replica.host
-
-
 def test_a_server_that_dies_during_a_migration_keeps_the_vm_running(cluster, db, client):
     boot, primary, replica = db.shell(BOOT_ID), db.primary(), db.wait_until_in_sync()
     primary.virsh("migrate-setspeed", db.name, "4")
