@@ -1,4 +1,4 @@
-"""`disk: rbd` on a real Ceph: failover, fencing, live migration, retention and errors.
+"""`disk: rbd` on a real Ceph: failover, fencing, live migration, retention, growth and errors.
 
 All tests use one cluster of three hosts and one stateful VM, and run in this order.
 """
@@ -17,6 +17,7 @@ from harness.ceph import POOL, Ceph
 from harness.cluster import BUILD, Cluster
 from harness.enclosure import scratch
 from harness.network import run
+from harness.sizes import Elastic
 
 DB = "db-vm-1"
 # Appends numbered lines to a file, and prints a number once its line is durable.
@@ -42,7 +43,7 @@ def cluster():
         ceph.run("ceph", "osd", "pool", "set-quota", POOL, "max_bytes", 2 << 30)
         created.settings = ceph.settings()
         created.start_agents()
-        created.leader()
+        created.wait_until_online()
         yield created
 
 
@@ -297,3 +298,16 @@ def test_a_new_resource_does_not_get_the_scaled_in_disk_of_a_deleted_one(cluster
     samples.wait_until_deleted(cluster, "again")
     agentctl(cluster, "apply", path)
     assert "note" not in shell(find_guest(cluster, instance="again-vm-2"), "ls /store")
+
+
+def test_an_rbd_disk_grows_and_moves(cluster):
+    vm = Elastic(cluster, "elastic", "10.77.9.4", disk="rbd").apply()
+    boot, first = vm.boot_id(), vm.primary()
+    vm.apply(volumes=vm.store("96M"), disk_size="192M")
+    assert vm.file_system_mib() > 64 and vm.file_system_mib("/data") > 150
+    vm.shell("echo kept >/store/file")
+    vm.agentctl("migrate", vm.name)
+    assert vm.primary() != first and vm.boot_id() == boot
+    vm.agentctl("restart", vm.name, "--to", first.name)
+    assert vm.primary() == first
+    assert vm.shell("cat /store/file") == "kept" and vm.file_system_mib() > 64
