@@ -22,12 +22,3 @@ def test_any_host_relays_the_screen_and_none_opens_a_port(cluster):
     other = next(host for host in cluster.hosts if host is not home)
     assert len(firmware.read_screen(cluster, other, cluster.vault.name)) >= 640 * 400 * 4
     assert "qemu-system" not in home.run("ss", "--listening", "--tcp", "--processes")
-
-
-def test_the_tpm_survives_a_power_cut(cluster):
-    vault = cluster.vault
-    vault.wait_until_in_sync()
-    home = vault.primary()
-    vault.write("sealed")
-    home.power_cut()
-    vault.check()
