@@ -19,6 +19,20 @@ if(CCACHE)
   add_compile_options(-fdebug-prefix-map=${CMAKE_SOURCE_DIR}=.)
 endif()
 
+# A compiler needs up to 2.5 GiB, so a computer with many cores may lack the memory to use them all.
+cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
+cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR compilers "${memory_mib} / 2560")
+if(compilers GREATER cores)
+  set(compilers ${cores})
+elseif(compilers EQUAL 0)
+  set(compilers 1)
+endif()
+set(CMAKE_JOB_POOLS compilers=${compilers})
+set(CMAKE_JOB_POOL_COMPILE compilers)
+# GCC otherwise spends a tenth of its time in early garbage collections that free little.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
+
 # Every target of the project links this: warnings, sanitizers and the include root in one place.
 # Warnings are not errors in the release preset, so that a newer compiler does not stop a user.
 add_library(cierzo_options INTERFACE)
@@ -45,13 +59,15 @@ set(cierzo_light_optimization $<$<CONFIG:RelWithDebInfo>:-O1>)
 # cierzo_library(NAME DIRECTORY... [HOT] [OBJECT] [DEPENDS name...] [LINKS target...]
 #                [SEPARATE file...] [EXCEPT file...])
 #
-# Builds the sources of the directories as the library cierzo_NAME. Several sources are compiled as one
-# unit, because parsing the headers takes longer than compiling a typical file.
+# Builds the sources of the directories as the library cierzo_NAME. They are compiled as one unit,
+# because the headers and their templates cost each unit about as much as ten sources. So a new
+# directory joins an existing library if it can.
 #   HOT       The library is on the planner's or the election's path and is fully optimized.
 #   OBJECT    A program that names the library gets all of its objects, also unreferenced ones.
 #   DEPENDS   Our libraries that it uses, without the prefix.
 #   LINKS     Other people's libraries that only its sources use.
-#   SEPARATE  Sources that are a unit of their own: they include a large library that the others do not.
+#   SEPARATE  Sources that are a unit of their own: a program needs either them or the others, and
+#             should not load the shared libraries of both.
 #   EXCEPT    Sources that belong to another target.
 option(CIERZO_UNITY "Compile several sources as one unit; turn it off to find missing includes" ON)
 function(cierzo_library NAME)
@@ -66,7 +82,7 @@ function(cierzo_library NAME)
     add_library(cierzo_${NAME} STATIC ${sources})
   endif()
   target_link_libraries(cierzo_${NAME} PUBLIC cierzo_options ${ARG_DEPENDS} PRIVATE ${ARG_LINKS})
-  set_target_properties(cierzo_${NAME} PROPERTIES UNITY_BUILD ${CIERZO_UNITY} UNITY_BUILD_BATCH_SIZE 20)
+  set_target_properties(cierzo_${NAME} PROPERTIES UNITY_BUILD ${CIERZO_UNITY} UNITY_BUILD_BATCH_SIZE 0)
   if(ARG_SEPARATE)
     set_source_files_properties(${ARG_SEPARATE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   endif()

@@ -1,12 +1,17 @@
-# One library per directory, lowest first, and the programs. tests/lint/rules.cpp enforces the order.
+# The libraries, lowest first, and the programs. tests/lint/rules.cpp enforces the order of the
+# directories, also within a target.
 pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
+# The flags of libzmq's private dependencies differ in the second run of CMake 3.25, which would
+# compile their users again.
+set_target_properties(PkgConfig::ZMQ PROPERTIES
+  INTERFACE_COMPILE_OPTIONS "" INTERFACE_INCLUDE_DIRECTORIES ${ZMQ_INCLUDEDIR})
 target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${PROJECT_VERSION}")
 
 # These two read untrusted input and are fuzzed, so they must build with clang and without the rest.
 include(proto/wire.cmake)
-cierzo_library(config config DEPENDS election storage LINKS PkgConfig::ZMQ)
+cierzo_library(config config DEPENDS election model LINKS PkgConfig::ZMQ)
 target_compile_definitions(cierzo_config PRIVATE CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
-cierzo_library(proto proto proto/jobs DEPENDS config events inventory wire)
+cierzo_library(proto proto proto/jobs DEPENDS config monitor wire)
 
 if(CIERZO_PURE_ONLY)
   return()
@@ -34,45 +39,37 @@ cierzo_library(runtime runtime DEPENDS clock common LINKS spdlog::spdlog OpenSSL
 target_compile_definitions(cierzo_runtime PUBLIC BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
 target_link_libraries(cierzo_runtime PUBLIC Threads::Threads)
 
-cierzo_library(guard_client guard/client DEPENDS guard runtime)
-cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
-cierzo_library(cluster cluster DEPENDS proto runtime schema)
-cierzo_library(notify notify DEPENDS cluster notifications os LINKS PkgConfig::CURL
-  SEPARATE notify/curl_sender.cpp)
-cierzo_library(login login DEPENDS config os LINKS OpenSSL::Crypto ${PAM} SEPARATE login/pam.cpp)
-cierzo_library(links links DEPENDS metrics proto)
-cierzo_library(usage_service usage DEPENDS metrics os proto runtime usage)
-cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
-cierzo_library(worker worker worker/network worker/checks worker/jobs worker/standby worker/upgrade DEPENDS health os proto runtime storage)
-cierzo_library(tunnel tunnel DEPENDS net os LINKS OpenSSL::SSL)
-cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
-cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/planning leader/snapshots leader/upgrade
-  DEPENDS autoscale clouds cluster notify os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
-cierzo_library(telemetry telemetry DEPENDS leader metrics)
-cierzo_library(problems problems DEPENDS desired proto)
+cierzo_library(cluster guard/client cluster notify login links usage problems
+  DEPENDS guard os proto runtime schema LINKS OpenSSL::Crypto PkgConfig::CURL ${PAM}
+  SEPARATE login/pam.cpp notify/curl_sender.cpp)
+cierzo_library(net net tunnel DEPENDS cluster LINKS OpenSSL::SSL PkgConfig::ZMQ)
+cierzo_library(worker worker worker/backup worker/network worker/checks worker/jobs worker/standby
+  worker/upgrade
+  DEPENDS cluster local_storage)
+cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/planning leader/snapshots
+  leader/upgrade telemetry
+  DEPENDS clouds cluster LINKS ${CCTZ})
 add_subdirectory(ui)
 cierzo_library(http_server http DEPENDS runtime ui LINKS OpenSSL::SSL)
 cierzo_library(front front DEPENDS http_server LINKS PkgConfig::SECCOMP EXCEPT front/main.cpp)
 add_executable(cierzo-front front/main.cpp)
 target_link_libraries(cierzo-front PRIVATE cierzo_front OpenSSL::Crypto)
 target_link_options(cierzo-front PRIVATE -Wl,--as-needed)
-cierzo_library(api api api/access api/console api/handlers api/jobs api/notify api/manifests api/openapi api/usage api/views
-  DEPENDS leader links login metrics problems status ui usage_service worker SEPARATE api/type_list.cpp)
-cierzo_library(http api/http DEPENDS api http_server SEPARATE api/http/client.cpp)
-cierzo_library(agent . DEPENDS backup_tasks clouds guard_client http images libvirt net store telemetry
-  tunnel wireguard EXCEPT main.cpp SEPARATE daemon.cpp)
+cierzo_library(api api api/access api/console api/handlers api/http api/jobs api/notify api/manifests
+  api/openapi api/usage api/views
+  DEPENDS http_server leader worker SEPARATE api/http/client.cpp api/type_list.cpp)
+cierzo_library(agent store . DEPENDS images libvirt net LINKS SQLiteCpp EXCEPT main.cpp)
 add_executable(agentd main.cpp)
 add_dependencies(agentd cierzo-front)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
-cierzo_library(ctl_output ctl/output DEPENDS clouds problems)
-cierzo_library(images images DEPENDS ctl_output http image_import recipe)
-cierzo_library(ctl ctl ctl/backup ctl/guests ctl/images DEPENDS images LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+cierzo_library(images ctl/output images DEPENDS api)
 # The subcommands register themselves, so the linker would drop them from a static library.
-cierzo_library(ctl_commands ctl/commands OBJECT DEPENDS ctl net puppet)
+cierzo_library(ctl ctl ctl/backup ctl/commands ctl/guests ctl/images
+  OBJECT DEPENDS images net puppet LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
 add_executable(agentctl ctl/main.cpp)
-target_link_libraries(agentctl PRIVATE cierzo_ctl_commands)
+target_link_libraries(agentctl PRIVATE cierzo_ctl)
 # agentctl starts for every command, so it does not load shared libraries that it does not use.
 target_link_options(agentctl PRIVATE -Wl,--as-needed)
 

@@ -99,9 +99,7 @@ def prepare(reporter):
     def run(*command):
         subprocess.run(command, cwd=REPOSITORY, stdout=reporter.stream, stdin=subprocess.DEVNULL,
                        check=True)
-    # CMake 3.25 orders libzmq's flags differently in its first run, which tests/run would recompile.
-    for _ in range(1 if (BUILD / "CMakeCache.txt").exists() else 2):
-        run("cmake", "--preset", "quickstart", "--log-level=WARNING")
+    run("cmake", "--preset", "quickstart", "--log-level=WARNING")
     # Without nice, the compilers could delay the probe's guest until KVM is taken for broken.
     with subprocess.Popen(["nice", "ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
                           cwd=REPOSITORY, env={**os.environ, "NINJA_STATUS": "[%f/%t] "},

@@ -1,12 +1,5 @@
-# One library per directory. tests/lint/rules.cpp has their order.
+# tests/lint/rules.cpp has the order of the directories.
+find_package(spdlog REQUIRED)
 cierzo_library(inventory inventory HOT DEPENDS model)
-cierzo_library(health health DEPENDS guest)
-cierzo_library(events events DEPENDS common)
-cierzo_library(status status DEPENDS reconciler)
-cierzo_library(autoscale autoscale DEPENDS status)
-cierzo_library(notifications notifications DEPENDS reconciler)
-cierzo_library(usage usage DEPENDS common)
-if(NOT CIERZO_PURE_ONLY)
-  find_package(spdlog REQUIRED)
-  cierzo_library(metrics metrics DEPENDS autoscale LINKS spdlog::spdlog)
-endif()
+cierzo_library(monitor health events status autoscale notifications usage metrics
+  DEPENDS inventory reconciler LINKS spdlog::spdlog)

@@ -7,10 +7,14 @@ if(CIERZO_SANITIZE)
   set(test_timeout 1800)
 endif()
 
+# GNU ld takes up to 25 s for a program that contains the agent.
+find_program(MOLD mold REQUIRED)
+add_link_options(-fuse-ld=mold)
+
 # cierzo_test(NAME DIRECTORY... [DEPENDS name...] [LINKS target...] [EXCEPT file...])
 #
 # Builds the sources of the directories as one GoogleTest program. The arguments are those of
-# cierzo_library(). Each test file has fixtures of its own, so the files are compiled one by one.
+# cierzo_library(). Several files are compiled as one unit, so each has a namespace of its own.
 function(cierzo_test NAME)
   cmake_parse_arguments(ARG "" "" "DEPENDS;LINKS;EXCEPT" ${ARGN})
   list(TRANSFORM ARG_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
@@ -19,6 +23,7 @@ function(cierzo_test NAME)
   list(TRANSFORM ARG_DEPENDS PREPEND cierzo_)
   add_executable(${NAME} ${sources})
   target_link_libraries(${NAME} PRIVATE ${ARG_DEPENDS} ${ARG_LINKS} cierzo_source_path GTest::gtest GTest::gtest_main)
+  set_target_properties(${NAME} PROPERTIES UNITY_BUILD ${CIERZO_UNITY} UNITY_BUILD_BATCH_SIZE 20)
   target_compile_options(${NAME} PRIVATE -O0)  # Halves the compile time. The libraries are still optimized.
   gtest_discover_tests(${NAME} TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT ${test_timeout}
     PROPERTIES TIMEOUT ${test_timeout})

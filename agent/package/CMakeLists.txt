@@ -7,7 +7,7 @@ set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 # Prints the generated pages. It is not installed.
 add_executable(cierzo_pages EXCLUDE_FROM_ALL pages.cpp)
 target_link_options(cierzo_pages PRIVATE -Wl,--as-needed)
-target_link_libraries(cierzo_pages PRIVATE cierzo_ctl_commands)
+target_link_libraries(cierzo_pages PRIVATE cierzo_ctl)
 
 file(GLOB type_definitions CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/resources/types/*/type.yaml)
 add_custom_command(

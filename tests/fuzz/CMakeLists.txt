@@ -1,7 +1,7 @@
 # libFuzzer targets, clang only: NAME_fuzz.cpp becomes bin/NAME_fuzz. `tests/run fuzz` runs them all.
 foreach(name manifests resources templates types wire api front config domains guests dhcp ovf images firmware)
   add_executable(${name}_fuzz ${name}_fuzz.cpp)
-  target_link_libraries(${name}_fuzz PRIVATE cierzo_proto cierzo_wire cierzo_schema cierzo_guest cierzo_reconciler)
+  target_link_libraries(${name}_fuzz PRIVATE cierzo_proto cierzo_wire cierzo_schema cierzo_desired cierzo_reconciler)
   target_link_libraries(${name}_fuzz PRIVATE cierzo_source_path)
   target_compile_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
   target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)

@@ -1,1 +1,1 @@
-cierzo_test(monitor_test . DEPENDS autoscale events health inventory notifications usage)
+cierzo_test(monitor_test . DEPENDS monitor)

@@ -1,9 +1,9 @@
 find_package(rapidcheck REQUIRED)
 cierzo_test(resources_test . backup domain_xml model reconciler schema storage
-  DEPENDS guest schema status test_support LINKS rapidcheck)
+  DEPENDS desired monitor schema test_support LINKS rapidcheck)
 if(NOT CIERZO_PURE_ONLY)
   cierzo_test(provider_test backup/extract backup/restic cloud os providers storage/import storage/local storage/rbd storage/replica
     storage/snapshot
-    DEPENDS clouds extract fake_ceph image_import libvirt restic schema)
+    DEPENDS clouds fake_ceph libvirt schema)
   cierzo_test(guest_test guest DEPENDS libvirt)
 endif()

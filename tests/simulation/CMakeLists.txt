@@ -17,6 +17,6 @@ target_link_libraries(cluster_simulation PRIVATE cierzo_cluster_simulation cierz
 # glibc's malloc would take a fifth of the run time. Only the library is installed, not its headers.
 find_library(CIERZO_TCMALLOC NAMES libtcmalloc_minimal.so.4)
 if(CIERZO_TCMALLOC AND NOT CIERZO_SANITIZE)
-  target_link_libraries(cluster_simulation PRIVATE ${CIERZO_TCMALLOC})
+  target_link_libraries(cierzo_cluster_simulation INTERFACE ${CIERZO_TCMALLOC})
 endif()
 cierzo_test(cluster_simulation_test cluster/tests DEPENDS cluster_simulation)

@@ -9,6 +9,6 @@ target_link_libraries(cierzo_test_support PUBLIC GTest::gtest PRIVATE cierzo_sou
 target_include_directories(cierzo_test_support PUBLIC ${CMAKE_SOURCE_DIR})
 
 if(NOT CIERZO_PURE_ONLY)
-  cierzo_library(fake_provider drivers DEPENDS guest storage)
-  cierzo_library(fake_ceph ceph DEPENDS fake_provider rbd_storage)
+  cierzo_library(fake_provider drivers DEPENDS desired)
+  cierzo_library(fake_ceph ceph DEPENDS fake_provider remote_storage)
 endif()

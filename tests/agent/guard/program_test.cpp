@@ -10,10 +10,14 @@
 #include <fstream>
 #include <string>
 
+#include <filesystem>
 #include "tests/agent/guard/fixture.hpp"
 
 namespace cierzo::test::program_test {
 namespace {
+
+const std::string guard_program =
+    std::filesystem::read_symlink("/proc/self/exe").replace_filename("cierzo-guard");
 
 enum class Rights { inherited, none };
 
@@ -43,7 +47,7 @@ class Program {
       dup2(standard_error, STDERR_FILENO);
       close_range(3, ~0U, 0);
       if (rights == Rights::none) give_up_rights();
-      execl(CIERZO_GUARD, CIERZO_GUARD, "--shared-memory", shm.c_str(), nullptr);
+      execl(guard_program.c_str(), guard_program.c_str(), "--shared-memory", shm.c_str(), nullptr);
       _exit(127);
     }
   }
@@ -149,7 +153,7 @@ TEST_F(GuardProgram, without_privileges_logs_advice_and_still_pauses) {
 // `guard.program`, for hosts without systemd.
 TEST_F(GuardProgram, is_started_by_the_agent_and_again_when_it_dies) {
   GuardClientConfig config = client_config();
-  config.program = CIERZO_GUARD;
+  config.program = guard_program;
   client_ = std::make_unique<GuardClient>(config);
   pid_t killed = 0;
   for (int round = 0; round < 2; ++round) {
