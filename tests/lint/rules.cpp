@@ -220,16 +220,22 @@ std::vector<Include> includes_of(const File& file) {
   std::vector<Include> found;
   for (const Line& line : lines_of(file.text)) {
     std::smatch match;
-    if (std::regex_search(line.text, match, include)) {
+    if (std::regex_search(line.text, match, include, std::regex_constants::match_continuous)) {
       found.push_back({line.number, match[1] == "\"", match[2]});
     }
   }
   return found;
 }
 
+// Compiling a regular expression for each file would take longer than matching it.
+const std::regex& compiled(const std::string& pattern) {
+  static std::map<std::string, std::regex> known;
+  return known.try_emplace(pattern, pattern).first->second;
+}
+
 // Reports each line that matches the regular expression outside of // comments.
 void ban(const File& file, const char* pattern, const char* why, std::vector<std::string>& found) {
-  const std::regex banned(pattern);
+  const std::regex& banned = compiled(pattern);
   for (const Line& line : lines_of(file.text)) {
     const std::string code = line.text.substr(0, line.text.find("//"));
     if (std::regex_search(code, banned)) found.push_back(at(file, line.number, why));
@@ -278,8 +284,8 @@ std::vector<std::string> gates(const File& file) {
   std::vector<std::string> found;
   for (const Include& include : includes_of(file)) {
     for (const Gate& gate : gate_table) {
-      if (!std::regex_match(include.header, std::regex(gate.headers))) continue;
-      if (std::regex_match(file.path, std::regex(gate.files))) continue;
+      if (!std::regex_match(include.header, compiled(gate.headers))) continue;
+      if (std::regex_match(file.path, compiled(gate.files))) continue;
       found.push_back(
           at(file, include.line, include.header + " may only be included by: " + gate.files));
     }
