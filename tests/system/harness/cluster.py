@@ -110,7 +110,9 @@ class Cluster:
                 host.power_on()
                 if probed:
                     host.share_capabilities(CACHE / "emulators")
-                host.start_libvirtd()
+                host.start_libvirtd(wait=False)
+            for host in self.hosts:
+                host.wait_for_libvirtd()
         except BaseException:
             self.close()
             raise

@@ -257,9 +257,14 @@ class Host:
         daemon.signal(number)
         daemon.wait()
 
-    def start_libvirtd(self, *options):
-        """Starts the host's libvirtd and waits until it answers."""
+    def start_libvirtd(self, *options, wait=True):
+        """Starts the host's libvirtd, and by default waits until it answers."""
         self.start("libvirtd", "libvirtd", "--config", "/etc/libvirt/libvirtd.conf", *options)
+        if wait:
+            self.wait_for_libvirtd()
+
+    def wait_for_libvirtd(self):
+        """Waits until the host's libvirtd answers."""
         wait_until(lambda: self.virsh("list") is not None, 30, f"libvirtd of {self.name} answers",
                    logs=self.log_tail, poll=0.05)
 
