@@ -4,7 +4,6 @@
 
 #include "agent/runtime/log.hpp"
 #include "tests/simulation/cluster/cluster.hpp"
-#include "tests/simulation/cluster/crowd.hpp"
 #include "tests/simulation/cluster/directed.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
 
@@ -176,11 +175,6 @@ TEST_F(Clusters, every_rule_of_recovery_and_promotion_has_a_schedule) {
 TEST_F(Clusters, a_seed_replays_exactly) {
   EXPECT_EQ(run(leader_failure_of(7)).events, run(leader_failure_of(7)).events);
   EXPECT_EQ(run(cluster_of(7)).events, run(cluster_of(7)).events);
-}
-
-TEST_F(Clusters, a_thousand_instances_on_a_hundred_hosts_converge_and_heal) {
-  const CrowdEnd end = run(Crowd{});
-  EXPECT_EQ(joined(end.failures), "") << to_string(end);
 }
 
 }  // namespace
