@@ -191,7 +191,7 @@ def run_module(arguments):
             print(line, end="", flush=True)
     summary = re.fullmatch(r"(\d+) passed, (\d+) failed, (\d+) skipped\n", line)
     passed, failed, skipped = map(int, summary.groups()) if summary else (0, 0, 0)
-    if tier.returncode != 0 or passed == 0:  # It did not build, or tested nothing.
+    if tier.returncode != 0 or passed == 0 or skipped:  # A test that did not run has not passed.
         failed = max(failed, 1)
     return passed, failed, skipped
 

@@ -108,7 +108,8 @@ def test_a_failing_module_does_not_starve_the_others():
 
 
 @pytest.mark.parametrize("module", [FAIL, "exit 2", "true", f"{PASS}; kill -9 $$",
-                                    "echo 0 passed, 0 failed, 3 skipped"])
+                                    "echo 0 passed, 0 failed, 0 skipped",
+                                    "echo 2 passed, 0 failed, 1 skipped"])
 def test_anything_but_a_pass_revokes_the_last_one(module):
     run("full")
     write(f"tests/{A}", module)
