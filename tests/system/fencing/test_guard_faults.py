@@ -157,8 +157,6 @@ def test_a_guard_of_another_version_takes_over_the_shared_memory(running, victim
 
 def test_a_host_under_memory_pressure_pauses_its_vms_in_time(running, victim, pids):
     """The guard starts inside a small memory cgroup that it shares with a hog."""
-    if not Pressure.possible():  # In cgroup v2, a group with processes cannot have children.
-        pytest.skip("the kernel has no memory controller of cgroup v1")
     program = running.directory / "guard-of-its-own"  # A copy is charged to the cgroup.
     shutil.copy(running.programs / "cierzo-guard", program)
     victim.stop("guard", signal.SIGKILL)

@@ -29,21 +29,35 @@ while True:
 """
 
 
+def _own_groups():
+    """Maps each controller of cgroup v1 to this process's group, and "" to its group in v2."""
+    lines = pathlib.Path("/proc/self/cgroup").read_text(encoding="ascii").splitlines()
+    rows = (line.split(":", 2) for line in lines)
+    return {name: group for _, names, group in rows for name in names.split(",")}
+
+
+def _mount_v2(directory):
+    # The options apply to the whole machine, so they must be those of the existing mount.
+    options = subprocess.run(["findmnt", "-nf", "-t", "cgroup2", "-o", "FS-OPTIONS"],
+                             capture_output=True, text=True, check=False).stdout.strip()
+    run("mount", "-t", "cgroup2", "-o", options or "rw", "none", str(directory))
+    (directory / "cgroup.subtree_control").write_text("+memory", encoding="ascii")
+
+
 class Pressure:
     """The cgroup and its hog. `directory` must be on a disk; it gets the file that the hog reads."""
-
-    @staticmethod
-    def possible():
-        """True if the kernel has the memory controller of cgroup v1."""
-        return any("memory" in line.split(":")[1].split(",")
-                   for line in open("/proc/self/cgroup", encoding="ascii"))
 
     def __init__(self, directory):
         # An enclosure has its own /sys, in which no cgroup is mounted.
         self._controller = pathlib.Path(tempfile.mkdtemp(prefix="memory-", dir=directory))
-        run("mount", "-t", "cgroup", "-o", "memory", "none", str(self._controller))
+        self._is_v1 = "memory" in _own_groups()
+        if self._is_v1:
+            run("mount", "-t", "cgroup", "-o", "memory", "none", str(self._controller))
+        else:
+            _mount_v2(self._controller)
         self._group = pathlib.Path(tempfile.mkdtemp(prefix="cierzo-", dir=self._controller))
-        (self._group / "memory.limit_in_bytes").write_text(str(LIMIT), encoding="ascii")
+        limit = "memory.limit_in_bytes" if self._is_v1 else "memory.max"
+        (self._group / limit).write_text(str(LIMIT), encoding="ascii")
         self._file = directory / "much"
         with open(self._file, "wb") as much:
             for _ in range(READ >> 20):
@@ -57,9 +71,7 @@ class Pressure:
     @contextlib.contextmanager
     def joined(self):
         """Processes that start inside the block belong to the cgroup, which is charged for them."""
-        before = next(line.rstrip().split(":")[2] for line in open("/proc/self/cgroup",
-                                                                   encoding="ascii")
-                      if "memory" in line.split(":")[1].split(","))
+        before = _own_groups()["memory" if self._is_v1 else ""]
         self._join(self._group)
         try:
             yield
@@ -77,7 +89,10 @@ class Pressure:
 
     def refused(self):
         """Returns how often the cgroup has hit its limit."""
-        return int((self._group / "memory.failcnt").read_text(encoding="ascii"))
+        if self._is_v1:
+            return int((self._group / "memory.failcnt").read_text(encoding="ascii"))
+        events = (self._group / "memory.events").read_text(encoding="ascii").splitlines()
+        return int(dict(map(str.split, events))["max"])
 
     def lives(self):
         """True if the hog is still running, so the OOM killer has not ended the pressure."""
