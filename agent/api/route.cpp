@@ -64,7 +64,7 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
     const auto value = manifests::parse_number<std::uint64_t>(text);
     if (!value) return usage("parameter '" + std::string(key) + "': must be a whole number");
     if (key == "after") target.after = *value;
-    if (key == "seconds") target.seconds = *value;
+    if (key == "seconds") target.seconds = value;
     if (key == "since") target.since = seconds_up_to(*value, Duration::max());
     if (key == "wait") {
       target.wait = seconds_up_to(*value, of_events ? events_wait_max : exec_wait_max);

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include <cmath>
 #include "agent/config/keys.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
@@ -121,7 +122,7 @@ std::optional<Duration> Field::duration(Duration most) const {
                                           : 0;
     if (number && seconds > 0 && *number * seconds <= std::chrono::duration<double>(most).count()) {
       // Rounding to microseconds makes 0.1s exactly 100 ms.
-      const auto micros = static_cast<std::int64_t>(*number * seconds * 1e6 + 0.5);
+      const auto micros = std::llround(*number * seconds * 1e6);
       value = std::chrono::microseconds(micros);
     }
   });
@@ -133,7 +134,7 @@ std::optional<double> Field::share() const {
     const auto [digits, unit] = number_and_unit(given);
     const auto number = manifests::parse_double(digits);
     if (number && unit == "%" && *number <= 100) value = *number / 100;
-    if (number && unit.empty() && *number < 1) value = *number;
+    if (number && unit.empty() && *number < 1) value = number;
   });
 }
 

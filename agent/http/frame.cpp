@@ -2,7 +2,6 @@
 // have the byte order of the host.
 #include "agent/http/frame.hpp"
 
-#include <cstring>
 #include <stdexcept>
 
 #include "agent/http/limits.hpp"
@@ -25,7 +24,7 @@ void append_integer(std::string& bytes, auto value) {
 
 bool take_integer(std::string_view& bytes, auto& value) {
   if (bytes.size() < sizeof value) return false;
-  std::memcpy(&value, bytes.data(), sizeof value);
+  bytes.copy(reinterpret_cast<char*>(&value), sizeof value);
   bytes.remove_prefix(sizeof value);
   return true;
 }

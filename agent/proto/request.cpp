@@ -44,9 +44,9 @@ ApiResponse not_found(const std::string& error, const std::string& hint) {
   return failure(404, error, hint);
 }
 
-ApiResponse refused(const std::string& error, std::vector<std::string> errors,
+ApiResponse refused(const std::string& error, const std::vector<std::string>& errors,
                     const std::string& hint) {
-  return failure(409, error, hint, std::move(errors));
+  return failure(409, error, hint, errors);
 }
 
 ApiResponse no_leader(const std::string& why) {

@@ -60,7 +60,7 @@ inline constexpr Duration exec_wait_max = std::chrono::minutes(10);
 // These return the statuses 400, 404 and 409. `hint` says what to do.
 [[nodiscard]] ApiResponse usage(const std::string& error, const std::string& hint = {});
 [[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& hint = {});
-[[nodiscard]] ApiResponse refused(const std::string& error, std::vector<std::string> errors,
+[[nodiscard]] ApiResponse refused(const std::string& error, const std::vector<std::string>& errors,
                                   const std::string& hint = {});
 // Returns status 503. `why` is such as "1 of 3 voters reachable, 2 needed; missing: node2, node3".
 [[nodiscard]] ApiResponse no_leader(const std::string& why);

@@ -30,7 +30,7 @@ constexpr std::size_t bytes_per_traffic_key = 16 * 1024 * 1024;
 unsigned provide_key(SSL* ssl, const char* /*identity*/, unsigned char* into, unsigned capacity) {
   const auto& key = *static_cast<std::string*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
   if (key.size() > capacity) return 0;
-  std::memcpy(into, key.data(), key.size());
+  std::ranges::copy(key, into);
   return static_cast<unsigned>(key.size());
 }
 

@@ -4,6 +4,7 @@
 #include <map>
 #include <tuple>
 
+#include <cmath>
 #include "resources/common/lookup.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
@@ -39,9 +40,7 @@ double fullness(const FreeCapacity& capacity) {
   return total <= 0 ? 1 : 1 - static_cast<double>(capacity.memory_free_kib) / total;
 }
 
-std::string percent(double share) {
-  return std::to_string(static_cast<int>(share * 100 + 0.5)) + " %";
-}
+std::string percent(double share) { return std::to_string(std::lround(share * 100)) + " %"; }
 
 class Balance {
  public:

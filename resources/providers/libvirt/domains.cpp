@@ -185,7 +185,7 @@ void DomainList::undefine_ours(const Connection& connection) {
       foreign.insert(name);
     }
   }
-  std::free(defined);  // The caller owns the array.
+  std::free(static_cast<void*>(defined));  // The caller owns the array.
   lock.lock();
   foreign_ = std::move(foreign);
 }
