@@ -19,3 +19,8 @@ target_include_directories(cierzo_wire SYSTEM PUBLIC ${wire_dir})
 set_target_properties(cierzo_wire PROPERTIES COMPILE_WARNING_AS_ERROR OFF)
 target_compile_options(cierzo_wire PRIVATE ${cierzo_light_optimization} ${cierzo_hardening})
 target_link_libraries(cierzo_wire PUBLIC PkgConfig::PROTOBUF)
+if(CIERZO_SANITIZE STREQUAL thread)
+  # With GCC's macro, protobuf's maps get another layout than in the installed library. libstdc++
+  # must still know about the sanitizer.
+  target_compile_options(cierzo_wire PUBLIC -U__SANITIZE_THREAD__ -D_GLIBCXX_TSAN=1)
+endif()
