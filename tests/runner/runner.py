@@ -16,6 +16,7 @@ from time import gmtime, monotonic, strftime
 
 PRODUCTION = ("agent", "election", "manifests", "monitor", "resources", "CMakeLists.txt",
               "CMakePresets.json")
+MAIN = ("origin/main", "main")
 TABLE = pathlib.Path("tests/affected")
 RESULTS = pathlib.Path("tests/results")
 
@@ -46,10 +47,15 @@ def find_modules():
     return modules | TIERS
 
 
+def is_ours(path):
+    """False for the files that Python and editors leave behind."""
+    return not re.search(r"__pycache__|/[.#]|~$|^\.(?!ci/).*/|\.sw.$", str(path))
+
+
 def files_in(paths):
     """The sorted files at or below `paths`. It works without git, as in a tarball."""
     return sorted(file for path in map(pathlib.Path, paths) for file in (path, *path.rglob("*"))
-                  if file.is_file() and "__pycache__" not in file.parts)
+                  if file.is_file() and is_ours(file))
 
 
 def production_digest():
@@ -70,17 +76,20 @@ def git(*arguments):
         return None
 
 
-def rows_of(file):
-    """The lines of a file that are neither empty nor comments."""
-    return [line for line in file.read_text(encoding="utf-8").splitlines()
-            if line and not line.startswith("#")]
+def rows_of(file, pattern):
+    """Yields the lines that are neither empty nor comments. Exits unless they match `pattern`."""
+    for number, line in enumerate(map(str.strip, file.read_text(encoding="utf-8").splitlines()), 1):
+        if line and not line.startswith("#"):
+            if not re.fullmatch(pattern, line):
+                sys.exit(f"{file}:{number}: this is not a valid row; correct or delete it")
+            yield line
 
 
 # Selecting modules.
 
 def read_table():
     """Returns a (directory, patterns) pair for each directory in each row of tests/affected."""
-    rows = (line.split(":") for line in rows_of(TABLE))
+    rows = (line.split(":") for line in rows_of(TABLE, r"[^:]+:[^:]*"))
     return [(directory, right.split()) for left, right in rows for directory in left.split()]
 
 
@@ -117,13 +126,14 @@ def table_problems(modules):
 
 def affected(modules, base):
     """The modules for all changes since the branch left `base`, whether committed or not."""
-    base = base or git("rev-parse", "@{upstream}") or "HEAD"
+    base = base or next(filter(lambda name: git("rev-parse", "--verify", name), MAIN), "HEAD")
+    print(f"comparing with {base}", file=sys.stderr)
     changed = git("diff", "-z", "--name-only", "--no-renames", "--merge-base", base, "--")
     if changed is None:
-        sys.exit(f"git cannot compare with {base}; name a commit of this clone")
+        sys.exit(f"git cannot compare with {base}; for the reason, run: git merge-base HEAD {base}")
     untracked = git("ls-files", "-z", "--others", "--exclude-standard")
     table, patterns = read_table(), set()
-    for path in (changed + untracked).split("\0")[:-1]:
+    for path in filter(is_ours, (changed + untracked).split("\0")[:-1]):
         found = patterns_for(path, table, modules)
         if found is None and os.path.exists(path):
             sys.exit(f"add a row for the directory of {path} to {TABLE}")
@@ -147,7 +157,8 @@ def pending(modules):
 
 def read_results(modules):
     """Maps each module to its last Result."""
-    rows = {name: Result(*fields) for name, *fields in map(str.split, rows_of(RESULTS))}
+    lines = rows_of(RESULTS, r"(\S+ +){4}(\d+ +){2}\S+ +\S+") if RESULTS.exists() else []
+    rows = {name: Result(*fields) for name, *fields in map(str.split, lines)}
     return {name: rows.get(name, NEVER) for name in modules}
 
 
@@ -199,6 +210,9 @@ def run_module(arguments):
 def run(modules, names, recorded, minutes=float("inf")):
     """Runs the modules `names` in order, and returns the exit status."""
     deadline = monotonic() + 60 * minutes
+    # Otherwise a compiler error would be recorded as a failure of every module.
+    if names and subprocess.run(["tests/run", "compile"], check=False).returncode != 0:
+        return 2
     counts, failures = [(0, 0, 0)], []
     for index, name in enumerate(names):
         start = monotonic()
@@ -239,6 +253,8 @@ def main(arguments):
     if options.command == "report":
         return report(modules)
     if options.command == "full":
+        if not options.minutes > 0:
+            sys.exit("--minutes must be a positive number")
         return run(modules, pending(modules), recorded=True, minutes=options.minutes)
     if options.command == "modules":
         patterns = [name.removeprefix("tests/") for name in options.names]

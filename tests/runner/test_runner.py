@@ -40,13 +40,14 @@ def repository(tmp_path, monkeypatch):
     monkeypatch.setattr(runner, "monotonic", lambda: 60 * len(started()))
     for name in ("GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"):  # As in `git rebase --exec`.
         monkeypatch.delenv(name, raising=False)
-    write("tests/run", '#!/bin/sh\necho "${2#tests/}" >>.git/started\n. "./$2"\n')
+    write("tests/run", '#!/bin/sh\n[ "$1" != compile ] || exec test ! -e .git/broken\n'
+          'echo "${2#tests/}" >>.git/started\n. "./$2"\n')
     pathlib.Path("tests/run").chmod(0o755)
     write("tests/results", "")
     write("tests/affected", "agent tests:\nagent/net/: system/*\nelection/: cloud/*\n")
     for path in ("agent/net/a.cpp", "election/b.cpp", f"tests/{A}", f"tests/{B}", f"tests/{C}"):
         write(path, PASS)
-    runner.git("init")
+    runner.git("init", "--initial-branch=main")
     commit()
 
 
@@ -72,6 +73,28 @@ def test_a_change_selects_its_modules(path, modules):
     assert run("affected") == (0, modules)
     commit()
     assert run("affected", "HEAD~") == (0, modules)
+
+
+def test_a_branch_is_compared_with_main():
+    runner.git("checkout", "-b", "feature")
+    write("election/new.cpp")
+    commit()
+    write(".vscode/settings.json")
+    assert run("affected") == (0, [C])
+
+
+@pytest.mark.parametrize("file, command", [("results", "report"), ("affected", "affected")])
+def test_a_merge_conflict_is_reported_at_its_line(file, command):
+    write(f"tests/{file}", " \n<<<<<<< HEAD\n")
+    with pytest.raises(SystemExit, match=f"tests/{file}:2: "):
+        run(command)
+
+
+def test_a_failed_build_changes_no_result():
+    run("full")
+    write(".git/broken")
+    assert run("modules", A) == (2, [])
+    assert run("report") == (0, [])
 
 
 def test_a_moved_file_affects_both_directories():
@@ -121,6 +144,7 @@ def test_anything_but_a_pass_revokes_the_last_one(module):
 def test_only_production_code_outdates_a_result():
     run("full")
     write("tests/helper.py")
+    write("agent/.main.cpp.swp")
     write("agent/__pycache__/quickstart.pyc")
     commit()
     assert run("report") == (0, [])
