@@ -245,7 +245,10 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         {{"ec2", &ec2_}, {"openstack", &openstack_}}, wireguard::make_key_pair, make_ssh_key_pair};
     made.drivers.checks = &check_probe_;
     made.gateway = gateway_.get();
+    // ASan and UBSan do not work in a confined fork, and could not report from there.
+#ifndef __SANITIZE_ADDRESS__
     made.may_fork = true;
+#endif
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
     made.logins = &logins_;
