@@ -9,6 +9,7 @@ import re
 import pytest
 
 from harness import enclosure, samples, thesis
+from harness.vms import qemu_pids
 from thesis_scenarios import SECONDS, CommonScenarios, Deployment
 
 HEAD = "mytorque-head-1"
@@ -86,4 +87,6 @@ class TestTorque(CommonScenarios):
         assert set(deployment.vms()) == deployment.instances
         cluster.agentctl(cluster.leader(), "stop", "mytorque", seconds=SECONDS)
         samples.wait_for_state(cluster, "mytorque", "stopped", SECONDS)
-        assert deployment.vms() == {}
+        assert qemu_pids() == {}
+        # libvirtd removes a domain shortly after its QEMU has exited.
+        cluster.wait_until(lambda: deployment.vms() == {}, 10, "libvirt lists no VM")
