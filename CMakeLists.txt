@@ -16,7 +16,7 @@ find_program(CCACHE ccache)
 if(CCACHE)
   # Keep the build directory out of the object files, so that clones can share a compiler cache.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
-  add_compile_options(-fdebug-prefix-map=${CMAKE_SOURCE_DIR}=.)
+  add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 endif()
 
 # A compiler needs up to 2.5 GiB, so a computer with many cores may lack the memory to use them all.
