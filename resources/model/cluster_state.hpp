@@ -177,6 +177,7 @@ struct ClusterState {
   std::optional<Move> move;          // Rebalancing moves one VM at a time.
   std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
   bool maintenance = false;          // The whole cluster is in maintenance.
+  bool network_maintenance = false;  // Outages are planned, and are no fault of a host. (rule 34)
   Time now{};               // The leader's monotonic clock. Every Time in this struct is on it.
   int disabled_clause = 0;  // For tests only: see ignores_clause().
   CloudState cloud{};
