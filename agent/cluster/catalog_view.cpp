@@ -104,6 +104,12 @@ std::string maintenance_key(HostId host) { return maintenance_prefix + std::to_s
 
 std::string shutdown_key(HostId host) { return shutdown_prefix + std::to_string(host.value); }
 
+std::string degraded_key(HostId host) { return degraded_prefix + std::to_string(host.value); }
+
+bool is_degraded(const election::Catalog& catalog, HostId host) {
+  return catalog.entries.contains(degraded_key(host));
+}
+
 HostMaintenance maintenance_of(const election::Catalog& catalog) {
   HostMaintenance maintenance;
   std::string error;

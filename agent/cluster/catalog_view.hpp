@@ -8,6 +8,7 @@
 //   stopped/ID             the host is stopped (rule 14)
 //   stopped-instances/ID   the instances that the stopped host had
 //   drained/ID             HostDrain
+//   degraded/ID            the measurement of a degraded host (DEGRADED_HOSTS.md)
 //   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
 //   shutdown/ID            HostShutdownRecord (rule 28)
 //   cluster-shutdown       ClusterShutdownRecord
@@ -68,6 +69,11 @@ inline constexpr const char* move_key = "move";
 [[nodiscard]] std::string maintenance_key(HostId host);  // HostId{} is the whole cluster.
 [[nodiscard]] std::string shutdown_key(HostId host);
 inline constexpr const char* cluster_shutdown_key = "cluster-shutdown";
+
+inline constexpr const char* degraded_prefix = "degraded/";
+[[nodiscard]] std::string degraded_key(HostId host);
+// True while the host is recorded as degraded, which includes its quiet period.
+[[nodiscard]] bool is_degraded(const election::Catalog& catalog, HostId host);
 
 // The drains, shutdowns, maintenance modes and the move that an administrator has ordered. An
 // unreadable drain or maintenance entry counts as set, which is the safe choice.

@@ -14,6 +14,7 @@
 #include "resources/model/action.hpp"
 #include "resources/model/cloud/launch.hpp"
 #include "resources/model/host.hpp"
+#include "resources/model/host_fault.hpp"
 
 namespace cierzo {
 
@@ -192,6 +193,8 @@ struct ClusterState {
   std::map<InstanceName, InstanceRequest> requests{};
   std::set<ResourceName> backing_up{};  // A backup is reading their disks.
   std::map<ResourceName, Quarantined> quarantined{};
+  // What controllers measure now. Plans read only what the catalog has recorded of it.
+  HostFaults host_faults{};
 
   // Returns the desired and the quarantined resources, which all keep their addresses and disks.
   [[nodiscard]] std::vector<const DesiredResource*> declared() const {
