@@ -5,6 +5,7 @@ inside an enclosure, an outer set of namespaces that the kernel removes however 
 
     enclosure       runs a command so that it cannot leave anything behind
     network         the switch between the hosts, with link and partition faults
+    hardware        glitches, and networks and disks that half work; loop_disk can be frozen
     host            one host: power, daemons and commands; host_init is its first process
     cluster         hosts with keys, configuration and agents
     ceph            a real Ceph cluster for `disk: rbd`

@@ -16,6 +16,7 @@ import subprocess
 
 from . import enclosure, virtualization
 from .host import Host
+from .loop_disk import LoopDisk
 from .network import Network, Switch, run
 from .waiting import SLOWDOWN, wait_until
 
@@ -67,6 +68,7 @@ class Cluster:
     outside     the numbers of hosts that the other hosts' configurations omit
     witnesses   the numbers of the witnesses
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
+    loop_disks  gives each host's VM disks a file system that can hang; see hardware.py
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
     accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
     probed      False starts each libvirtd without its cache of QEMU's capabilities
@@ -75,7 +77,7 @@ class Cluster:
     def __init__(self, hosts=3, programs=PROGRAMS, images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
-                 disk_space=None, links=1, cpus=8, accelerator=None, probed=True):
+                 disk_space=None, links=1, cpus=8, accelerator=None, probed=True, loop_disks=False):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -102,8 +104,10 @@ class Cluster:
         self._mounts = []
         try:
             for host in self.hosts:
-                if disk_space:
-                    disks = host.directory / "cierzo" / "state" / "disks"
+                disks = host.directory / "cierzo" / "state" / "disks"
+                if loop_disks:
+                    host.loop_disk = LoopDisk(host.directory, disks)
+                elif disk_space:
                     disks.mkdir(parents=True)
                     run("mount", "-t", "tmpfs", "-o", f"size={disk_space}", "tmpfs", str(disks))
                     self._mounts.append(disks)
@@ -134,6 +138,8 @@ class Cluster:
         for host in self.hosts:
             if host.powered:
                 host.power_cut()
+            if host.loop_disk:
+                host.loop_disk.close()
         self.switch.close()
         while self._mounts:
             run("umount", "--lazy", str(self._mounts.pop()))

@@ -120,6 +120,7 @@ class Host:
         self.pid = None  # The host's first process, as seen from the enclosure.
         self._stopped_before = set()  # Processes that were already stopped at the last freeze.
         self.daemons = {}
+        self.loop_disk = None  # The LoopDisk with its VM disks, if it has one.
         self.clock = []  # Command prefix that gives agent and guard a skewed clock.
         for part in ("etc", "lib", "log", "cache", "cierzo"):
             (directory / part).mkdir(parents=True)
@@ -170,6 +171,8 @@ class Host:
         self._switch.link(self.number, up=False)
         cut_at = time.monotonic()
         os.kill(self.pid, signal.SIGKILL)
+        if self.loop_disk:
+            self.loop_disk.thaw()  # A process that waits for it cannot die.
         # The launchers of a frozen host are stopped too, and must run to reap their children.
         self._process.send_signal(signal.SIGCONT)
         for daemon in self.daemons.values():

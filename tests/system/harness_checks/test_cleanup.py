@@ -22,6 +22,19 @@ with Cluster(hosts=2) as cluster:
     signal.pause()
 """
 
+# The same with a frozen file system, and a process that waits for it.
+FREEZE = """
+import signal, subprocess
+from harness.enclosure import scratch
+from harness.loop_disk import LoopDisk
+from harness.waiting import wait_until
+LoopDisk(scratch(), scratch() / "disk").freeze()
+writer = subprocess.Popen(["touch", scratch() / "disk" / "file"])
+wait_until(lambda: ") D " in open(f"/proc/{writer.pid}/stat").read(), 10, "the writer hangs")
+print(scratch(), flush=True)
+signal.pause()
+"""
+
 
 def processes():
     """Returns the pids of all processes in the tests' own enclosure."""
@@ -69,6 +82,21 @@ def test_nothing_is_left_behind_after(name):
     if name == "kill -9":  # The next enclosure removes the abandoned directory.
         assert enclosure.run(["true"]) == 0
     assert traces() == traces_before
+
+
+@pytest.mark.parametrize("name", ENDS)
+def test_a_frozen_disk_and_its_writer_are_gone_after(name):
+    before = processes()
+    with subprocess.Popen(
+            [enclosure.PYTHON, "-m", "harness.enclosure", enclosure.PYTHON, "-c", FREEZE],
+            stdout=subprocess.PIPE, text=True, start_new_session=True,
+            env={**os.environ, "PYTHONPATH": str(pathlib.Path(__file__).parents[1])}) as program:
+        scratch = pathlib.Path(program.stdout.readline().strip())
+        devices = enclosure.loop_devices(scratch)
+        ENDS[name](program)
+    assert devices
+    wait_until(lambda: processes() <= before and not enclosure.loop_devices(scratch), 30,
+               f"no process and no loop device remain after {name}")
 
 
 def test_an_enclosure_ends_with_the_status_of_its_command():
