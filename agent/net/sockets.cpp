@@ -20,7 +20,8 @@ constexpr int connections_waiting = 512;
 constexpr int zap_enforce_domain = 93;
 constexpr milliseconds connect_timeout{500};
 constexpr milliseconds reconnect_first{100};
-constexpr milliseconds reconnect_max{500};
+// After 5 s of silence, a host has 2 s to be heard, and ARP may take one of them. (rule 33)
+constexpr milliseconds reconnect_max{200};
 
 int count(milliseconds length) { return static_cast<int>(length.count()); }
 

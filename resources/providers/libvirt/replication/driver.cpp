@@ -477,6 +477,7 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_u
     const auto server = peer.connection->address();
     const bool is_up = peer.error.empty() && link.state != LinkIs::failed;
     const auto sockets = is_up && server ? LinkSockets::of(vm.process.pid, *server) : std::nullopt;
+    if (sockets) sockets->limit_backoff();
     const auto received = sockets ? sockets->received_while_waiting() : std::nullopt;
     if (!received || received != peer.received) peer.waiting_since = Clock::now();
     peer.received = received;
