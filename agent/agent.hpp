@@ -75,7 +75,10 @@ class Agent final : private ElectionListener, private WorkerOwner {
 
  private:
   void before_election_step() override { guard_.check(); }
-  void after_election_step() override { reports_.publish_if_lease_changed(); }
+  void after_election_step() override {
+    leadership_.watch_quorum();
+    reports_.publish_if_lease_changed();
+  }
   void on_fact(const election::Fact& fact) override;
   [[nodiscard]] election::CommandContext host_lease() const override;
   void report_changed() override;

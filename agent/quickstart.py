@@ -463,7 +463,7 @@ def run_demo(options, reporter):
     """Runs the whole demo inside the enclosure. Returns the exit status."""
     demo = None
     try:
-        with Cluster(hosts=HOSTS) as cluster:
+        with Cluster(hosts=HOSTS, failover_delay=None) as cluster:
             demo = Demo(cluster, reporter)
             try:
                 demo.bring_up()

@@ -16,6 +16,7 @@
 //   instance-stopped/NAME  the user who has stopped that instance
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
+//   quorum-grace           BootRecord (agent/leader/controllers/failover_delay.cpp)
 //   settled/NAME           the resource was applied or deleted after a recovery (rule 22)
 #pragma once
 #include <map>

@@ -83,7 +83,8 @@ std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
           setting_row("answer_timeout", config::length(timing.answer)),
           setting_row("clock_drift", config::percent(timing.drift)),
           setting_row("guard_delay", config::length(timing.guard_delay)),
-          setting_row("destroy_after", config::length(timing.destroy_after))};
+          setting_row("destroy_after", config::length(timing.destroy_after)),
+          setting_row("failover_delay", config::length(timing.failover_delay))};
 }
 
 TimingChange validate_timing(const api::TimingView& request, const election::Timing& in_force) {

@@ -113,6 +113,7 @@ std::optional<Duration> Field::duration(Duration most) const {
   return parse<Duration>(wanted, [&](const std::string& given, auto& value) {
     const auto [digits, unit] = number_and_unit(given);
     const auto number = manifests::parse_double(digits);
+    if (given == "0") value = Duration::zero();
     const double seconds = unit == "us"   ? 1e-6
                            : unit == "ms" ? 1e-3
                            : unit == "s"  ? 1

@@ -68,6 +68,7 @@ election::Timing timing_of(const Draft& draft, const election::Timing& base) {
   timing.drift = draft.drift.value_or(timing.drift);
   timing.guard_delay = draft.guard_delay.value_or(timing.guard_delay);
   timing.destroy_after = draft.destroy_after.value_or(timing.destroy_after);
+  timing.failover_delay = draft.failover_delay.value_or(timing.failover_delay);
   return timing;
 }
 
@@ -290,6 +291,10 @@ const std::vector<Key>& keys() {
        "How long after its lease expires a host kills its paused VMs that have shared disks. Their "
        "failover waits for this; the value can later be raised but not lowered.",
        [](Draft& d, const Field& f) { d.destroy_after = f.duration(); }},
+      {"timing.failover_delay", "5s (fast: 0s)",
+       "How long the VMs of a lost host wait for it before they boot elsewhere. They resume if the "
+       "host returns in that time. A role can set its own `failover_delay`.",
+       [](Draft& d, const Field& f) { d.failover_delay = f.duration(); }},
       {"timing.resync_interval", "30s",
        "How often the leader compares the desired and the observed state even if no change was "
        "reported. Each host uses its own value while it leads.",
@@ -307,8 +312,8 @@ const std::vector<Key>& keys() {
        "`agentctl status`, `plan` and `apply` warn if they do not.",
        [](Draft& d, const Field& f) { keep(f.number(0, failover_hosts_max), d.config.reserve); }},
       {"recovery.boot_grace_period", "1m",
-       "How long the cluster waits for a host to boot after its shutdown or a full-cluster outage. "
-       "After that its "
+       "How long the cluster waits for a host after its shutdown, a full-cluster outage or a loss "
+       "of quorum. After that its "
        "stateless VMs restart elsewhere on empty disks, and its stateful VMs without a replica "
        "keep waiting.",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_grace_period); }},

@@ -21,7 +21,8 @@ struct Draft {
   Config config;
   std::vector<DraftHost> hosts;
   std::optional<bool> fast;  // timing.profile
-  std::optional<Duration> heartbeat, leader_lease, host_lease, answer, guard_delay, destroy_after;
+  std::optional<Duration> heartbeat, leader_lease, host_lease, answer, guard_delay, destroy_after,
+      failover_delay;
   std::optional<double> drift;
   std::vector<std::string> types;
   // The position of each value, list and mapping in the file, by a path such as "hosts[1].key".

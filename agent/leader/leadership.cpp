@@ -32,6 +32,8 @@ void Leadership::begin(Term term, std::function<void()> started) {
   fencing_ = leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_),
                           always);
   leader_->add(make_outage_controller(context_, *leader_), always);
+  leader_->add(make_quorum_grace_controller(context_, *leader_, quorum_.was_lost(began_)), always);
+  leader_->add(make_failover_delay_controller(context_), always);
   leader_->add(make_voter_promotion_controller(context_, next_promotion_));
   leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
   // A failover into a cloud has no command, so its record must precede that of its launch.

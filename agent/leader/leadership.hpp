@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "agent/cluster/quorum_watch.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/controllers/fence_agent.hpp"
 #include "agent/leader/leader.hpp"
@@ -24,6 +25,8 @@ class Leadership {
   void begin(Term term, std::function<void()> started);
   // Stops leading. It may be called from within the leader, by one of its own writes.
   void end();
+  // Call it after each input to the election, also while this host does not lead.
+  void watch_quorum() { quorum_.observe(context_.node, context_.now()); }
 
   // Returns the leader, or null if this host does not lead.
   [[nodiscard]] Leader* leader() const { return has_started_ ? leader_.get() : nullptr; }
@@ -46,6 +49,7 @@ class Leadership {
   const std::shared_ptr<SafeMode> safe_mode_;
   const int disabled_clause_;
   std::unique_ptr<Leader> leader_;
+  QuorumWatch quorum_;
   bool has_started_ = false;
   FencingController* fencing_ = nullptr;  // Owned by `leader_`.
   Time began_{}, next_promotion_{};

@@ -73,6 +73,7 @@ void describe(Table<VmSettings>& table) {
   table.add("standby", &VmSettings::standby);
   table.add("display", &VmSettings::display);
   table.add("cdroms", &VmSettings::cdroms);
+  table.add("failover_delay", &VmSettings::failover_delay, duration);
 }
 
 void describe(Table<Interface>& table) {

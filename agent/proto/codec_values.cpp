@@ -62,6 +62,7 @@ wire::Timing put(const election::Timing& timing) {
   to.set_drift(timing.drift);
   to.set_guard_delay(timing.guard_delay.count());
   to.set_destroy_after(timing.destroy_after.count());
+  to.set_failover_delay(timing.failover_delay.count());
   return to;
 }
 
@@ -81,6 +82,7 @@ election::Timing get(const wire::Timing& from, Checker& check) {
   to.drift = from.drift();
   to.guard_delay = length(from.guard_delay());
   to.destroy_after = length(from.destroy_after());
+  to.failover_delay = length(from.failover_delay());
   check.require(check.ok() && std::isfinite(to.drift) && election::validate(to).empty(),
                 impossible);
   return to;

@@ -22,12 +22,12 @@ Duration Timing::disk_release_delay() const {
 
 Timing default_timing() {
   using namespace std::chrono_literals;
-  return {100ms, 500ms, 2s, 25ms, 0.01, 50ms, 5s};
+  return {100ms, 500ms, 2s, 25ms, 0.01, 50ms, 5s, 5s};
 }
 
 Timing fast_timing() {
   using namespace std::chrono_literals;
-  return {20ms, 100ms, 400ms, 5ms, 0.01, 50ms, 2s};
+  return {20ms, 100ms, 400ms, 5ms, 0.01, 50ms, 2s, 0s};
 }
 
 std::vector<std::string> validate(const Timing& timing) {
@@ -40,6 +40,7 @@ std::vector<std::string> validate(const Timing& timing) {
   require(timing.drift >= 0 && timing.drift < 0.5, "clock_drift: must be at least 0 and below 0.5");
   require(timing.guard_delay >= Duration{0}, "guard_delay: must not be negative");
   require(timing.destroy_after >= Duration{0}, "destroy_after: must not be negative");
+  require(timing.failover_delay >= Duration{0}, "failover_delay: must not be negative");
   require(timing.leader_lease >= 3 * timing.heartbeat,
           "leader_lease: must be at least 3 times heartbeat, so that one lost message causes no "
           "election");
@@ -57,7 +58,8 @@ std::string encode(const Timing& timing) {
       << " host_lease=" << timing.host_lease.count() << " answer=" << timing.answer.count()
       << " drift_ppm=" << std::llround(timing.drift * 1e6)
       << " guard_delay=" << timing.guard_delay.count()
-      << " destroy_after=" << timing.destroy_after.count();
+      << " destroy_after=" << timing.destroy_after.count()
+      << " failover_delay=" << timing.failover_delay.count();
   return out.str();
 }
 
@@ -88,6 +90,8 @@ std::optional<Timing> decode_timing(const std::string& text) {
       timing.guard_delay = Duration{value};
     else if (name == "destroy_after")
       timing.destroy_after = Duration{value};
+    else if (name == "failover_delay")
+      timing.failover_delay = Duration{value};
     else
       return std::nullopt;
   }

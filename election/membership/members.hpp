@@ -123,13 +123,14 @@ std::vector<std::string> validate(const std::vector<Member>& members);
 // The cluster's timing parameters, carried by the catalog and by messages. A lease has the length
 // named in the message that grants it.
 struct Timing {
-  Duration heartbeat{};      // The interval between heartbeats.
-  Duration leader_lease{};   // The length of a lease grant, and so of the leader lease.
-  Duration host_lease{};     // At least 3 leader leases, so that a change of leader pauses no VM.
-  Duration answer{};         // How long a candidate waits for a lower ID. Adapts upward.
-  double drift = 0.01;       // The bound on the ratio of two clocks' rates, minus 1.
-  Duration guard_delay{};    // The bound on how late the guard pauses VMs.
-  Duration destroy_after{};  // From lease expiry until VMs with shared disks are killed.
+  Duration heartbeat{};       // The interval between heartbeats.
+  Duration leader_lease{};    // The length of a lease grant, and so of the leader lease.
+  Duration host_lease{};      // At least 3 leader leases, so that a change of leader pauses no VM.
+  Duration answer{};          // How long a candidate waits for a lower ID. Adapts upward.
+  double drift = 0.01;        // The bound on the ratio of two clocks' rates, minus 1.
+  Duration guard_delay{};     // The bound on how late the guard pauses VMs.
+  Duration destroy_after{};   // From lease expiry until VMs with shared disks are killed.
+  Duration failover_delay{};  // From the loss of a host until its VMs boot elsewhere. (rule 33)
   bool operator==(const Timing&) const = default;
 
   // Convert a length on another host's clock to bounds on this host's clock.

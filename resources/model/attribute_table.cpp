@@ -254,20 +254,18 @@ AttributeAccess<VmSettings> number_of_copies() {
           }};
 }
 
-AttributeAccess<VmSettings> replica_timeout() {
-  return {[](const VmSettings& from) {
-            return from.replication.timeout ? print_time(*from.replication.timeout) : "auto";
-          },
-          [](VmSettings& to, const std::string& text) -> ValueError {
+// A time, or "auto" for none. `member` returns a reference to the optional.
+template <class Member>
+AttributeAccess<VmSettings> time_or_auto(Member member) {
+  return {[=](const VmSettings& from) { return member(from) ? print_time(*member(from)) : "auto"; },
+          [=](VmSettings& to, const std::string& text) -> ValueError {
             const auto time = text == "0" ? Duration::zero() : parse_time(text, 0);
             if (!time && text != "auto")
               return "must be a time from 0s to 24h, such as 10m, or auto";
-            to.replication.timeout = time;
+            member(to) = time;
             return {};
           },
-          [](const VmSettings& from, VmSettings& to) {
-            to.replication.timeout = from.replication.timeout;
-          }};
+          [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
 }
 
 std::string print_scrub_interval(const VmSettings& from) {
@@ -424,7 +422,10 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "copies", .summary = "Copies of a replicated disk: 2 or 3",
        .vm = number_of_copies()},
       {.name = "replica_timeout", .summary = "Time to wait for the host of a replica, or `auto`",
-       .vm = replica_timeout()},
+       .vm = time_or_auto([](auto& vm) -> auto& { return vm.replication.timeout; })},
+      {.name = "failover_delay",
+       .summary = "Time to wait for a lost host before a reboot, or `auto` for the cluster's",
+       .vm = time_or_auto([](auto& vm) -> auto& { return vm.failover_delay; })},
       {.name = "scrub_interval", .summary = "Time between scrubs of a replicated disk, or `off`",
        .vm = {print_scrub_interval, parse_scrub_interval, copy_scrub_interval}},
       {.name = "scsi_disks", .summary = "Disks on SCSI, for TRIM: `none`, `volumes` or `all`",

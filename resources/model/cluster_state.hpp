@@ -193,6 +193,9 @@ struct ClusterState {
   std::map<InstanceName, InstanceRequest> requests{};
   std::set<ResourceName> backing_up{};  // A backup is reading their disks.
   std::map<ResourceName, Quarantined> quarantined{};
+  Duration failover_delay{};  // For the roles that set none. (rule 33)
+  // The hosts that are missing since a loss of quorum, and whose VMs may only be paused.
+  std::optional<FullOutage> quorum_grace{};
   // What controllers measure now. Plans read only what the catalog has recorded of it.
   HostFaults host_faults{};
 

@@ -154,6 +154,8 @@ struct HostView : HostFacts, HostInventory {
   // the boot grace period. Its replicas are still served if nothing but its agent was stopped.
   Time boot_grace_end{};
   bool serves_replicas = false;
+  // When `failover_delay` began: at the host's loss, or earlier if it is flapping. (rule 33)
+  std::optional<Time> lost_at{};
 };
 
 // Says why a host with a `drain` gets no VMs, as a phrase that follows its name.

@@ -161,8 +161,9 @@ struct VmSettings {
   Firmware firmware = Firmware::bios;
   bool tpm = false;
   Display display = Display::none;
-  std::vector<std::string> cdroms{};  // The names of ISO images in the image directory.
-  bool standby = false;               // Each instance has a second, booted VM (standby.hpp).
+  std::vector<std::string> cdroms{};         // The names of ISO images in the image directory.
+  bool standby = false;                      // Each instance has a second, booted VM (standby.hpp).
+  std::optional<Duration> failover_delay{};  // None selects the cluster's. (rule 33)
   bool operator==(const VmSettings&) const = default;
 };
 

@@ -154,6 +154,7 @@ ClusterOptions options_of(const test::Command& command) {
   options.hosts = number(command, "hosts", "3");
   options.voters = number(command, "voters", command.option("hosts", "3"));
   if (command.option("timing") == "fast") options.timing = election::fast_timing();
+  if (command.option("timing") == "default") options.timing = election::default_timing();
   options.network = {200us, 200us};
   options.sync = {2ms, 2ms};
   options.hypervisor_call = {5ms, 5ms};

@@ -17,10 +17,13 @@
 namespace cierzo {
 
 class Leader;
+struct BootRecord;
 namespace notify {
 struct Observation;
 struct Outlet;
 }  // namespace notify
+
+inline constexpr const char* boots_key = "boots";
 
 // What notifications need from the leader's host.
 struct NotifyHost {
@@ -49,6 +52,8 @@ struct ControllerContext {
   NotifyHost notify{};
 
   [[nodiscard]] Time now() const { return executor.now(); }
+  // Returns the committed record, which is empty if it is missing or unreadable.
+  [[nodiscard]] BootRecord boot_record(const std::string& key) const;
   // Returns a callback for a write, which emits the event if the write is committed.
   [[nodiscard]] WriteDone emit_on_commit(const std::string& kind, const std::string& subject,
                                          const std::string& text) const {
@@ -71,6 +76,13 @@ struct ControllerContext {
 // Detects a full-cluster outage, and grants the missing hosts a boot grace period.
 [[nodiscard]] std::unique_ptr<Controller> make_outage_controller(const ControllerContext& context,
                                                                  const Leader& leader);
+// Keeps the grace period after a loss of quorum, which `begins` with this term or is in the
+// catalog. It must follow the outage controller. (rule 33)
+[[nodiscard]] std::unique_ptr<Controller> make_quorum_grace_controller(
+    const ControllerContext& context, const Leader& leader, bool begins);
+// Sets HostView::lost_at and the cluster's `failover_delay`. (rule 33)
+[[nodiscard]] std::unique_ptr<Controller> make_failover_delay_controller(
+    const ControllerContext& context);
 // Makes voters of the hosts that joined with a token and asked for a vote. (rule 23)
 // `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
 [[nodiscard]] std::unique_ptr<Controller> make_voter_promotion_controller(

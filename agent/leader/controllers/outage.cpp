@@ -14,7 +14,6 @@
 namespace cierzo {
 namespace {
 
-constexpr const char* boots_key = "boots";
 // The resolution of the stored remainder of the grace period. Rounding down makes the period end
 // however often the leader changes.
 constexpr Duration grace_resolution = std::chrono::seconds(10);
@@ -26,7 +25,7 @@ class OutageController final : public Controller {
         leader_(leader),
         full_grace_end_(context.now() + context.config.boot_grace_period),
         grace_end_(full_grace_end_) {
-    const BootRecord record = stored_record();
+    const BootRecord record = context_.boot_record(boots_key);
     if (!record.missing.empty()) grace_end_ = context.now() + record.left;
   }
 
@@ -35,7 +34,7 @@ class OutageController final : public Controller {
     const auto is_lost = [](const HostView& host) { return host.state == HostState::lost; };
     if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), is_lost)) return;
     if (context_.now() >= std::max(grace_end_, full_grace_end_)) return;
-    Assessment current = assess(stored_record());
+    Assessment current = assess(context_.boot_record(boots_key));
     if (current.record.missing.empty()) return;
     cluster.outage = FullOutage{std::move(current.record.missing),
                                 std::move(current.record.declared), current.grace_end};
@@ -43,7 +42,7 @@ class OutageController final : public Controller {
 
   void tick() override {
     if (!leader_.is_active() || context_.catalog.is_writing_key(boots_key)) return;
-    const BootRecord before = stored_record();
+    const BootRecord before = context_.boot_record(boots_key);
     const Assessment current = assess(before);
     if (!current.settled || current.record == before) return;
     grace_end_ = current.grace_end;
@@ -66,14 +65,6 @@ class OutageController final : public Controller {
     bool settled = true;
     Time grace_end{};
   };
-
-  [[nodiscard]] BootRecord stored_record() const {
-    const auto& entries = context_.node.committed().entries;
-    const auto entry = entries.find(boots_key);
-    if (entry == entries.end()) return {};
-    std::string error;
-    return decode_record<BootRecord>(entry->second, error).value_or(BootRecord{});
-  }
 
   // Compares the stored record with the hosts as they are now.
   [[nodiscard]] Assessment assess(const BootRecord& before) const {
@@ -133,6 +124,14 @@ class OutageController final : public Controller {
 };
 
 }  // namespace
+
+BootRecord ControllerContext::boot_record(const std::string& key) const {
+  const auto& entries = node.committed().entries;
+  const auto entry = entries.find(key);
+  if (entry == entries.end()) return {};
+  std::string error;
+  return decode_record<BootRecord>(entry->second, error).value_or(BootRecord{});
+}
 
 std::unique_ptr<Controller> make_outage_controller(const ControllerContext& context,
                                                    const Leader& leader) {

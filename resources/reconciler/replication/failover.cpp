@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "resources/reconciler/standby/takeover.hpp"
+#include "resources/reconciler/steps/failover_delay.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -226,6 +227,9 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
                      why + ", and its replica is on " + replica->host->name + ", which " + lacks);
   }
   if (ctx.cluster.maintenance) return Decision::pass();
+  if (!find_ready_standby(ctx, s, replica->host->id)) {
+    if (const Decision decision = delay_failover(ctx, s)) return decision;
+  }
   begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica,
                   is_disk_sound(ctx, s));
   return continue_promotion(ctx, s);

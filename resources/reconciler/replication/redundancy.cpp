@@ -10,6 +10,7 @@
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
+#include "resources/reconciler/steps/failover_delay.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/storage/promotion.hpp"
@@ -446,7 +447,10 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
   if (current_.destination || find_reusable_copy(ctx_, s, there.host->id).generation != 0)
     return {};
   const std::vector<const HostView*> awaited = find_awaited_hosts(ctx_, s);
-  const Time until = s.vm->primary.since + replica_timeout_of(s);
+  Time until = s.vm->primary.since + replica_timeout_of(s);
+  if (!s.instance.replication.timeout) {  // Not even a small disk is copied for a glitch. (rule 33)
+    for (const HostView* host : awaited) until = std::max(until, awaited_until(ctx_, s, *host));
+  }
   if (std::ssize(awaited) < missing_replicas(s) || until <= ctx_.cluster.now) return {};
   ctx_.requeue(until);
   const std::string& name = awaited.front()->name;

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "resources/reconciler/standby/takeover.hpp"
+#include "resources/reconciler/steps/failover_delay.hpp"
+
 namespace cierzo::reconciler {
 
 void requeue_for_fencing(Context& ctx) {
@@ -25,6 +28,9 @@ Decision request_fencing(Context& ctx, const Subject& s) {
   const auto& outage = ctx.cluster.outage;
   if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unfenced->id)) {
     ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
+  } else if (const Time until = awaited_until(ctx, s, *unfenced);
+             ctx.cluster.now < until && !find_ready_standby(ctx, s)) {
+    ctx.requeue(until);  // rule 33
   } else if (unfenced->fencing_due <= ctx.cluster.now && !unfenced->maintenance &&
              !ctx.mass_failure.too_many && !ctx.cluster.maintenance) {
     ctx.plan.hosts_to_fence.insert(unfenced->id);

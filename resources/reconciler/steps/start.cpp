@@ -7,6 +7,7 @@
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
+#include "resources/reconciler/steps/failover_delay.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
@@ -285,6 +286,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (const Decision decision = await_storage_reports(ctx, s)) return decision;
   if (const Decision decision = ctx.hold_failover(s)) return decision;
   if (const Decision decision = start_on_standby(ctx, s)) return decision;
+  if (const Decision decision = delay_failover(ctx, s)) return decision;
   // A local disk of an instance in the pool is left from an earlier `disk` setting.
   if (s.copies.disks.empty() || storage_traits(s.instance.disk).pooled) {
     ctx.reservations.release_destination(s.instance);

@@ -97,6 +97,7 @@ auto all(T& x) {
   CIERZO_BIND(23, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y)
   CIERZO_BIND(24, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z)
   CIERZO_BIND(25, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A)
+  CIERZO_BIND(26, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A, B)
   CIERZO_BIND(35, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K)
   CIERZO_BIND(36, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
@@ -123,6 +124,7 @@ class Filler {
     x = election::fast_timing();
     x.host_lease += Duration(++last_);
     x.destroy_after += Duration(++last_);
+    x.failover_delay += Duration(++last_);
     x.guard_delay += Duration(++last_);
     x.drift = 0.02;
   }

@@ -279,6 +279,7 @@ void draw_cluster(Random& random, RandomRun& random_run) {
   cluster.hypervisor.memory_total_kib = each * 1024ULL * 1024;
   cluster.hypervisor.cpus_total = static_cast<int>(each);
   if (random.chance(0.3)) cluster.timing = election::fast_timing();
+  if (cluster.seed % 3 == 0) cluster.timing.failover_delay = 5s;
   cluster.hypervisor.boot = random.between(500ms, 4s);
   cluster.hypervisor_call.max = random.between(2ms, 300ms);
   cluster.sync.max = random.between(1ms, 40ms);

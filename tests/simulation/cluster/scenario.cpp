@@ -216,6 +216,7 @@ LeaderFailure leader_failure_of(std::uint64_t seed) {
   schedule.cluster.hosts = static_cast<unsigned>(3 + random.below(3));
   schedule.cluster.voters = 3;
   if (random.chance(0.3)) schedule.cluster.timing = election::fast_timing();
+  if (seed % 3 == 0) schedule.cluster.timing.failover_delay = 5s;
   schedule.cluster.hypervisor.boot = random.between(500ms, 4s);
   schedule.cluster.hypervisor_call.max = random.between(2ms, 300ms);
   schedule.cluster.sync.max = random.between(1ms, 40ms);

@@ -36,6 +36,13 @@ inline constexpr Duration converge_limit = std::chrono::minutes(11);  // Two bac
 
 inline std::string node_name(HostId host) { return "node" + std::to_string(host.value); }
 
+// Most tests are about what a failover does, so they do not wait for it.
+inline election::Timing timing_without_failover_delay() {
+  election::Timing timing = election::default_timing();
+  timing.failover_delay = {};
+  return timing;
+}
+
 struct ClusterOptions {
   std::uint64_t seed = 1;
   unsigned hosts = 3;
@@ -44,7 +51,7 @@ struct ClusterOptions {
   // Keeps either the guard or the agent alive on every host, by restarting one before the other
   // fails. S2 is not guaranteed if both are gone.
   bool guard_or_agent = false;
-  election::Timing timing = election::default_timing();
+  election::Timing timing = timing_without_failover_delay();
   Latency network{std::chrono::microseconds(100), std::chrono::microseconds(500)};
   Latency sync{std::chrono::milliseconds(1), std::chrono::milliseconds(6)};
   Latency hypervisor_call{std::chrono::microseconds(500), std::chrono::milliseconds(5)};

@@ -18,7 +18,7 @@ class SkewedCluster(Cluster):
     def __init__(self, rates, **options):
         self.rates = rates
         self.namespaces = {}  # PID namespace -> host name. Each boot adds one.
-        super().__init__(**options)
+        super().__init__(failover_delay=None, **options)
         for host in self.hosts:
             self._booted(host)
 

@@ -62,6 +62,7 @@ class Cluster:
     cpus        the number of vCPUs that each host offers
     own         additional private directories of each host; see Host
     timing      the content of `timing` in agentd.yaml
+    failover_delay  its value under pytest. None keeps the default, as all other programs do
     voters      the number of voters, counted from node1 (default: all hosts)
     settings    additional lines of agentd.yaml
     fences      maps a host's number to its `fence` setting, in YAML
@@ -77,12 +78,15 @@ class Cluster:
     def __init__(self, hosts=3, programs=PROGRAMS, images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
-                 disk_space=None, links=1, cpus=8, accelerator=None, probed=True, loop_disks=False):
+                 disk_space=None, links=1, cpus=8, accelerator=None, probed=True,
+                 failover_delay="0s", loop_disks=False):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
         self.memory, self.cpus = memory, cpus
         self.timing = timing
+        if failover_delay and "PYTEST_CURRENT_TEST" in os.environ:
+            self.timing += f", failover_delay: {failover_delay}"
         self.voters = voters or hosts
         self.settings = settings
         self.fences = fences or {}

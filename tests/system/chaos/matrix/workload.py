@@ -92,7 +92,8 @@ class Workload(contextlib.ExitStack):
         super().__init__()
         self.standby = standby
         self.cluster = self.enter_context(
-            Cluster(hosts=3, images=images, programs=programs, settings=SETTINGS))
+            Cluster(hosts=3, images=images, programs=programs, settings=SETTINGS,
+                    failover_delay=None))
         self.clients = {}
         self.backups = {}  # service -> its latest Backup
         self.freezes = []  # For history.violations.
