@@ -52,7 +52,12 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "25-13",
     "25-14",
     "29-2",
-    "29-4"};
+    "29-4",
+    "35-1",
+    "35-2",
+    "35-3",
+    "35-4",
+    "35-5"};
 }
 
 int disabled_clause(const Mutations& mutations) {

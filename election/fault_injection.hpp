@@ -57,6 +57,11 @@ enum class Mutation {
   rule_25_14,  // a write succeeds if one of two replicas has it
   rule_29_2,   // a standby takes over before the old VM is fenced
   rule_29_4,   // a standby takes over although no VM has mounted the volumes
+  rule_35_1,   // a VM is released without a record
+  rule_35_2,   // a release record is deleted without the host's confirmation
+  rule_35_3,   // a released VM counts as fenced when its host is lost
+  rule_35_4,   // the address of a released VM is reused
+  rule_35_5,   // a released VM migrates
   count
 };
 

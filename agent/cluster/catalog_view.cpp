@@ -90,6 +90,12 @@ election::CatalogChange store_disk_record(const DiskRecord& record) {
   return {key, encode_record(record)};
 }
 
+election::CatalogChange store_release(const ReleaseRecord& record) {
+  const std::string key = release_prefix + record.instance.value;
+  if (record.host == HostId{}) return {key, std::nullopt};
+  return {key, encode_record(record)};
+}
+
 std::string instances_at_stop_key(HostId host) {
   return instances_at_stop_prefix + std::to_string(host.value);
 }
@@ -137,6 +143,14 @@ void Desired::update(const election::Catalog& catalog) {
   unreadable_.clear();
   update_breakers(catalog);
   disk_records_ = disk_records_of(catalog, errors_);
+  releases_.clear();
+  for (const CatalogEntry& entry : entries_under(catalog, release_prefix)) {
+    const InstanceName name{entry.name};
+    auto record = decode_entry<ReleaseRecord>(entry, errors_);
+    // The VM of a record that cannot be read is where its disk is.
+    releases_[name] =
+        record ? std::move(*record) : ReleaseRecord{name, value_or(disk_records_, name).host};
+  }
   stopped_instances_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, instance_stop_prefix))
     stopped_instances_[{entry.name}] = entry.value;

@@ -13,6 +13,7 @@
 //   shutdown/ID            HostShutdownRecord (rule 28)
 //   cluster-shutdown       ClusterShutdownRecord
 //   disk/INSTANCE          DiskRecord
+//   released/INSTANCE      ReleaseRecord (rule 35)
 //   instance-stopped/NAME  the user who has stopped that instance
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
@@ -57,12 +58,14 @@ template <class Record>
 
 inline constexpr const char* outputs_prefix = "outputs/";
 inline constexpr const char* disk_prefix = "disk/";
+inline constexpr const char* release_prefix = "released/";
 [[nodiscard]] std::string resource_key(const ResourceName& name);
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);
 [[nodiscard]] std::string outputs_key(const RoleKey& key);
 // Returns the change that stores the record, or deletes it if it is blank.
 [[nodiscard]] election::CatalogChange store_disk_record(const DiskRecord& record);
+[[nodiscard]] election::CatalogChange store_release(const ReleaseRecord& record);
 [[nodiscard]] std::string instances_at_stop_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
 [[nodiscard]] std::string instance_stop_key(const InstanceName& name);
@@ -157,6 +160,7 @@ class Desired {
   [[nodiscard]] const std::map<InstanceName, DiskRecord>& disk_records() const {
     return disk_records_;
   }
+  [[nodiscard]] const std::map<InstanceName, ReleaseRecord>& releases() const { return releases_; }
   // See ClusterState::stopped.
   [[nodiscard]] const std::map<InstanceName, std::string>& stopped_instances() const {
     return stopped_instances_;
@@ -195,6 +199,7 @@ class Desired {
   std::vector<election::CatalogChange> quarantine_changes_;
   std::map<CircuitBreakerKey, CircuitBreaker> breakers_;
   std::map<InstanceName, DiskRecord> disk_records_;
+  std::map<InstanceName, ReleaseRecord> releases_;
   std::map<InstanceName, std::string> stopped_instances_;
   std::set<std::string> history_types_;
   std::map<std::string, std::string> type_of_revision_;  // By its bytes, so it is decoded once.

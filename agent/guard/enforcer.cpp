@@ -104,6 +104,7 @@ void Enforcer::enforce() {
       const std::uint32_t flags = slot.flags;
       Process process;
       process.ignore = (flags & flag_ignore) != 0;
+      process.released = (flags & flag_released) != 0;
       process.shared = (flags & flag_shared) != 0;
       process.dma = (flags & flag_dma) != 0;
       process.stopped_under = slot.stopped_under;

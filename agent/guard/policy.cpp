@@ -63,6 +63,8 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
     const Generation wanted = process.continue_under;
     process.continue_under = 0;
     if (process.ignore) continue;
+    // A release can cross a pause, which then ends like any other.
+    if (process.released && process.stopped_under == 0) continue;
     if (result.paused) {
       stop(process, memory.generation);
     } else if (over && process.stopped_under == 0 && !off(mutations, Mutation::starting)) {

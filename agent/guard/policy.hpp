@@ -42,6 +42,7 @@ struct Process {
   bool shared = false;  // Has a shared disk: killed `destroy_after` after the lease expires.
   bool dma = false;     // Has a device that does DMA: killed instead of paused.
 
+  bool released = false;          // It cannot fail over, so it is not paused. (rule 35)
   Generation stopped_under = 0;   // The generation under which it is paused, or 0.
   Generation continue_under = 0;  // The generation of the agent's resume request, or 0.
 

@@ -37,7 +37,13 @@ enum class SlotState : std::uint32_t {
   ended,    // The process has exited, or its PID was reused. Set by the guard.
 };
 
-enum SlotFlags : std::uint32_t { flag_ignore = 1, flag_shared = 2, flag_dma = 4 };
+// Only flag_released changes while the guard holds a slot. (rule 35)
+enum SlotFlags : std::uint32_t {
+  flag_ignore = 1,
+  flag_shared = 2,
+  flag_dma = 4,
+  flag_released = 8
+};
 
 // A PID and a start time, which identify a process within one boot. PID 0 means none.
 struct ProcessId {

@@ -24,6 +24,7 @@ bool CommandDispatcher::dispatch(const Plan& plan) {
   // The next leader must know where data may have been written, so the disk record comes first.
   std::set<InstanceName> unrecorded;
   for (const DiskRecord& record : plan.disk_records) unrecorded.insert(record.instance);
+  for (const ReleaseRecord& record : plan.releases) unrecorded.insert(record.instance);
   const Time until = deps_.executor.now() + dispatch_time_max;
   std::size_t taken = 0;
   for (const Action& action : plan.actions) {
@@ -31,9 +32,15 @@ bool CommandDispatcher::dispatch(const Plan& plan) {
     ++taken;
     if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue(action);
   }
-  write_disk_records(plan);
+  for (const Action& action : plan.guarding) {
+    if (taken >= actions_per_plan_min && deps_.executor.now() >= until) break;
+    ++taken;
+    // A pending write may delete the record that the plan has seen. (rule 35.1)
+    if (!std::get<SetGuarding>(action.work).released || !deps_.catalog.is_writing()) issue(action);
+  }
+  write_records(plan);
   resend();
-  return taken == plan.actions.size();
+  return taken == plan.actions.size() + plan.guarding.size();
 }
 
 void CommandDispatcher::issue(const Action& action) {
@@ -89,7 +96,7 @@ void CommandDispatcher::issue(const Action& action) {
   // A drain script is polled every few seconds, and "not drained yet" is no failure.
   const bool polls = script != nullptr && script->kind == ScriptKind::drain;
   if (!polls) remember(action.on, header.number, command.action);
-  if (!polls && !sets_checks) {
+  if (!polls && !sets_checks && !std::holds_alternative<SetGuarding>(action.work)) {
     deps_.events.add(starts ? "start" : "action", action.instance.value,
                      to_string(action, leader_.host_name(action.on)));
   }
@@ -140,10 +147,11 @@ void CommandDispatcher::remember(HostId host, std::uint64_t number, Action actio
   if (issued.size() > issued_per_host_max) issued.erase(issued.begin());
 }
 
-void CommandDispatcher::write_disk_records(const Plan& plan) {
-  if (deps_.catalog.is_writing() || plan.disk_records.empty()) return;
+void CommandDispatcher::write_records(const Plan& plan) {
+  if (deps_.catalog.is_writing() || (plan.disk_records.empty() && plan.releases.empty())) return;
   std::vector<election::CatalogChange> changes;
   for (const DiskRecord& record : plan.disk_records) changes.push_back(store_disk_record(record));
+  for (const ReleaseRecord& record : plan.releases) changes.push_back(store_release(record));
   deps_.catalog.write(std::move(changes), {});
 }
 

@@ -69,7 +69,7 @@ class CommandDispatcher {
   void issue(const Action& action);
   bool assign_incarnation(const InstanceName& instance, Resume& resume);
   void remember(HostId host, std::uint64_t number, Action action);
-  void write_disk_records(const Plan& plan);
+  void write_records(const Plan& plan);
   void resend();
 
   const Term term_;

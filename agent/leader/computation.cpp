@@ -44,8 +44,8 @@ bool has_kept_vms(const ClusterState& then, const ClusterState& now) {
 
 bool is_still_valid(const ClusterState& then, const ClusterState& now) {
   const auto stored = [](const ClusterState& one) {
-    return std::tie(one.unreadable, one.disk_records, one.stopped, one.move, one.maintenance,
-                    one.shutting_down, one.losing_quorum, one.cloud.launches);
+    return std::tie(one.unreadable, one.disk_records, one.releases, one.stopped, one.move,
+                    one.maintenance, one.shutting_down, one.losing_quorum, one.cloud.launches);
   };
   const auto has_same = [](const auto& one, const auto& other, auto key) {
     return std::ranges::equal(one, other, {}, key, key);

@@ -325,6 +325,7 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.now = now();
   cluster.unreadable = desired_.unreadable();
   cluster.quarantined = desired_.quarantined();
+  cluster.releases = desired_.releases();
   cluster.breakers = desired_.breakers();
   cluster.stopped = desired_.stopped_instances();
   cluster.recovered = desired_.recovered();
@@ -404,7 +405,8 @@ void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& e
     return converge_soon();
   }
   premises.withdraw_outdated(round.cluster, round.plan);
-  setbacks_ = deps_.catalog.is_writing() && !round.plan.disk_records.empty() ? setbacks_ + 1 : 0;
+  const bool has_records = !round.plan.disk_records.empty() || !round.plan.releases.empty();
+  setbacks_ = deps_.catalog.is_writing() && has_records ? setbacks_ + 1 : 0;
   unplanned_since_.reset();
   carry_out(round);
   rests_until_ = now() + std::min<Duration>(2 * (now() - converged_at_), rest_after_plan_max);

@@ -257,13 +257,19 @@ std::string failover_capacity_advice(const std::string& reason_code) {
   return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + how_to_disable;
 }
 
+// An unknown instance that waits for its disk stays unknown until an administrator acts. (rule 35)
+bool will_be_fenced(const api::InstanceRow& instance) {
+  return instance.state() == api::InstanceState::unknown &&
+         parse_reason_code(instance.reason_code()) != ReasonCode::disk_unavailable;
+}
+
 // Returns whether the instance is on its way to running, which includes the wait for fencing.
 bool is_starting(const api::InstanceRow& instance, const api::ResourceRow& resource) {
   using State = api::InstanceState;
   const State::Value state = instance.state();
   if (state == State::absent)
     return resource.ensure() == api::DesiredState::running && !has_problem(instance, resource);
-  return state == State::unknown || state == State::starting || state == State::booting ||
+  return will_be_fenced(instance) || state == State::starting || state == State::booting ||
          state == State::configuring;
 }
 
@@ -439,7 +445,7 @@ notify::Observation observe(const api::StatusView& view) {
       if (has_problem(instance, resource))
         made.hidden.push_back(
             instance_key(instance, instance.state() != api::InstanceState::failed));
-      if (instance.state() == api::InstanceState::unknown) made.awaits_fencing = true;
+      if (will_be_fenced(instance)) made.awaits_fencing = true;
     }
     hide_quarantined(resource, made.hidden);
     if (has_outage) hide_consequences(resource, made);

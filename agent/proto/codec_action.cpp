@@ -126,6 +126,8 @@ void describe(Table<StopStandby>& table) {
   table.add("failed", &StopStandby::failed);
 }
 
+void describe(Table<SetGuarding>& table) { table.add("released", &SetGuarding::released); }
+
 void describe(Table<StopVm>& table) {
   table.add("incarnation", &StopVm::incarnation, required);
   table.add("grace", &StopVm::grace, duration);

@@ -116,6 +116,12 @@ void describe(Table<DiskRecord>& table) {
   table.add("may_be_lost", &DiskRecord::may_be_lost);
 }
 
+void describe(Table<ReleaseRecord>& table) {
+  table.add("instance", &ReleaseRecord::instance, required);
+  table.add("host", &ReleaseRecord::host, required);
+  table.add("addresses", &ReleaseRecord::addresses);
+}
+
 void describe(Table<CircuitBreaker>& table) {
   table.add("instance", &CircuitBreaker::instance, required);
   table.add("role", &CircuitBreaker::role, required);
@@ -218,6 +224,7 @@ wire::MaintenanceRecord stored_as(const MaintenanceRecord&);
 wire::BootRecord stored_as(const BootRecord&);
 wire::OutputsRecord stored_as(const RoleOutputs&);
 wire::DiskRecord stored_as(const DiskRecord&);
+wire::ReleaseRecord stored_as(const ReleaseRecord&);
 wire::BreakerRecord stored_as(const CircuitBreaker&);
 wire::CloudRecord stored_as(const Cloud&);
 wire::CloudIdentityRecord stored_as(const CloudIdentity&);
@@ -249,6 +256,7 @@ template struct RecordCodec<MaintenanceRecord>;
 template struct RecordCodec<BootRecord>;
 template struct RecordCodec<RoleOutputs>;
 template struct RecordCodec<DiskRecord>;
+template struct RecordCodec<ReleaseRecord>;
 template struct RecordCodec<CircuitBreaker>;
 template struct RecordCodec<Cloud>;
 template struct RecordCodec<CloudIdentity>;

@@ -18,6 +18,7 @@ static_assert(has_same_order(RunState::crashed, wire::RunState_MAX));
 static_assert(has_same_order(Health::flapping, wire::Health_MAX));
 static_assert(has_same_order(Readiness::ready, wire::Readiness_MAX, 0));
 static_assert(has_same_order(Draining::done, wire::Draining_MAX));
+static_assert(has_same_order(Guarding::released, wire::Guarding_MAX, 0));
 static_assert(has_same_order(Arrival::whole, wire::Arrival_MAX, 0));
 static_assert(has_same_order(Leave::State::left, wire::LeaveState_MAX, 0));
 static_assert(has_same_order(ReplicaLink::State::failed, wire::LinkState_MAX));
@@ -148,6 +149,7 @@ void describe(Table<Observed>& table) {
   table.add("hangs", &Observed::hangs);
   table.add("started_with_address", &Observed::started_with_address, short_text);
   table.add("forced_off", &Observed::forced_off);
+  table.add("guarding", &Observed::guarding);
   table.add("last_reset", &Observed::last_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);

@@ -182,6 +182,11 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
     call(strand(Pool::kill), "removing the standby", destroy_deadline,
          on_vm(&ComputeDriver::stop_standby, stop.incarnation), finisher());
   }
+  // It stays on the main loop, so that it cannot take effect after it was reported as finished.
+  void begin(const SetGuarding& set) {
+    context_.guard->set_released(action_.instance, set.released);
+    finish({});
+  }
   void begin(const Replicate& step) { context_.replicate(step, finisher()); }
   void begin(const SetGateway& settings) { context_.set_gateway(settings, finisher()); }
 

@@ -696,6 +696,7 @@ Report Worker::report() const {
     Observed& seen = report.instances.emplace_back(local.observe(leave, now));
     seen.name = name;
     seen.host = config_.self;
+    if (local.vm) seen.guarding = deps_.guard.guarding(name);
     seen.reachability = network_.health().reachability(name, now);
     if (local.vm && local.run == RunState::paused)
       seen.paused_under = deps_.guard.stopped_under(name);

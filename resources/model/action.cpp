@@ -137,6 +137,11 @@ struct ActionWording {
     return {"stop-standby", "removing its standby on " + host,
             "remove the standby of " + vm_on_host};
   }
+  ActionTexts operator()(const SetGuarding& set) const {
+    const std::string state = set.released ? "off" : "on";
+    return {"set-self-fencing", "turning " + state + " its self-fencing on " + host,
+            "turn " + state + " the self-fencing of " + vm_on_host};
+  }
   ActionTexts operator()(const Replicate& replicate) const {
     const ReplicationWords words = words_of(replicate);
     const bool sends = replicate.step == Replicate::Step::copy;

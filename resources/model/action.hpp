@@ -216,11 +216,18 @@ struct StopStandby {
   bool failed = false;  // The leader counts the failure, which delays the next standby there.
 };
 
+// Releases the instance's VM from self-fencing, or guards it again. It does nothing without a VM,
+// and blocks no other command. (rule 35)
+struct SetGuarding {
+  static constexpr bool loads_host = false;
+  bool released = false;
+};
+
 // Each alternative has the constant `loads_host`, and its texts in action.cpp.
 using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
                                 Replicate, PauseVm, SetGateway, DeleteSnapshot, RollBackDisk,
-                                ResizeVm, CancelMigration, StartStandby, StopStandby>;
+                                ResizeVm, CancelMigration, StartStandby, StopStandby, SetGuarding>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

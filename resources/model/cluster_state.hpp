@@ -196,6 +196,7 @@ struct ClusterState {
   Duration failover_delay{};  // For the roles that set none. (rule 33)
   // The hosts that are missing since a loss of quorum, and whose VMs may only be paused.
   std::optional<FullOutage> quorum_grace{};
+  std::map<InstanceName, ReleaseRecord> releases{};  // From the catalog. (rule 35)
   // What controllers measure now. Plans read only what the catalog has recorded of it.
   HostFaults host_faults{};
 
@@ -235,5 +236,10 @@ struct ClusterState {
     return recovered && !recovered->settled.contains(resource);
   }
 };
+
+// True when a test has disabled this clause of that rule, to show that the simulator notices.
+[[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause, int rule = 25) {
+  return cluster.disabled_clause == (rule == 25 ? clause : 100 * rule + clause);
+}
 
 }  // namespace cierzo

@@ -11,6 +11,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/model/release.hpp"
 #include "resources/model/silence.hpp"
 
 namespace cierzo {
@@ -154,7 +155,8 @@ struct Observed {
   bool disk_unfit = false;  // The last start found the disk damaged or outdated. `start` says how.
   // Those of the VM's interfaces about which the host has something to say.
   std::vector<ObservedInterface> interfaces{};
-  std::string last_reset{};  // VmMetadata::last_reset
+  std::string last_reset{};            // VmMetadata::last_reset
+  Guarding guarding = Guarding::none;  // Read from the guard for each report. (rule 35)
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

@@ -100,6 +100,10 @@ bool may_run_on(const HostView& lost, const Instance& instance) {
       storage_traits(instance.disk).needs_fencing || fails_over_with_external_disks(instance));
 }
 
+bool is_certainly_off(const HostView* host) {
+  return !host || (host->state == HostState::lost && host->fencing_status == FencingStatus::proven);
+}
+
 ObservedByName::ObservedByName(const std::vector<Observed>& observed)
     : observed_(observed), next_(observed.size(), npos) {
   std::size_t size = 16;
@@ -157,6 +161,10 @@ StateIndex::StateIndex(const ClusterState& cluster)
     std::ranges::stable_sort(replicas, std::greater{},
                              [](const HostedReplica& one) { return one.replica->generation; });
   }
+  for (const auto& [name, record] : cluster.releases) {
+    const HostView* on = host(record.host);
+    if (on && !answers(*on)) silent_releases_.emplace(name.value, on);
+  }
   declared_.resize(cluster.observed.size());
   for (const DesiredResource& desired : cluster.desired) {
     offsets_.push_back(first_of_.size());
@@ -173,6 +181,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
     const ActionSpec& work = command.action.work;
     if (!on || std::holds_alternative<CopyImage>(work) || is_for_standby(work)) continue;
     if (std::holds_alternative<CancelMigration>(work)) continue;  // It must not hide the migration.
+    if (std::holds_alternative<SetGuarding>(work)) continue;
     if (std::holds_alternative<Replicate>(work)) {
       replicating_.emplace(command.action.instance.value, &command.action);
       if (!is_promotion(work)) continue;
@@ -203,6 +212,16 @@ ResourceName StateIndex::resource_of(const InstanceName& name) const {
     if (!seen->resource.value.empty()) return seen->resource;
   }
   return replicas(name).empty() ? ResourceName{} : replicas(name).front().replica->resource;
+}
+
+const ReleaseRecord* StateIndex::find_release_with(const std::string& address) const {
+  if (released_addresses_.empty()) {
+    for (const auto& [name, record] : cluster_.releases) {
+      if (is_certainly_off(host(record.host))) continue;
+      for (const std::string& one : record.addresses) released_addresses_[one] = &record;
+    }
+  }
+  return value_or(released_addresses_, address);
 }
 
 const HostView* StateIndex::host(HostId id) const { return value_or(hosts_, id.value); }
@@ -283,6 +302,8 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       copies.lost_newest = std::max(copies.lost_newest, seen.incarnation);
     }
     const bool ran = seen.presence != Presence::absent;
+    // A recovered catalog may lack the record.
+    if (seen.guarding == Guarding::released) add_release(on, copies);
     if (ran && may_run_on(*on, seen)) {
       copies.unknown = wait_for_fencing(*on, seen.on_isolation);
       copies.unfenced = on;
@@ -320,6 +341,21 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       copies.live.push_back(&seen);
     else if (seen.overlay && storage_traits(instance.disk).managed)
       copies.disks.push_back(&seen);
+  }
+}
+
+void StateIndex::add_release(const HostView* on, Copies& copies) const {
+  if (is_certainly_off(on) || ignores_clause(cluster_, 3, 35)) return;
+  if (on->state == HostState::lost) {
+    copies.released_on = on;
+    copies.unknown = "its disk is on " + on->name +
+                     ", which is lost, and the VM may still run there. Bring the host back, or "
+                     "power it off and run: "
+                     "agentctl confirm-lost " +
+                     on->name;
+  } else if (copies.unknown.empty()) {
+    copies.unknown =
+        on->state == HostState::stopped ? on_stopped_host("the VM", *on) : why_unreachable(*on);
   }
 }
 
@@ -361,6 +397,8 @@ Copies StateIndex::copies_from(std::size_t first, const Instance& instance) cons
   }
   Copies copies;
   add_unreported_hosts(instance, copies);
+  if (!silent_releases_.empty())
+    add_release(value_or(silent_releases_, instance.name.value), copies);
   if (first == npos) return copies;
   if (by_name_.next(first) == npos) {  // The common case.
     add_copy(cluster_.observed[first], instance, copies);

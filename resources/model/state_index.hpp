@@ -29,6 +29,9 @@ struct Copies {
   // The host that must be fenced before the instance can start: a lost one, or an unreachable one
   // without a guard.
   const HostView* unfenced = nullptr;
+  // The lost host on which a released VM may still run. `unknown` is then set. Cutting its power
+  // would only end the service, so it is not `unfenced`. (rule 35)
+  const HostView* released_on = nullptr;
   std::string unknown;          // Why it may run where the leader cannot see it; usually empty.
   bool newest_is_live = false;  // live.front() is newer than every unknown VM.
   Incarnation lost_newest;      // The newest incarnation that a lost host has reported.
@@ -88,6 +91,9 @@ class ObservedByName {
 [[nodiscard]] bool may_run_on(const HostView& lost, const Observed& vm);
 [[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
 
+// True when the host's fencing is confirmed, or it was removed from the cluster (null). (rule 14)
+[[nodiscard]] bool is_certainly_off(const HostView* host);
+
 // Explains why StateIndex::answers() is false for a host that is neither lost nor stopped.
 [[nodiscard]] std::string why_unreachable(const HostView& host);
 
@@ -126,6 +132,8 @@ class StateIndex {
   [[nodiscard]] const std::vector<HostedStandby>& standbys(const InstanceName& name) const;
   // Returns the resource that declares the instance, or else the one that a host names, or none.
   [[nodiscard]] ResourceName resource_of(const InstanceName& name) const;
+  // Returns the record of a released VM that may be using this IP or MAC address, or nullptr.
+  [[nodiscard]] const ReleaseRecord* find_release_with(const std::string& address) const;
   [[nodiscard]] const HostView* host(HostId id) const;
   [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" for an unknown ID.
 
@@ -136,6 +144,7 @@ class StateIndex {
  private:
   [[nodiscard]] Copies copies_from(std::size_t first, const Instance& instance) const;
   void add_copy(const Observed& seen, const Instance& instance, Copies& copies) const;
+  void add_release(const HostView* on, Copies& copies) const;
   void add_unreported_hosts(const Instance& instance, Copies& copies) const;
 
   const ClusterState& cluster_;
@@ -151,6 +160,10 @@ class StateIndex {
   std::unordered_map<std::string_view, const HostView*> stopped_with_;
   // By instance. It is filled on first use, because most plans have no action.
   mutable std::unordered_map<std::string_view, const ResourceName*> resources_;
+  // The hosts of release records that do not answer, by instance.
+  std::unordered_map<std::string_view, const HostView*> silent_releases_;
+  // By address. It is filled on first use.
+  mutable std::unordered_map<std::string_view, const ReleaseRecord*> released_addresses_;
   // Hosts without a report that are neither lost nor stopped.
   std::vector<const HostView*> unreported_;
   std::vector<const HostView*> unreported_lost_;  // Lost hosts without a report.

@@ -26,6 +26,10 @@ DiskDecision store_record(DiskRecord record, std::string text) {
 }
 
 DiskDecision refuse_while_unknown(const InstanceName& name, const Copies& copies) {
+  if (const HostView* host = copies.released_on) {
+    return {Verdict::refused, name.value + " may still be running on " + host->name,
+            "power off the host, then run: agentctl confirm-lost " + host->name};
+  }
   return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
           "wait until its host is lost, or if the host is powered off, run: agentctl "
           "confirm-lost HOST"};

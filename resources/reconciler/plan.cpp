@@ -30,6 +30,7 @@
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/outputs.hpp"
 #include "resources/reconciler/steps/provision.hpp"
+#include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/remediation.hpp"
 #include "resources/reconciler/steps/resume.hpp"
 #include "resources/reconciler/steps/rolling_update.hpp"
@@ -154,6 +155,7 @@ constexpr Step step_table[] = {
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
     {When::settled, [](Steps& x, auto& s) { return follow_request(x.ctx, x.migrations, s); }},
+    {When::absent, [](Steps& x, auto& s) { return await_released_addresses(x.ctx, s.instance); }},
     {When::absent, stateless<inspect_replica>},
     {When::absent, [](Steps& x, auto& s) { return x.dependencies.await_boot(s); }},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
@@ -309,6 +311,7 @@ Plan make_plan(const ClusterState& cluster) {
   collect_snapshots(ctx);
   plan_standbys(ctx, images);
   record_leases(ctx);
+  plan_releases(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();
   return std::move(ctx.plan);

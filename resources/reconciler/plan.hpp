@@ -116,6 +116,10 @@ struct Plan {
   std::map<InstanceName, RequestOutcome> requests;  // Those of ClusterState::requests that ended.
   std::map<ResourceName, Leases> new_leases{};  // Each replaces Resource::leases in the catalog.
   std::map<InstanceName, StandbyStatus> standbys{};  // Of the instances that are to have one.
+  // Release records to store or delete. They precede actions as `disk_records` do. (rule 35)
+  std::vector<ReleaseRecord> releases{};
+  // The SetGuarding commands. They change nothing in a VM, so no status or event shows them.
+  std::vector<Action> guarding{};
 };
 
 // The same state always gives the same plan. Nothing is done to an unknown instance, and no

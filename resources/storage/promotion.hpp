@@ -24,11 +24,6 @@ namespace cierzo {
   return storage_traits(instance.disk).replicated;
 }
 
-// True when a test has disabled this clause of that rule, to show that the simulator notices.
-[[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause, int rule = 25) {
-  return cluster.disabled_clause == (rule == 25 ? clause : 100 * rule + clause);
-}
-
 // The lowest generation that this cluster has assigned itself. A recovered catalog may be older
 // than the disks, so what it says about a lower generation is not trusted. (rule 25.6)
 [[nodiscard]] std::uint64_t first_trusted_generation(const ClusterState& cluster);

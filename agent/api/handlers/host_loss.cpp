@@ -35,7 +35,8 @@ void add_failover_obstacles(const Call& call, const ClusterState& cluster,
   if (!has_quorum) {
     view.add_warnings(
         "the cluster would lose quorum: nothing would fail over, and the remaining hosts would "
-        "pause their VMs, except for those with `on_isolation: ignore`");
+        "pause their VMs, except for stateful ones with a local disk and those with `on_isolation: "
+        "ignore`");
   } else if (assess_mass_failure(hosts, cluster.mass_failure_share).on) {
     view.add_warnings(
         "mass-failure protection would suspend the failover until you run: agentctl confirm-lost " +

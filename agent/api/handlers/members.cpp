@@ -31,6 +31,9 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
       names.insert(sent.action.instance.value);
     }
   }
+  for (const auto& [name, record] : cluster.releases) {
+    if (record.host == lost.id && !is_certainly_off(&lost)) names.insert(name.value);  // rule 35
+  }
   if (lost.inventory_known) return names;
   for (const DesiredResource* declared : cluster.declared()) {
     const DesiredResource& desired = *declared;

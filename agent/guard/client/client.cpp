@@ -130,7 +130,7 @@ void GuardClient::pause_unguarded(Time now) {
     const SlotState state = slot.state;
     if (state != SlotState::held && state != SlotState::offered) continue;
     const std::uint32_t flags = slot.flags;
-    if ((flags & guard::flag_ignore) != 0) continue;
+    if ((flags & (guard::flag_ignore | guard::flag_released)) != 0) continue;
     const int pidfd = guard::open_process(slot.process.pid, slot.process.started);
     if (pidfd < 0) continue;
     const bool kill =
@@ -237,6 +237,23 @@ void GuardClient::set_complete(std::uint64_t mapping_id) {
 std::uint64_t GuardClient::mapping_id() const {
   const std::lock_guard lock(mutex_);
   return mapping_id_;
+}
+
+// It needs no answer, because the guard reads the flags in every pass.
+void GuardClient::set_released(const InstanceName& name, bool released) {
+  const std::lock_guard lock(mutex_);
+  guard::Slot* const slot = shm() == nullptr ? nullptr : find(name);
+  if (slot == nullptr) return;
+  const std::uint32_t flag = guard::flag_released;
+  slot->flags = released ? slot->flags | flag : slot->flags & ~flag;
+  guard::futex_wake(shm()->doorbell);
+}
+
+Guarding GuardClient::guarding(const InstanceName& name) const {
+  const std::lock_guard lock(mutex_);
+  const guard::Slot* const slot = shm() == nullptr ? nullptr : find(name);
+  if (slot == nullptr) return Guarding::none;
+  return (slot->flags & guard::flag_released) != 0 ? Guarding::released : Guarding::guarded;
 }
 
 std::uint64_t GuardClient::changes() const { return shm() == nullptr ? 0 : shm()->changes.load(); }

@@ -36,6 +36,8 @@ class GuardClient : public Guard {
   [[nodiscard]] bool complete() const override;
   void set_complete(std::uint64_t mapping_id) override;
   [[nodiscard]] std::uint64_t mapping_id() const override;
+  void set_released(const InstanceName& name, bool released) override;
+  [[nodiscard]] Guarding guarding(const InstanceName& name) const override;
   [[nodiscard]] std::uint64_t changes() const override;
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
   [[nodiscard]] Outcome manage(const ManagedVm& vm) override;

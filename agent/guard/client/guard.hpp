@@ -5,6 +5,7 @@
 #include <string>
 
 #include "agent/guard/policy.hpp"
+#include "resources/model/release.hpp"
 #include "resources/providers/compute.hpp"
 
 namespace cierzo {
@@ -52,6 +53,11 @@ class Guard {
   // Any thread. Rises whenever the shared memory is mapped again.
   [[nodiscard]] virtual std::uint64_t mapping_id() const = 0;
 
+  // Releases the instance's present process from self-fencing, or guards it again. That lasts until
+  // the process ends, also if the agent or the guard restarts. (rule 35)
+  virtual void set_released(const InstanceName& name, bool released) = 0;
+  [[nodiscard]] virtual Guarding guarding(const InstanceName& name) const = 0;
+
   // Rises whenever a process is paused or resumed.
   [[nodiscard]] virtual std::uint64_t changes() const = 0;
 
@@ -85,6 +91,8 @@ class NoGuard : public Guard {
   [[nodiscard]] bool complete() const override { return true; }
   void set_complete(std::uint64_t) override {}
   [[nodiscard]] std::uint64_t mapping_id() const override { return 0; }
+  void set_released(const InstanceName&, bool) override {}
+  [[nodiscard]] Guarding guarding(const InstanceName&) const override { return Guarding::none; }
   [[nodiscard]] std::uint64_t changes() const override { return 0; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName&) const override { return 0; }
   [[nodiscard]] Outcome manage(const ManagedVm&) override { return {}; }

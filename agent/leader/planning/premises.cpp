@@ -70,6 +70,8 @@ void PlanPremises::withdraw_outdated(const ClusterState& snapshot, Plan& plan) c
   const auto is_outdated = [this](const auto& one) { return changed.contains(one.instance); };
   std::erase_if(plan.actions, is_outdated);
   std::erase_if(plan.disk_records, is_outdated);
+  std::erase_if(plan.releases, is_outdated);
+  std::erase_if(plan.guarding, is_outdated);
   std::erase_if(plan.opened, is_outdated);
   std::erase_if(plan.cloud.terminations, is_outdated);
 }

@@ -4,6 +4,7 @@
 #include "resources/guest/hotplug.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
+#include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 
 namespace cierzo::reconciler {
@@ -133,6 +134,7 @@ Decision configure_network(Context& ctx, const Subject& s) {
                          ? "its interfaces have changed"
                          : "its address " + s.instance.address + " is on another network");
   }
+  if (const Decision decision = await_released_addresses(ctx, s.instance)) return decision;
   const char* what = mounted_volumes(s.instance.volumes).empty()
                          ? "guest network setup"
                          : "setup of the guest's volumes and network";

@@ -328,6 +328,8 @@ Decision await_host(Context& ctx, const Subject& s) {
   if (ignores_clause(ctx.cluster, 2, 29)) {
     if (const Decision decision = start_on_standby(ctx, s)) return decision;
   }
+  if (s.copies.released_on)
+    return ctx.block(s.name, ReasonCode::disk_unavailable, s.copies.unknown);
   // An instance that is about to fail over claims its capacity before lower priorities take it.
   const HostView* unfenced = s.copies.unfenced;
   const bool lost = unfenced && unfenced->state == HostState::lost;

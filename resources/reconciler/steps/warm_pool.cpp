@@ -8,6 +8,7 @@
 #include "resources/model/network/network.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 
 namespace cierzo::reconciler {
@@ -170,6 +171,7 @@ void plan_warm_pools(Context& ctx) {
           find_by(ctx.plan.actions, &Action::instance, name) ||
           find_by(ctx.plan.blocked, &Blocked::instance, name))
         continue;
+      if (await_released_addresses(ctx, *instance)) continue;
       if (!contested) contested = contested_hosts(ctx);
       const Copies copies = ctx.index.copies(*instance);
       const Observed* vm = copies.right();

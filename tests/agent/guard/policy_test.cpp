@@ -39,6 +39,26 @@ TEST_F(GuardRules, lets_everything_run_until_the_deadline) {
   EXPECT_EQ(memory_.generation, 0U);
 }
 
+TEST_F(GuardRules, pauses_a_released_process_only_once_it_is_guarded_again) {
+  processes_[0].released = true;
+  at(12s);
+  EXPECT_TRUE(runs());
+  processes_[0].released = false;
+  at(13s);
+  EXPECT_EQ(processes_[0].order, Order::stop);
+}
+
+TEST_F(GuardRules, resumes_a_process_that_was_released_too_late) {
+  at(12s);
+  processes_[0].released = true;
+  extend(15s, 13s);
+  at(13s);
+  EXPECT_FALSE(runs());
+  processes_[0].continue_under = processes_[0].stopped_under;
+  at(13s);
+  EXPECT_EQ(processes_[0].order, Order::resume);
+}
+
 TEST_F(GuardRules, pauses_all_but_ignored_processes_at_the_deadline) {
   processes_[1].ignore = true;
   EXPECT_TRUE(at(12s).paused);

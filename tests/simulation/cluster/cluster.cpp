@@ -36,6 +36,7 @@ class RandomRunner {
 
  private:
   ClusterOptions counting(ClusterOptions options) {
+    options.checks_releases = true;
     options.on_event = [this](Time, const Event& event) {
       if (event.kind == "mass-failure" && event.message.find("has ended") == std::string::npos)
         ++end_.mass_failures;

@@ -387,6 +387,7 @@ const std::vector<DirectedCluster>& directed_clusters() {
   static const std::vector<DirectedCluster> all = [] {
     std::vector<DirectedCluster> joined = directed_replication();
     joined.insert(joined.begin(), others.begin(), others.end());
+    for (const DirectedCluster& one : directed_release()) joined.push_back(one);
     return joined;
   }();
   return all;

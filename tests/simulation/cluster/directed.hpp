@@ -31,6 +31,8 @@ struct DirectedCluster {
 [[nodiscard]] const std::vector<DirectedCluster>& directed_clusters();
 // The part of directed_clusters() that is about rules 25 and 29.
 [[nodiscard]] std::vector<DirectedCluster> directed_replication();
+// The part that is about rule 35.
+[[nodiscard]] std::vector<DirectedCluster> directed_release();
 
 // Prints each mutation with its schedule and the violated guarantee. Returns false if a schedule
 // fails without its mutation or passes with it.

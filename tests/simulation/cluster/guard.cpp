@@ -28,7 +28,7 @@ void SimulatedGuard::start() {
 void SimulatedGuard::beat(Time now) {
   if (running_ || lease_state_.deadline == guard::disarmed || lease_state_.deadline > now) return;
   for (std::size_t i = 0; i < slots_.size(); ++i) {
-    if (processes_[i].ignore) continue;
+    if (processes_[i].ignore || processes_[i].released) continue;
     if (processes_[i].shared && lease_state_.deadline > Time{} &&
         now >= lease_state_.deadline + lease_state_.destroy_after) {
       hypervisor_.kill(slots_[i].name, slots_[i].process);
@@ -76,6 +76,22 @@ guard::Generation SimulatedGuard::stopped_under(const InstanceName& name) const 
   const auto vm = vms.find(name);
   const bool lives = vm != vms.end() && vm->second.process == slots_[which].process;
   return lives ? processes_[which].stopped_under : 0;
+}
+
+void SimulatedGuard::set_released(const InstanceName& name, bool released) {
+  const std::size_t which = find(name);
+  if (which == slots_.size()) return;
+  processes_[which].released = released;
+  if (!released) schedule_pass(Time{});
+}
+
+Guarding SimulatedGuard::guarding(const InstanceName& name) const {
+  const std::size_t which = find(name);
+  if (which == slots_.size()) return Guarding::none;
+  if (!processes_[which].released) return Guarding::guarded;
+  const auto vms = hypervisor_.vms();
+  const bool lives = vms.contains(name) && vms.at(name).process == slots_[which].process;
+  return lives ? Guarding::released : Guarding::none;
 }
 
 bool SimulatedGuard::is_gateway(const Slot& slot) const {

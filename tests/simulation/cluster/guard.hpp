@@ -48,6 +48,8 @@ class SimulatedGuard : public Guard {
     complete_ = complete_ || mapping_id == mapping_id_;
   }
   [[nodiscard]] std::uint64_t mapping_id() const override { return mapping_id_; }
+  void set_released(const InstanceName& name, bool released) override;
+  [[nodiscard]] Guarding guarding(const InstanceName& name) const override;
   [[nodiscard]] std::uint64_t changes() const override { return changes_; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
   [[nodiscard]] Outcome manage(const ManagedVm& vm) override;

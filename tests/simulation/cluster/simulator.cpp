@@ -188,6 +188,7 @@ void Simulator::check(Host& host) {
     promises_.host_lease(now(), host.index, now() + (node.deadline() - clock));
     if (node.ready(clock)) promises_.acts(host.index, node.committed());
     if (node.ready(clock) && host.agent->leader() != nullptr) check_reasons(*host.agent->leader());
+    if (options_.checks_releases && node.ready(clock)) check_releases(node.committed());
     if (options_.replicates && options_.checks_replicas && node.ready(clock) &&
         host.agent->leader() != nullptr && now() - replicas_checked_ >= check_replicas_every) {
       replicas_checked_ = now();
@@ -206,6 +207,23 @@ void Simulator::check(Host& host) {
   if (!host.machine.frozen && (changed || now() - host.written >= write_every)) {
     host.written = now();
     data_.check(host.index, *host.hypervisor);
+  }
+}
+
+// A released VM has a record that names its host. (rule 35)
+void Simulator::check_releases(const election::Catalog& catalog) {
+  if (now() - releases_checked_ < std::chrono::milliseconds(100)) return;
+  releases_checked_ = now();
+  for (const auto& host : hosts_) {
+    if (!host->up) continue;
+    for (const auto& [name, vm] : host->hypervisor->vms()) {
+      if (host->guard->guarding(name) != Guarding::released) continue;
+      std::string error;
+      const auto record = decode_record<ReleaseRecord>(
+          value_or(catalog.entries, release_prefix + name.value), error);
+      if (!record || record->host != host->id)
+        checker_.fail(now(), "rule 35: " + name.value + " is released without a record");
+    }
   }
 }
 

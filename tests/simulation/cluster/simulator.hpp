@@ -97,6 +97,8 @@ struct ClusterOptions {
   bool checks_replicas = true;  // Compares each replica that is in sync with the writes.
   std::uint32_t links = 1;      // The addresses of each initial host, for up to 254 hosts.
   std::uint32_t replication_link = 0;
+  // Compares the guards with the catalog. A recovery or a false confirmation would fail that.
+  bool checks_releases = false;
 };
 
 class Simulator {
@@ -249,6 +251,7 @@ class Simulator {
   [[nodiscard]] std::optional<HostId> resolve(HostId host);
   void step();
   void check(Host& host);
+  void check_releases(const election::Catalog& catalog);
   void check_cloud();
   void check_reasons(const Leader& leader);
   [[nodiscard]] bool is_recorded(const InstanceName& name, HostId host) const;
@@ -289,7 +292,7 @@ class Simulator {
   MassFailureWatch mass_failure_watch_;
   DataChecker data_;
   FakeCloud cloud_;
-  Time reasons_checked_{}, replicas_checked_{};
+  Time reasons_checked_{}, replicas_checked_{}, releases_checked_{};
   std::map<ResourceName, int> without_reason_;  // Consecutive checks without a reason.
   void note_confirmed(const std::vector<std::string>& names);
   void declare(const std::string& resource, const std::set<InstanceName>& instances);

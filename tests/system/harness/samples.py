@@ -121,9 +121,13 @@ def wait_until_blocked_on_disk(cluster, instance, host, seconds=60):
 
 
 def waits_for_disk(row, host):
-    """True if an instance's status row names `host` and the command that abandons the disk."""
-    return (row["state"] == "absent" and host.name in row["reason"]
-            and f"agentctl disk abandon {row['name']}" in row["reason"])
+    """True if an instance's status row names `host` and the next command.
+
+    A VM that may still run there needs a confirmation before its disk can be abandoned.
+    """
+    command = {"unknown": f"confirm-lost {host.name}", "absent": f"disk abandon {row['name']}"}
+    return (row["reason_code"] == "disk_unavailable" and host.name in row["reason"]
+            and row["state"] in command and f"agentctl {command[row['state']]}" in row["reason"])
 
 
 def wait_for_state(cluster, name, state, seconds=BOOT_SECONDS):

@@ -192,6 +192,7 @@ def test_isolation_survives_live_migration_and_the_loss_of_a_host(cluster):
     lost = cluster.host(hosts(cluster)[moved])
     lost.power_cut()
     samples.wait_until_blocked_on_disk(cluster, "class-vm-ana", lost)
+    ctl(cluster, "confirm-lost", "--yes", lost.name)
     ctl(cluster, "lab", "reset", "--yes", "class", "ana")
     assert ssh(cluster, cards(cluster)["ana"], "whoami") == "ana"
     assert hosts(cluster) == {"ana": source.name, "ben": "", "carl": ""}

@@ -147,7 +147,7 @@ class TestReadmeWebSite:
         process = qemu_pids()[DATABASE]
         with counter_never_goes_back(cluster):
             cut_network(cluster, host, seconds)
-        assert qemu_pids()[DATABASE] == process, "the VM must resume, not restart"
+        assert qemu_pids()[DATABASE] == process, "the VM must keep running"
 
     def test_a_reboot_loses_no_visit_and_status_explains_the_wait(self, cluster, host):
         with counter_never_goes_back(cluster):
@@ -344,6 +344,7 @@ class TestHostFailure:
 
     def test_a_stateful_vm_waits_until_its_disk_is_abandoned(self, cluster):
         samples.wait_until_blocked_on_disk(cluster, self.STATEFUL, cluster.host(SOURCE))
+        agentctl(cluster, "confirm-lost", cluster.host(SOURCE).name, "--yes")
         samples.expect_failure(cluster, cluster.leader(), "disk", "abandon", self.STATEFUL)  # It needs --yes.
         assert host_of(cluster, self.STATEFUL) is None
         agentctl(cluster, "disk", "abandon", self.STATEFUL, "--yes")

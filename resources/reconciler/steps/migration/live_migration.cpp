@@ -7,6 +7,7 @@
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
@@ -283,6 +284,9 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
     const auto busy = migrating().find(host);
     if (busy != migrating().end()) return "waiting for the live migration of " + busy->second.value;
   }
+  // plan_releases() finds the instance in Plan::leaving. (rule 35.5)
+  if (may_be_released(ctx_, *s.vm) && !ignores_clause(ctx_.cluster, 5, 35))
+    return progress_of(SetGuarding{}, ctx_.index.host_name(s.vm->host));
   return {};
 }
 
