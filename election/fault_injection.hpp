@@ -42,6 +42,10 @@ enum class Mutation {
   rule_23_one_at_a_time,    // a change begins before the previous one is committed
   rule_23_committed_first,  // a new leader finishes a change before its first commit
   rule_23_newest_seen,      // a candidate ignores newer memberships
+  rule_34_expired,          // a longer timing is forgotten before its leases have expired
+  rule_34_inherited,        // a new leader ignores the extensions of earlier leaders
+  rule_34_late,             // a host accepts an extension from before the end that it acknowledged
+  rule_34_returned,         // a maintenance is forgotten although a host still holds its extension
   rule_25_1,                // a replica counts as in sync while it is being copied
   rule_25_2,                // a new VM starts while the record is in sync
   rule_25_3,                // a replica is promoted while the record is syncing

@@ -26,9 +26,10 @@ static std::vector<std::string> broken_invariants(const Node& node, Time now) {
           "the lease grant's term is above the promise (rule 4)");
   require(s.host_lease.term() <= record.last_led,
           "the host lease's term is above last_led (rule 12)");
-  require(s.host_lease.deadline() <= now + record.longest.host_lease + s.timing.leader_lease ||
-              s.host_lease.deadline() <= s.config.guard_deadline,
-          "the deadline is beyond the longest host lease (rule 12)");
+  require(
+      s.host_lease.ordinary_deadline() <= now + record.longest.host_lease + s.timing.leader_lease ||
+          s.host_lease.ordinary_deadline() <= s.config.guard_deadline,
+      "the deadline is beyond the longest host lease (rule 12)");
   require(!s.candidacy || s.candidacy->term.owner == s.config.self,
           "the candidacy uses another host's term (rule 3)");
   require(!s.voter || s.members.is_member(s.config.self), "a voter is not a member (rule 23)");

@@ -69,6 +69,9 @@ struct Heartbeat {
   Stamp committed;               // The stamp of the newest committed catalog. (rule 20)
   Timing timing;
   Time at{};  // The leader's clock at sending. Forwarded requests echo it. (rule 10)
+  // Network maintenance: the receiver's VMs may run for this long after `echo`. Zero ends an
+  // extension, and no value leaves it as it is. (rule 34)
+  std::optional<Duration> extension{};
 };
 
 struct HeartbeatAck {
@@ -87,6 +90,7 @@ struct HeartbeatAck {
   std::string run;               // Random, created at each start of the agent. (rule 14)
   std::string inventory_digest;  // Opaque here.
   Stamp members;                 // The sender's Members::version(). (rule 23)
+  Duration lease_left{};         // The time until the sender's guard pauses its VMs. (rule 34)
 };
 
 // Replicates a write, or a new leader's re-stamped catalog. (rules 5, 20)

@@ -55,6 +55,12 @@ Node::State::State(Config given, Durable durable, Time now)
   }
   load_members();
   if (record.longest.include(timing)) record_changed = true;
+  read_long_leases(now);
+  // An earlier run may have acknowledged the end of an extension. A deadline that no ordinary lease
+  // explains is an extension, which a Release does not lower. (rule 34)
+  host_lease.end_extension(now, config.guard_deadline);
+  if (!maintenance.entry.empty() && config.guard_deadline > now + record.longest.host_lease)
+    host_lease.extend(config.guard_deadline);
   observe_term(record.promised);
   observe_term(record.last_led);
   observe_term(catalog.stamp.term);
@@ -197,13 +203,8 @@ void Node::State::change_catalog(const CatalogDelta& delta) {
   update_members_from_catalog();
   // A second change in the same Output makes the caller write the whole catalog.
   out.persist.catalog = out.persist.catalog ? whole_of(catalog) : delta;
-  for (const CatalogChange& change : delta.changes) {
-    if (change.key != timing_key || !change.value) continue;
-    // A quorum must know a lease length before that length is used. (rules 7, 14, 15)
-    if (const auto decoded = decode_timing(*change.value);
-        decoded && record.longest.include(*decoded))
-      record_changed = true;
-  }
+  // A quorum must know a lease length before that length is used. (rules 7, 14, 15)
+  read_long_leases(last_now);
 }
 
 // Describes the present voters, or the former ones if a change of voters lacks their quorum.

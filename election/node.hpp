@@ -35,6 +35,7 @@
 #include "election/durable.hpp"
 #include "election/fault_injection.hpp"
 #include "election/leases/host_lease.hpp"
+#include "election/leases/long_leases.hpp"
 #include "election/membership/members.hpp"
 #include "election/message.hpp"
 #include "resources/common/ids.hpp"
@@ -222,6 +223,13 @@ struct HeartbeatStamp {
   Time at{};
 };
 
+// The progress of a network maintenance. Only the leader lists hosts. (rule 34)
+struct NetworkMaintenanceStatus {
+  Duration left{};              // Zero if there is none, or it has ended.
+  std::vector<HostId> pending;  // Online hosts that have not acknowledged its start or its end.
+  std::map<HostId, Duration> unreachable;  // Hosts that it concerns, and the rest of their leases.
+};
+
 class Node {
  public:
   Node(Config config, Durable durable, Time now);
@@ -295,6 +303,9 @@ class Node {
   Term host_lease_term() const;               // The highest term of a received heartbeat. (rule 12)
   std::uint64_t lease_epoch(Time now) const;  // 0 without a valid lease. (rule 17)
   Time deadline() const;  // When the guard must pause this host's VMs. (rules 12, 13)
+  // The rest of the network maintenance, or zero. It is also known without a leader. (rule 34)
+  Duration network_maintenance_left(Time now) const;
+  NetworkMaintenanceStatus network_maintenance(Time now) const;
 
   // Returns the leader's view of all other members. Empty without the leader lease.
   std::vector<HostStatus> hosts(Time now) const;

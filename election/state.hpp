@@ -6,6 +6,7 @@
 //     bully/candidate.cpp             rounds, candidacy (rules 1-6)
 //     bully/voter.cpp                 promises, lease grants, stores (rules 4, 7-9, 12, 20)
 //     bully/leader.cpp                leader lease, heartbeats, host leases (rules 8-10, 12, 15)
+//     leases/long_leases.cpp          network maintenance, forgetting long leases (rule 34)
 //     catalog/replication.cpp         catalog recovery, writes (rules 5, 20)
 //     membership/bootstrap.cpp        starting a cluster, lost state (rule 22)
 //     membership/recovery.cpp         recovering a cluster from one voter (rule 22)
@@ -79,6 +80,9 @@ struct Leadership {
   Timing former;
   Time former_until{};
   Time liveness_due{};
+  Time former_leases_end{};  // When all leases of earlier terms and timings are over. (rule 34)
+  Time extend_until{};       // The committed end of the network maintenance.
+  std::uint64_t last_extending_seq = 0;  // All later heartbeats have ended the extensions.
 
   Phase phase = Phase::fetching;
   Stamp target;                 // The newest catalog in the quorum.
@@ -202,6 +206,15 @@ struct Node::State {
   void review_host(Time now, HostId host);
   void review_hosts(Time now);
 
+  // long_leases.cpp
+  void read_long_leases(Time now);
+  void write_longest_leases(CatalogDelta& delta) const;
+  void write_maintenance(Time now, CatalogDelta& delta);
+  void inherit_longest_leases(Time now, const Candidacy& won);
+  void adopt_longest_leases(Time now, const Heartbeat& message);
+  std::optional<Duration> offer_extension(Time now);
+  void forget_long_leases(Time now);
+
   // replication.cpp
   void recover(Time now, const Candidacy& won);
   void fetch_next(Time now);
@@ -252,6 +265,7 @@ struct Node::State {
   bool record_changed = false;
   Catalog catalog;  // The local copy, which may be ahead of the committed catalog.
   Timing timing;
+  NetworkMaintenance maintenance;  // As in `catalog`.
 
   std::uint64_t seen_counter = 0;  // The highest term counter in any message.
   // By owner: the highest released term counter. (rule 8)

@@ -107,6 +107,7 @@ void put(const election::Heartbeat& from, wire::ElectionMessage& to) {
   *heartbeat.mutable_committed() = codec::put(from.committed);
   *heartbeat.mutable_timing() = codec::put(from.timing);
   heartbeat.set_at(from.at.count());
+  if (from.extension) heartbeat.set_extension(from.extension->count());
 }
 election::Heartbeat get(const wire::Heartbeat& from, Checker& check) {
   check.require(from.has_committed() && from.has_timing(), "heartbeat: a part is missing");
@@ -116,6 +117,8 @@ election::Heartbeat get(const wire::Heartbeat& from, Checker& check) {
   if (from.has_echo()) to.echo = codec::get(from.echo(), check);
   to.committed = codec::get(from.committed(), check);
   to.timing = codec::get(from.timing(), check);
+  if (from.has_extension())
+    to.extension = get_length(from.extension(), check, "heartbeat: an impossible extension");
   to.at = Time(from.at());
   return to;
 }
@@ -134,6 +137,7 @@ void put(const election::HeartbeatAck& from, wire::ElectionMessage& to) {
   ack.set_run(from.run);
   ack.set_inventory_digest(from.inventory_digest);
   ack.set_lease_epoch(from.lease_epoch);
+  ack.set_lease_left(from.lease_left.count());
   *ack.mutable_members() = codec::put(from.members);
 }
 election::HeartbeatAck get(const wire::HeartbeatAck& from, Checker& check) {
@@ -153,6 +157,7 @@ election::HeartbeatAck get(const wire::HeartbeatAck& from, Checker& check) {
   to.run = check.name(from.run(), "heartbeat ack: run too long");
   to.inventory_digest = check.name(from.inventory_digest(), "heartbeat ack: digest too long");
   to.lease_epoch = from.lease_epoch();
+  to.lease_left = get_length(from.lease_left(), check, "heartbeat ack: an impossible lease");
   to.members = codec::get(from.members(), check);
   return to;
 }

@@ -147,8 +147,8 @@ void Node::State::elected(Time now) {
   for (const auto& [voter_id, accept] : won.accepts) {
     lead->accepted.insert(voter_id);
     lead->stamps[voter_id] = accept.catalog;
-    if (record.longest.include(accept.longest)) record_changed = true;
   }
+  inherit_longest_leases(now, won);
   use_timing(won.timing);
   assume_host_leases(now, won);
   record.last_led = won.term;

@@ -69,7 +69,7 @@ void Node::State::leader_lease_moved() {
       std::min(known_until + timing.at_least(timing.host_lease - timing.leader_lease),
                last_now + timing.at_least(timing.host_lease));
   if (guarded) {
-    if (moved || deadline > host_lease.deadline())
+    if (moved || deadline > host_lease.ordinary_deadline())
       host_lease.follow(lead->term, deadline, last_now);
   } else if (moved) {
     host_lease.lower(deadline);
@@ -89,11 +89,17 @@ void Node::State::heartbeat(Time now) {
   lead->leader_lease.sent(++lead->seq, now, timing);  // (rule 9)
   leader_lease_moved();
   const Stamp committed = lead->committed.stamp;
+  const std::optional<Duration> extension = offer_extension(now);
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     // An echo grants a host lease. The caller has just checked the leader lease. (rule 12)
-    send(member.id, Heartbeat{lead->term, lead->seq, lead->host_leases.echo(member.id, timing),
-                              committed, timing, now});
+    Heartbeat beat{lead->term, lead->seq, lead->host_leases.echo(member.id, timing),
+                   committed,  timing,    now};
+    if (extension &&
+        (*extension == Duration{0} ||
+         (beat.echo && lead->host_leases.grant_extension(member.id, *extension, now, timing))))
+      beat.extension = extension;
+    send(member.id, std::move(beat));
     if (!members.is_voter(member.id)) continue;
     // Repeat Coordinator to the voters that have not accepted it. (rule 5)
     if (lead->accepted.count(member.id) == 0)
@@ -102,6 +108,7 @@ void Node::State::heartbeat(Time now) {
   }
   if (lead->phase == Phase::fetching) fetch_next(now);
   call_former_members(now);
+  forget_long_leases(now);
 }
 
 void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
@@ -119,9 +126,12 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   status.host_lease_term = message.host_lease_term;
   status.lease_epoch = message.lease_epoch;
   status.has_state = message.has_state;
+  status.lease_left = message.lease_left;
   status.inventory_digest = message.inventory_digest;
   const HostStatus before = host_status(now, from, std::nullopt);
   if (!lead->host_leases.record_ack(now, message.seq, status)) return;  // A newer one has arrived.
+  if (message.seq > lead->last_extending_seq)                           // (rule 34.6)
+    lead->host_leases.limit_extension(from, now + timing.at_most(message.lease_left));
 
   const auto reported = lead->reported.find(from);
   const bool known = reported != lead->reported.end() && reported->second == Liveness::online;

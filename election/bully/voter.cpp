@@ -90,6 +90,14 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
     last_heartbeat = {message.term, message.at};
   host_lease.on_heartbeat(message.term, message.echo, message.timing.host_lease, now,
                           config.mutations);
+  if (message.extension == Duration{0}) {  // (rule 34.6)
+    // An overtaken heartbeat must not end a maintenance that has begun since.
+    if (message.at == last_heartbeat.at)
+      host_lease.end_extension(now, now + record.longest.host_lease);
+  } else if (message.extension && message.echo) {
+    host_lease.on_extension(*message.echo, *message.extension, now, config.mutations);
+  }
+  adopt_longest_leases(now, message);
 
   // A grant requires a promise to exactly this term. It is safe during the wait of rule 7, because
   // it takes nothing from another leader. (rules 7, 9)
@@ -113,6 +121,7 @@ void Node::State::acknowledge(Time now, HostId to, const Heartbeat& heartbeat, b
   ack.catalog = catalog.stamp;
   if (host_lease.valid(now)) ack.host_lease_term = host_lease.term();
   ack.lease_epoch = host_lease.epoch(now);
+  ack.lease_left = std::max(host_lease.deadline() - now, Duration{0});
   ack.has_state = record.votes;
   ack.state_id = record.state_id;
   ack.run = config.run;

@@ -2,7 +2,7 @@
 // write.
 //
 // election/ interprets only timing_key and members_key (members.hpp), the stopped and fencing
-// records (rule 14), and the entries that a cluster recovery writes (rule 22).
+// records (rule 14), long_leases.hpp, and the entries that a cluster recovery writes (rule 22).
 #pragma once
 #include <cstdint>
 #include <map>

@@ -36,6 +36,10 @@ void Node::State::on(Time now, HostId from, const FetchReply& message) {
 // leader's uncommitted write is then either committed or lost for good. (rule 5)
 void Node::State::restamp(Time now) {
   lead->phase = Phase::storing;
+  for (const Member& member : members.all()) {  // (rule 34.5)
+    if (member.id != config.self && !is_disabled(Mutation::rule_34_inherited))
+      lead->host_leases.assume_extension(member.id, maintenance.horizon);
+  }
   CatalogDelta delta{false, catalog.stamp, {lead->term, 0}, {}};
   // The cluster's first leader stores the timing and the members of its configuration file.
   if (catalog.entries.count(timing_key) == 0) delta.changes.push_back({timing_key, encode(timing)});
@@ -51,6 +55,8 @@ void Node::State::restamp(Time now) {
 }
 
 void Node::State::begin_batch(Time now, CatalogDelta delta, std::vector<WriteId> writes) {
+  write_longest_leases(delta);
+  write_maintenance(now, delta);
   change_catalog(delta);
   lead->stamps[config.self] = delta.stamp;
   lead->in_flight = Batch{std::move(delta), std::move(writes), now};
@@ -85,6 +91,7 @@ void Node::State::try_commit(Time now) {
 void Node::State::commit(Time now) {
   Batch done = std::move(*lead->in_flight);
   lead->in_flight.reset();
+  lead->extend_until = maintenance.end;
   const bool first = lead->phase == Phase::storing;
   CatalogCommitted committed{done.delta.stamp, {}, first};
   if (first) {
@@ -110,6 +117,8 @@ void Node::State::commit(Time now) {
     if (const auto in_force = decode_timing(entry->second)) {
       if (*in_force != timing) {
         lead->former = timing;
+        lead->former_leases_end =
+            std::max(lead->former_leases_end, now + timing.at_most(timing.host_lease));
         lead->former_until = now + timing.leader_lease;
         lead->next_heartbeat = now;
       }

@@ -45,6 +45,19 @@ void HostLease::lower(Time deadline) {
   deadline_ = std::min(deadline_, deadline);
 }
 
+void HostLease::on_extension(const BootTime& echo, Duration length, Time now,
+                             const Mutations& mutations) {
+  if (echo.boot != boot_ || echo.at > now) return;
+  if (echo.at > extension_ended_ || has(mutations, Mutation::rule_34_late))
+    extend(echo.at + length);
+}
+
+void HostLease::end_extension(Time now, Time latest) {
+  deadline_ = std::min(deadline(), latest);
+  extended_until_ = Time{};
+  extension_ended_ = now;
+}
+
 void HostLeaseLedger::begin(HostId host, Time bound) {
   HostStatus status;
   status.id = host;
@@ -76,6 +89,30 @@ std::optional<BootTime> HostLeaseLedger::echo(HostId host, const Timing& timing)
   return last.stamp;
 }
 
+bool HostLeaseLedger::grant_extension(HostId host, Duration length, Time now,
+                                      const Timing& timing) {
+  const Time last_seen = hosts_.at(host).last.last_seen;
+  if (now >= last_seen + timing.leader_lease) return false;
+  assume_extension(host, last_seen + timing.at_most(length));
+  return true;
+}
+
+void HostLeaseLedger::assume_extension(HostId host, Time until) {
+  Time& known = hosts_.at(host).extended_until;
+  known = std::max(known, until);
+}
+
+void HostLeaseLedger::limit_extension(HostId host, Time until) {
+  Time& known = hosts_.at(host).extended_until;
+  known = std::min(known, until);
+}
+
+Time HostLeaseLedger::extensions_end() const {
+  Time end{};
+  for (const auto& [host, entry] : hosts_) end = std::max(end, entry.extended_until);
+  return end;
+}
+
 HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
                                    const std::optional<HostRecords>& host_records,
                                    const Mutations& mutations) const {
@@ -83,6 +120,7 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   if (found == hosts_.end()) return {};
   HostStatus status = found->second.last;
   status.seq = found->second.seq;
+  status.bound = std::max(status.bound, found->second.extended_until);
   status.disks_released_at = status.bound + timing.disk_release_delay();
   if (host_records && host_records->lost) {
     status.has_fencing_record = true;
@@ -137,7 +175,8 @@ Time HostLeaseLedger::next_change(HostId host, Time now, const Timing& timing) c
     if (at > now) next = std::min(next, at);
   };
   if (last.seen) consider(last.last_seen + timing.leader_lease);
-  consider(last.bound + timing.at_most(timing.guard_delay));
+  consider(std::max(last.bound, hosts_.at(host).extended_until) +
+           timing.at_most(timing.guard_delay));
   return next;
 }
 

@@ -1,6 +1,7 @@
 // Host leases: a host's right to let its VMs run unpaused. This is the pure bookkeeping of rules
 // 12, 14 and 15, for both the host and the leader. Node drives it.
 #pragma once
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
@@ -32,7 +33,16 @@ class HostLease {
   void end(Term term);
   // Lowers the deadline and never raises it. (rules 8, 15)
   void lower(Time deadline);
-  Time deadline() const { return deadline_; }  // The guard's deadline, from any term.
+  // An extension postpones only the guard's deadline. It admits no command, and lower() and
+  // follow() do not shorten it. (rule 34)
+  void extend(Time until) { extended_until_ = std::max(extended_until_, until); }
+  void on_extension(const BootTime& echo, Duration length, Time now, const Mutations& mutations);
+  // Lowers the deadline to `latest`, and refuses extensions that echo a stamp from before `now`.
+  void end_extension(Time now, Time latest);
+  Time extended_until() const { return extended_until_; }
+  Time ordinary_deadline() const { return deadline_; }
+  // The guard's deadline, from any term.
+  Time deadline() const { return std::max(deadline_, extended_until_); }
   bool valid(Time now) const { return now < until_in_term_ && now < deadline_; }
   Term term() const { return term_; }
   // How often the lease was interrupted in the current term. Durable. (rule 17)
@@ -47,6 +57,8 @@ class HostLease {
   Term term_;             // The highest term of a received heartbeat.
   Time until_in_term_{};  // The end of the leases of that term.
   Time deadline_{};       // The end of the leases of all terms.
+  Time extended_until_{};
+  Time extension_ended_{};
   std::uint64_t interruptions_ = 0;
   bool held_ = false;  // The host has held a lease in that term.
 };
@@ -84,6 +96,7 @@ struct HostStatus {
   std::optional<FencingRecord> fencing_record;
   // The host has not answered since the cluster's recovery, so its state stays unknown. (rule 22)
   bool unjoined = false;
+  Duration lease_left{};  // As in its last acknowledgment. (rule 34)
 };
 
 // A host's records in the committed catalog. (rule 14)
@@ -105,6 +118,13 @@ class HostLeaseLedger {
   bool record_ack(Time now, std::uint64_t seq, const HostStatus& status);
   // Returns the echo for the host's next heartbeat and records the resulting bound. (rule 12)
   std::optional<BootTime> echo(HostId host, const Timing& timing);
+  // Records an extension that goes with that echo. Returns false if the host gets none, because a
+  // host that is not online would only fail over later. (rule 34)
+  bool grant_extension(HostId host, Duration length, Time now, const Timing& timing);
+  // Raise and lower the time up to which a tracked host may hold an extension.
+  void assume_extension(HostId host, Time until);
+  void limit_extension(HostId host, Time until);
+  Time extensions_end() const;  // The latest of those times.
 
   // `host_records` is empty until the catalog is recovered, and until then no host is lost.
   HostStatus status(HostId host, Time now, const Timing& timing,
@@ -117,6 +137,7 @@ class HostLeaseLedger {
   struct Entry {
     HostStatus last;
     std::uint64_t seq = 0;
+    Time extended_until{};
   };
   std::map<HostId, Entry> hosts_;
 };

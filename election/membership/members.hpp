@@ -158,8 +158,8 @@ inline constexpr const char* timing_key = "cluster/timing";
 std::string encode(const Timing& timing);
 std::optional<Timing> decode_timing(const std::string& text);
 
-// The longest leases ever used. The waits of rules 7, 14 and 15 must outlast leases that were
-// granted under an earlier timing. Every voter stores them durably.
+// The longest leases that may be valid (rule 34). The waits of rules 7, 14 and 15 must outlast
+// leases that were granted under an earlier timing. Every voter stores them durably.
 struct LongestLeases {
   Duration leader_lease{};
   Duration host_lease{};

@@ -259,6 +259,11 @@ const std::vector<Directed>& directed_schedules() {
       {M::rule_23_committed_first, "a change finished by a new leader",
        change_finished_by_a_new_leader},
       {M::rule_23_newest_seen, "a candidate missed a change", candidate_missed_a_change},
+      {M::rule_34_expired, "a long lease outlives its timing", long_lease_outlives_its_timing},
+      {M::rule_34_inherited, "the next leader missed the maintenance",
+       next_leader_missed_the_maintenance},
+      {M::rule_34_late, "an extension arrives after the end", extension_arrives_after_the_end},
+      {M::rule_34_returned, "a host misses the end", host_misses_the_end},
   };
   return all;
 }

@@ -52,6 +52,17 @@ struct DirectedCluster {
     sim.intercept = before;
     return sim.now();
   }
+  // These two ask host 1, and give the change a second to reach the hosts.
+  void maintain_network(Duration length) {
+    sim.maintain_network(n1, length);
+    sim.run_for(1s);
+  }
+  void set_host_lease(Duration length) {
+    Timing timing = default_timing();
+    timing.host_lease = length;
+    sim.change_timing(n1, timing);
+    sim.run_for(1s);
+  }
 
   SimulatedNetwork sim;
 };
@@ -73,6 +84,12 @@ Failures answers_after_confirmed_lost(const Mutations& mutations);
 Failures everything_twice(const Mutations& mutations);
 Failures command_for_another_state(const Mutations& mutations);
 Failures command_from_before_the_loss(const Mutations& mutations);
+
+// directed_long_leases.cpp: rule 34.
+Failures long_lease_outlives_its_timing(const Mutations& mutations);
+Failures next_leader_missed_the_maintenance(const Mutations& mutations);
+Failures extension_arrives_after_the_end(const Mutations& mutations);
+Failures host_misses_the_end(const Mutations& mutations);
 
 // directed_members.cpp: rule 23.
 Failures new_voter_on_the_leaders_side(const Mutations& mutations);

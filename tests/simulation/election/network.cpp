@@ -299,6 +299,13 @@ void SimulatedNetwork::change_timing(HostId at, const Timing& timing) {
   handle(h, h.node->propose(h.clock(now_), WriteId{++writes_}, {{timing_key, encode(timing)}}));
 }
 
+void SimulatedNetwork::maintain_network(HostId at, Duration length) {
+  Host& h = host(at);
+  if (!h.node || h.paused) return;
+  handle(h,
+         h.node->propose(h.clock(now_), WriteId{++writes_}, {request_network_maintenance(length)}));
+}
+
 std::uint64_t SimulatedNetwork::change_members(HostId at, std::vector<Member> members) {
   Host& h = host(at);
   if (!h.node || h.paused) return 0;

@@ -102,6 +102,8 @@ class SimulatedNetwork {
   bool is_acknowledged(std::uint64_t value) const { return acknowledged_writes_.count(value) > 0; }
   // Proposes a new timing on that host.
   void change_timing(HostId at, const election::Timing& timing);
+  // Proposes a network maintenance on that host. Zero ends it. (rule 34)
+  void maintain_network(HostId at, Duration length);
   // Proposes a membership on that host, like write(). (rule 23)
   std::uint64_t change_members(HostId at, std::vector<election::Member> members);
 

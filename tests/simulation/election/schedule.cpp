@@ -58,7 +58,8 @@ class Schedule {
         sim_(with_trace(options_, trace)),
         random_(seed * 31 + 7),
         timings_(seed * 37 + 5),
-        disks_(seed * 41 + 3) {}
+        disks_(seed * 41 + 3),
+        maintenances_(seed * 43 + 11) {}
 
   Outcome run() {
     observe();
@@ -69,6 +70,8 @@ class Schedule {
       if (disks_.chance(0.2)) stall_disk();
       write();
       if (timings_.chance(0.1)) change_timing();
+      // Few hosts are lost during a maintenance, so most schedules have none.
+      if (options_.seed % 3 == 0 && maintenances_.chance(0.25)) maintain_network();
       if (!options_.spares.empty() && random_.chance(0.4)) change_members();
       if (!options_.spares.empty() && random_.chance(0.2)) partition_and_exchange();
       restart_some();
@@ -341,6 +344,13 @@ class Schedule {
     sim_.change_timing(*leader, timing);
   }
 
+  // Begins, lengthens, shortens or ends a network maintenance. (rule 34)
+  void maintain_network() {
+    const Duration length =
+        maintenances_.chance(0.5) ? Duration{0} : maintenances_.between(1s, 12s);
+    if (const auto leader = sim_.leader()) sim_.maintain_network(*leader, length);
+  }
+
   // True if all voters that the host knows were replaced while it was away. It then trusts no host,
   // and needs an administrator.
   bool stranded(HostId host, const Members& members) const {
@@ -437,6 +447,7 @@ class Schedule {
   Random random_;
   Random timings_;  // Separate, so that timing changes do not affect the other choices.
   Random disks_;
+  Random maintenances_;
   Outcome outcome_;
 };
 

@@ -1,0 +1,31 @@
+// The catalog's account of leases that are longer than the current timing allows: those of an
+// earlier timing, and the extensions of a network maintenance. Pure. (rule 34)
+#pragma once
+#include <string>
+
+#include "election/catalog/catalog.hpp"
+#include "election/membership/members.hpp"
+
+namespace cierzo::election {
+
+// Each entry exists only while such a lease may be valid.
+inline constexpr const char* longest_key = "cluster/longest-leases";
+inline constexpr const char* network_maintenance_key = "cluster/network-maintenance";
+
+// A host that fails is not replaced before the end, so a mistyped time must not last for days.
+inline constexpr Duration network_maintenance_max = std::chrono::hours(4);
+
+// Returns the change to propose so that network maintenance lasts for `length` from now, which is
+// at most network_maintenance_max. Zero ends it.
+CatalogChange request_network_maintenance(Duration length);
+
+// The entry of a network maintenance, with its times on this host's clock.
+struct NetworkMaintenance {
+  std::string entry;             // Empty if the catalog has none.
+  Time seen{};                   // When this host wrote or first read the entry.
+  Time end{};                    // Leaders extend the host leases up to this time.
+  Time horizon{};                // No extension is valid after this time.
+  bool members_changed = false;  // A host that is no longer a member may hold an extension.
+};
+
+}  // namespace cierzo::election
