@@ -87,11 +87,14 @@ void ElectionDriver::drain() {
 void ElectionDriver::write_deadline(bool lower_only) {
   const Time deadline = node_.deadline(), written = guard_.deadline();
   if (guard_disarmed_ || deadline == written || (lower_only && deadline > written)) return;
-  // The guard derives its timeout for a hung agent from the current lease length. The rest of an
-  // earlier, longer lease must still fit, or the guard would take the deadline for invalid.
-  const Duration left = std::max(deadline, written) - now();
-  const Duration lease =
-      std::max(node_.timing().host_lease, std::min(left, node_.record().longest.host_lease));
+  // An extension or the rest of an earlier, longer lease must fit, with a margin, or the guard
+  // would take the deadline for invalid. (rules 12, 34)
+  const Duration ordinary = node_.timing().host_lease;
+  const Duration longest =
+      std::max(node_.record().longest.host_lease, election::network_maintenance_max);
+  const Duration left = std::min(std::max(deadline, written) - now(), longest);
+  const Duration lease = left > ordinary ? left + ordinary : ordinary;
+  guard_.set_ordinary_lease(ordinary);
   guard_.set_durations(lease, node_.timing().destroy_after);
   guard_.set_deadline(deadline, now());
 }

@@ -27,7 +27,9 @@ constexpr Duration start_agent_again = 1s;
 
 Duration agent_timeout(const SharedMemory& shm) {
   if (shm.agent_beat == 0 || shm.host_lease == 0) return agent_starts_within;
-  return std::max(Duration{shm.host_lease.load() / 2}, agent_hangs_after);
+  const Duration ordinary = std::chrono::milliseconds(shm.ordinary_lease_ms.load());
+  const Duration lease = ordinary > 0s ? ordinary : Duration{shm.host_lease.load()};
+  return std::max(lease / 2, agent_hangs_after);
 }
 
 bool has_ended(int pidfd) {

@@ -87,6 +87,7 @@ void copy_common(const SharedMemory& other, SharedMemory& mine) {
   mine.deadline = other.deadline.load();
   mine.late = other.late.load();
   mine.host_lease = other.host_lease.load();
+  mine.ordinary_lease_ms = other.ordinary_lease_ms.load();
   mine.destroy_after = other.destroy_after.load();
   mine.complete = other.complete.load();
   mine.serials = other.serials.load();

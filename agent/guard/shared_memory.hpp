@@ -89,6 +89,8 @@ struct SharedMemory {
   std::atomic<std::int64_t> host_lease;
   std::atomic<std::int64_t> destroy_after;
   std::atomic<std::uint32_t> complete;  // Every VM that may be running has a slot.
+  // The host lease of the cluster's timing, or 0. `host_lease` may be hours longer. (rule 34)
+  std::atomic<std::uint32_t> ordinary_lease_ms;
   std::atomic<std::uint64_t> serials;
 
   std::array<Slot, slots_max> slots;

@@ -220,6 +220,11 @@ void GuardClient::set_durations(Duration host_lease, Duration destroy_after) {
   shm()->destroy_after = destroy_after.count();
 }
 
+void GuardClient::set_ordinary_lease(Duration length) {
+  if (shm() == nullptr) return;
+  shm()->ordinary_lease_ms = static_cast<std::uint32_t>(length / std::chrono::milliseconds(1));
+}
+
 void GuardClient::disarm() {
   if (shm() == nullptr) return;
   shm()->deadline = guard::disarmed.count();

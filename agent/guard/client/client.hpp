@@ -32,6 +32,7 @@ class GuardClient : public Guard {
   [[nodiscard]] Time deadline() const override;
   void set_deadline(Time deadline, Time now) override;
   void set_durations(Duration host_lease, Duration destroy_after) override;
+  void set_ordinary_lease(Duration length) override;
   void disarm() override;
   [[nodiscard]] bool complete() const override;
   void set_complete(std::uint64_t mapping_id) override;

@@ -41,6 +41,8 @@ class Guard {
   // `now` must be a fresh reading. It detects an extension that comes too late.
   virtual void set_deadline(Time deadline, Time now) = 0;
   virtual void set_durations(Duration host_lease, Duration destroy_after) = 0;
+  // Sets the lease from which the timeout for a hung agent follows, in place of `host_lease`.
+  virtual void set_ordinary_lease(Duration /*length*/) {}
   virtual void disarm() = 0;
 
   // True if the guard manages every VM that may be running. This holds after the first full poll of
