@@ -53,6 +53,9 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   const election::Catalog& committed() const override { return node_.committed(); }
   std::size_t catalog_bytes() const override;
   election::Timing timing() const override { return node_.timing(); }
+  election::NetworkMaintenanceStatus network_maintenance() const override {
+    return node_.network_maintenance(now());
+  }
   const election::Members& members() const override { return node_.members(); }
   std::vector<HostFacts> hosts() const override { return parts_.hosts.all_hosts(); }
   std::vector<api::HostRow> host_rows() const override;

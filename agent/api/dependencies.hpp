@@ -62,6 +62,7 @@ class ClusterView {
   // These return the timing and the members that are in force.
   [[nodiscard]] virtual election::Timing timing() const = 0;
   [[nodiscard]] virtual const election::Members& members() const = 0;
+  [[nodiscard]] virtual election::NetworkMaintenanceStatus network_maintenance() const = 0;
 
   [[nodiscard]] virtual std::vector<HostFacts> hosts() const = 0;
   [[nodiscard]] virtual std::vector<HostRow> host_rows() const = 0;

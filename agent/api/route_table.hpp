@@ -117,6 +117,7 @@ void preview_host_loss(const Call&, Leader&, const LossRequest&);
 void drain_host(const Call&, Leader&, const DrainRequest&);
 void rebalance_cluster(const Call&, Leader&, const RebalanceRequest&);
 void set_maintenance(const Call&, Leader&, const MaintenanceRequest&);
+void set_network_maintenance(const Call&, const MaintenanceRequest&);  // For set_maintenance().
 void hand_over_leadership(const Call&, Leader&, const HandOverRequest&);
 
 // ../jobs/upgrade_job.cpp

@@ -30,6 +30,8 @@ class ElectionView {
   // Returns whether the catalog records the host as stopped, or is about to. The host may be back
   // already. (rule 14)
   [[nodiscard]] virtual bool is_recorded_stopped(HostId host) const = 0;
+  // Returns the rest of the network maintenance, or zero. (rule 34)
+  [[nodiscard]] virtual Duration network_maintenance_left() const { return {}; }
 };
 
 class HostTable final : public ElectionView {
@@ -44,6 +46,9 @@ class HostTable final : public ElectionView {
   [[nodiscard]] std::vector<HostFacts> usable_hosts() const override;
   [[nodiscard]] std::uint64_t lease_epoch(HostId host) const override;
   [[nodiscard]] bool is_recorded_stopped(HostId host) const override;
+  [[nodiscard]] Duration network_maintenance_left() const override {
+    return node_.network_maintenance_left(executor_.now());
+  }
 
  private:
   const Executor& executor_;

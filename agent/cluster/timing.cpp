@@ -45,15 +45,15 @@ std::vector<std::string> change_errors(const election::Timing& from, const elect
     found.push_back(std::string(part.key) + ": must be at least " + config::length(least) +
                     ", got " + config::length(to.*part.length));
   }
-  // Failover always allows for the longest value ever set, so a typo such as "400m" for "400ms"
-  // could not be undone.
+  // A lease cannot be taken back, and destroy_after cannot be lowered, so a typo such as "400m" for
+  // "400ms" would delay failover for hours.
   for (const Part& part : {Part{"host_lease", &election::Timing::host_lease},
                            Part{"destroy_after", &election::Timing::destroy_after}}) {
     const Duration most = std::max(growth_max * (from.*part.length), growth_limit_from);
     if (to.*part.length <= most) continue;
     found.push_back(std::string(part.key) + ": can be raised to at most " + config::length(most) +
                     " in one step, got " + config::length(to.*part.length) +
-                    "; failover may wait for the longest value that was ever set");
+                    "; failover may wait that long");
   }
   if (to.drift != from.drift) {
     found.emplace_back(

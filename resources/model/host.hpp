@@ -146,7 +146,7 @@ struct HostView : HostFacts, HostInventory {
   bool inventory_known = false;
   HostDrain drain = HostDrain::no;
   bool maintenance = false;  // The host is monitored, but gets no actions.
-  Time maintenance_ended{};  // When it last left maintenance in this term, or 0.
+  Time maintenance_ended{};  // The end of its or the network's last maintenance in this term.
   // Set while the host is about to be powered off, and `drain` is then set too. Its VMs are
   // live-migrated until this time, and shut down afterward. (rule 28)
   std::optional<Time> shutdown_at{};

@@ -735,6 +735,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   }
   if (subcommand == "maintenance") {
     api::MaintenanceRequest body;
+    body.set_network(command.option("network", "no") == "yes");
     body.set_on(command.words.at(1) == "on");
     if (command.words.size() > 2) body.set_host(command.words.at(2));
     const Duration time = parse_duration(command.option("for", "0s"));

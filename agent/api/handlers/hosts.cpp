@@ -127,6 +127,7 @@ void rebalance_cluster(const Call& call, Leader&, const RebalanceRequest& reques
 }
 
 void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest& request) {
+  if (request.network()) return set_network_maintenance(call, request);
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   const HostFacts* host =
       request.host().empty() ? nullptr : find_by(hosts, &HostFacts::name, request.host());
@@ -144,6 +145,8 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
       const std::string name = other == HostId{} ? "the cluster" : leader.host_name(other);
       accepted.add_warnings(name + " is still in maintenance");
     }
+    if (call.cluster.network_maintenance().left > Duration::zero())
+      accepted.add_warnings("the network is still in maintenance; to end that, add --network");
     if (known == under.end()) return call.reply(accepted);
     return write_changes(call, {{maintenance_key(id), std::nullopt}}, accepted);
   }

@@ -18,6 +18,8 @@ namespace {
 StatusView status_without_resources(const Call& call, Leader* leader) {
   StatusView view;
   append(*view.mutable_hosts(), call.cluster.host_rows());
+  view.set_network_maintenance(
+      describe_network_maintenance(call.cluster.network_maintenance(), call.cluster.members()));
   if (leader != nullptr) {
     const Term term = call.cluster.leader_term().value_or(Term{});
     view.mutable_leader()->set_id(term.owner.value);

@@ -36,8 +36,7 @@ void set_timing(const Call& call, const TimingView& request) {
   }
   if (judged.timing.host_lease < before.host_lease) {
     accepted.add_warnings(
-        "after an election, failover still waits for the longest host_lease that this cluster has "
-        "ever used");
+        "failover may take as long as before until the former leases have expired");
   }
   if (accepted.changes().empty())
     *accepted.add_changes() = change_row("timing", ChangeKind::unchanged);

@@ -62,6 +62,22 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
   }
 }
 
+std::string describe_network_maintenance(const election::NetworkMaintenanceStatus& status,
+                                         const election::Members& members) {
+  if (status.left > Duration::zero()) {
+    return "the network is in maintenance" + until(status.left) +
+           ": the VMs of an unreachable host keep running, and do not fail over; to end it, run: "
+           "agentctl maintenance off --network";
+  }
+  std::string text;
+  for (const auto& [host, lease] : status.unreachable) {
+    text += (text.empty() ? "" : "; ") + members.name(host) +
+            " has missed the end of the network maintenance, so its VMs cannot fail over" +
+            until(lease);
+  }
+  return text;
+}
+
 std::string cluster_in_maintenance(Duration left) {
   return "the cluster is in maintenance" + until(left) +
          ": no VM is started, stopped or repaired; to end it, run: agentctl maintenance off";

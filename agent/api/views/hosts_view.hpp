@@ -7,6 +7,7 @@
 #include "agent/leader/drain_view.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/request.hpp"
+#include "election/node.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
@@ -26,6 +27,9 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
 
 // Returns the status line for maintenance of the whole cluster. Zero `left` means no end.
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);
+// Returns the status line for network maintenance, or an empty string. (rule 34)
+[[nodiscard]] std::string describe_network_maintenance(
+    const election::NetworkMaintenanceStatus& status, const election::Members& members);
 
 // Lists the planned moves, or the one in progress. `plan` must be the plan for `cluster`.
 [[nodiscard]] api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,

@@ -1,5 +1,5 @@
 // agentctl maintenance on|off [HOST] [--for TIME]: during maintenance, Cierzo monitors a host or
-// the whole cluster but takes no action there.
+// the whole cluster but takes no action there. With --network, VMs outlast a network outage.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
@@ -11,11 +11,13 @@ struct MaintenanceOptions {
   std::string mode;  // "on" or "off".
   std::string host;
   std::uint64_t seconds = 0;
+  bool network = false;
 };
 
 int run_maintenance(Context& context, const MaintenanceOptions& options) {
   api::MaintenanceRequest request;
   request.set_host(options.host);
+  request.set_network(options.network);
   request.set_on(options.mode == "on");
   request.set_seconds(api::to_number(options.seconds));
   if (!request.on() && request.seconds() > 0) {
@@ -29,19 +31,25 @@ std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
   return {
       Option("on|off", &options.mode, "Start or end maintenance").accept({"on", "off"}).require(),
       Option("HOST", &options.host, "Host name (default: the whole cluster)"),
+      Option("--network", &options.network, "Keep VMs running through a network outage"),
       Option("--for TIME", &options.seconds, "End maintenance after this time, such as 2h or 1d")
           .accept_time("smhd")};
 }
 
-const Registration maintenance_subcommand({.name = "maintenance",
-                                           .summary = "Turn maintenance mode on or off",
-                                           .description = R"(
+const Registration maintenance_subcommand(
+    {.name = "maintenance",
+     .summary = "Turn maintenance mode on or off",
+     .description = R"(
 Cierzo keeps monitoring, but does not start, stop, repair or fail over VMs
 there. Self-fencing stays active.
+
+With --network, the host leases last until the time of --for is up, so that
+work on a switch pauses no VM. A host that fails meanwhile is not failed over
+before then. Writes to replicated disks stall during an outage.
 )",
-                                           .examples = {"agentctl maintenance on node2 --for 2h",
-                                                        "agentctl maintenance off node2"}},
-                                          declare_maintenance, run_maintenance);
+     .examples = {"agentctl maintenance on node2 --for 2h", "agentctl maintenance off node2",
+                  "agentctl maintenance on --network --for 10m"}},
+    declare_maintenance, run_maintenance);
 
 }  // namespace
 }  // namespace cierzo::ctl

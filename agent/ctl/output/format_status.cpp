@@ -226,7 +226,8 @@ std::string show_clouds(const api::CloudsView& view) {
 
 std::string banner(const api::StatusView& view) {
   std::string out;
-  for (const std::string& text : {view.mass_failure(), view.maintenance(), view.shutdown()}) {
+  for (const std::string& text :
+       {view.mass_failure(), view.maintenance(), view.network_maintenance(), view.shutdown()}) {
     if (!text.empty()) out += text + "\n\n";
   }
   return out;

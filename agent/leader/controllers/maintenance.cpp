@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "resources/common/lookup.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo {
 namespace {
@@ -16,9 +17,12 @@ constexpr Duration store_time_left_every = std::chrono::minutes(1);
 void MaintenanceController::observe(ClusterState& cluster) const {
   const HostMaintenance& declared = desired_.maintenance();
   cluster.maintenance = declared.maintenance.contains(HostId{});
+  cluster.network_maintenance = deps_.election.network_maintenance_left() > Duration::zero();
   cluster.move = declared.move;
   for (HostView& host : cluster.hosts) {
     host.drain = value_or(declared.drained, host.id, host.drain);
+    // A guest whose disk has waited for the network looks hung.
+    host.maintenance_ended = std::max(host.maintenance_ended, network_end_);
     for (const HostId id : {host.id, HostId{}}) {
       if (const auto ended = ended_.find(id); ended != ended_.end())
         host.maintenance_ended = std::max(host.maintenance_ended, ended->second.value_or(Time{}));
@@ -32,6 +36,7 @@ void MaintenanceController::observe(ClusterState& cluster) const {
 }
 
 void MaintenanceController::catalog_changed(const election::Catalog& /*catalog*/) {
+  follow_network_maintenance();
   const auto& records = desired_.maintenance().maintenance;
   std::erase_if(limits_, [&](const auto& entry) { return !records.contains(entry.first); });
   for (auto& [host, ended] : ended_) {
@@ -49,6 +54,7 @@ void MaintenanceController::catalog_changed(const election::Catalog& /*catalog*/
 }
 
 void MaintenanceController::before_plan() {
+  follow_network_maintenance();
   if (limits_.empty() || deps_.catalog.is_writing()) return;
   const Time now = deps_.executor.now();
   std::vector<election::CatalogChange> changes;
@@ -64,6 +70,16 @@ void MaintenanceController::before_plan() {
   if (!changes.empty()) deps_.catalog.write(std::move(changes), {});
 }
 
+void MaintenanceController::follow_network_maintenance() {
+  const Duration left = deps_.election.network_maintenance_left();
+  const bool is_on = left > Duration::zero();
+  if (is_on || network_is_on_) network_end_ = deps_.executor.now() + left;
+  if (std::exchange(network_is_on_, is_on) == is_on) return;
+  deps_.events.add("host", "",
+                   is_on ? "the network is in maintenance for " + format_duration(left)
+                         : "the network maintenance has ended");
+}
+
 Duration MaintenanceController::time_left(HostId host) const {
   const auto limit = limits_.find(host);
   if (limit == limits_.end()) return {};
@@ -71,7 +87,7 @@ Duration MaintenanceController::time_left(HostId host) const {
 }
 
 Time MaintenanceController::next_end() const {
-  Time next = Time::max();
+  Time next = network_is_on_ ? network_end_ : Time::max();
   for (const auto& [host, limit] : limits_) next = std::min(next, limit.end);
   return next;
 }

@@ -34,11 +34,15 @@ class MaintenanceController final : public Controller {
     Time end{};
   };
 
+  void follow_network_maintenance();
+
   const Desired& desired_;
   const LeaderDependencies deps_;
   std::map<HostId, TimeLimit> limits_;
   // When each maintenance of this term has ended; none while it lasts. HostId{} is the cluster.
   std::map<HostId, std::optional<Time>> ended_;
+  bool network_is_on_ = false;
+  Time network_end_{};  // When the last network maintenance of this term ends or has ended.
 };
 
 }  // namespace cierzo

@@ -34,6 +34,12 @@ export const host_actions = {
     run: () => post("v1/maintenance", {host, on: false}),
   })},
 
+  end_network_maintenance: {label: "End network maintenance", dialog: () => ({
+    title: "End the network maintenance",
+    text: "A host that loses its network pauses its VMs again, and they fail over.",
+    run: () => post("v1/maintenance", {network: true, on: false}),
+  })},
+
   confirm_lost: {label: "Confirm lost", danger: true, dialog(...hosts) {
     const chosen = (values) => hosts.filter((host) => values["host " + host] ?? true);
     return {

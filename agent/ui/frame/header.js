@@ -39,6 +39,7 @@ function banners() {
       text: `${status.no_leader}. This page shows only local information. The other hosts may still have quorum, so check their pages.`},
     status?.shutdown && {key: "shutdown", tone: "warn", title: "Note:", text: status.shutdown, remedy: "cancel_shutdown"},
     status?.maintenance && {key: "maintenance", tone: "warn", title: "Note:", text: status.maintenance, remedy: "end_maintenance"},
+    status?.network_maintenance && {key: "network", tone: "warn", title: "Note:", text: status.network_maintenance, remedy: "end_network_maintenance"},
   ].filter(Boolean);
 }
 

@@ -53,6 +53,7 @@ class RouterTest : public ::testing::Test,
   const election::Catalog& committed() const override { return catalog_; }
   std::size_t catalog_bytes() const override { return catalog_bytes_; }
   election::Timing timing() const override { return election::default_timing(); }
+  election::NetworkMaintenanceStatus network_maintenance() const override { return {}; }
   const election::Members& members() const override { return members_; }
   std::vector<HostFacts> hosts() const override { return hosts_; }
   std::vector<api::HostRow> host_rows() const override { return {}; }

@@ -89,6 +89,7 @@ bool has_lost_uplink(const Context& ctx, const Subject& s) {
 }
 
 Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s) {
+  if (ctx.cluster.network_maintenance) return Decision::pass();
   if (!has_lost_uplink(ctx, s) || !evacuation_reason(ctx, s, *s.vm).empty())
     return Decision::pass();
   const LiveMigration::Attempt live =
@@ -103,6 +104,10 @@ Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Sub
 
 Decision await_network(Context& ctx, const Subject& s, const std::string& failure,
                        bool is_from_host) {
+  if (ctx.cluster.network_maintenance) {
+    return ctx.wait(s.name, ReasonCode::health_check_failed,
+                    failure + "; it is not restarted during the network maintenance");
+  }
   const Instance* suspect = find_suspect(ctx, s, is_from_host);
   if (suspect == nullptr) return Decision::pass();
   return ctx.wait(s.name, ReasonCode::health_check_failed,

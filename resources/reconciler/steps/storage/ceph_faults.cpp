@@ -23,6 +23,7 @@ Placement place_away_from(Context& ctx, ImageDistribution& images, const Subject
 std::string reserve_host_with_ceph(Context& ctx, ImageDistribution& images, const Subject& s) {
   const auto cut = find_hosts_cut_from_ceph(ctx.cluster);
   if (!cut.contains(s.vm->host)) return "No other host can use Ceph either";
+  if (ctx.cluster.network_maintenance) return "It stays during the network maintenance";
   if (!s.copies.unknown.empty()) return "It cannot fail over: " + s.copies.unknown;
   if (ctx.mass_failure.too_many)
     return "It cannot fail over: too many hosts are lost or unreachable";
