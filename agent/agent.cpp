@@ -129,6 +129,7 @@ WorkerConfig Agent::worker_config() const {
   worker.tunnel = deps_.tunnel;
   worker.name = config_.name;
   worker.retention = config_.retention;
+  worker.hung_disk_timeout = config_.hung_disk_timeout;
   worker.gateway = deps_.gateway;
   return worker;
 }

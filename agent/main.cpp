@@ -9,6 +9,7 @@
 #include "agent/daemon.hpp"
 #include "agent/login/pam.hpp"
 #include "resources/firmware/keeper.hpp"
+#include "resources/providers/libvirt/disk_watch/probe.hpp"
 
 namespace {
 
@@ -20,6 +21,8 @@ constexpr int exit_failed = 2;
 int main(int count, char** words) {
   if (count == 3 && std::string_view(words[1]) == cierzo::firmware::keeper_option)
     return cierzo::firmware::run_keeper(words[2]);
+  if (count == 3 && std::string_view(words[1]) == cierzo::disk_probe_option)
+    return cierzo::run_disk_probe(words[2]);
   if (count == 2 && std::string_view(words[1]) == cierzo::login::pam_option)
     return cierzo::login::run_pam_child();
   CLI::App app(

@@ -34,7 +34,7 @@ cierzo_library(local_storage firmware storage/local storage/local/standby storag
 cierzo_library(remote_storage storage/nbd storage/replica storage/snapshot storage/rbd
   DEPENDS local_storage LINKS PkgConfig::LIBNBD Threads::Threads nlohmann_json::nlohmann_json)
 cierzo_library(libvirt guest/ssh providers/bridge providers/wireguard
-  providers/libvirt providers/libvirt/backup providers/libvirt/replication
+  providers/libvirt providers/libvirt/backup providers/libvirt/disk_watch providers/libvirt/replication
   providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/snapshots
   providers/libvirt/firmware providers/libvirt/resize providers/libvirt/standby providers/libvirt/templates providers/libvirt/usage
   DEPENDS remote_storage

@@ -18,6 +18,7 @@
 #include "resources/common/secret.hpp"
 #include "resources/model/capacity.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/model/storage/disk_health.hpp"
 #include "resources/model/storage/replication.hpp"
 #include "resources/storage/ceph_config.hpp"
 #include "resources/storage/retention.hpp"
@@ -72,8 +73,9 @@ struct Config {
   bool operators_given = false;  // False for the default group, which need not exist.
   election::Timing timing;
   double mass_failure_share = 0.5;  // recovery.mass_failure_threshold (rule 19)
-  int starts_max = 0;               // recovery.max_concurrent_starts; 0 means no limit.
-  std::optional<int> reserve;       // recovery.failover_capacity; empty for the default.
+  Duration hung_disk_timeout = default_hung_disk_timeout;  // 0 means never.
+  int starts_max = 0;          // recovery.max_concurrent_starts; 0 means no limit.
+  std::optional<int> reserve;  // recovery.failover_capacity; empty for the default.
   // How long VMs wait for a missing host after a full-cluster outage.
   Duration boot_grace_period = std::chrono::minutes(1);
   // How long this host live-migrates its VMs when it is shut down.

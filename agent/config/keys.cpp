@@ -311,6 +311,13 @@ const std::vector<Key>& keys() {
        "The number of host failures for which the other hosts should have free capacity (N+1). "
        "`agentctl status`, `plan` and `apply` warn if they do not.",
        [](Draft& d, const Field& f) { keep(f.number(0, failover_hosts_max), d.config.reserve); }},
+      {"recovery.hung_disk_timeout", "30s",
+       "How long this host's disk may complete no write before its VMs fail over to their "
+       "replicas. With `off`, they wait for the disk.",
+       [](Draft& d, const Field& f) {
+         d.config.hung_disk_timeout = {};
+         if (f.text() != "off") keep(f.duration(), d.config.hung_disk_timeout);
+       }},
       {"recovery.boot_grace_period", "1m",
        "How long the cluster waits for a host after its shutdown, a full-cluster outage or a loss "
        "of quorum. After that its "

@@ -12,6 +12,7 @@
 #include "agent/leader/planning/aside.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
+#include "monitor/health/disk_health.hpp"
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
@@ -337,6 +338,7 @@ void Leader::observe(ClusterState& cluster) const {
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);
   cluster.observed = inventory_.observed(hosts);
+  cluster.host_faults = find_disk_faults(cluster.hosts);
   dispatcher_.observe(cluster);
   for (const auto& [controller, mode] : controllers_) controller->observe(cluster);
   attribute_to_present_names(cluster);

@@ -278,6 +278,8 @@ void describe(Table<MigrateVm>& table) {
   table.add("evacuates", &MigrateVm::evacuates);
 }
 
+void describe(Table<FenceVm>& table) { table.add("incarnation", &FenceVm::incarnation); }
+
 void describe(Table<CancelMigration>& table) {
   table.add("incarnation", &CancelMigration::incarnation, required);
 }

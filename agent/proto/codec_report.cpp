@@ -275,6 +275,13 @@ void describe(Table<Standby>& table) {
   table.add("error", &Standby::error);
 }
 
+void describe(Table<DiskHealth>& table) {
+  table.add("latency_ms", &DiskHealth::latency_ms);
+  table.add("stalled", &DiskHealth::stalled);
+  table.add("hung", &DiskHealth::hung);
+  table.add("fenced", &DiskHealth::fenced);
+}
+
 void describe(Table<HostInventory>& table) {
   table.add("hypervisor_answers", &HostInventory::hypervisor_answers);
   table.add("hypervisor_error", &HostInventory::hypervisor_error);
@@ -299,6 +306,7 @@ void describe(Table<HostInventory>& table) {
   table.add("foreign_vms", &HostInventory::foreign_vms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables);
   table.add("standbys", &HostInventory::standbys);
+  table.add("disk_health", &HostInventory::disk_health);
 }
 
 void describe(Table<Unfinished>& table) {

@@ -188,6 +188,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
     finish({});
   }
   void begin(const Replicate& step) { context_.replicate(step, finisher()); }
+  void begin(const FenceVm& fence) { context_.fence(fence, finisher()); }
   void begin(const SetGateway& settings) { context_.set_gateway(settings, finisher()); }
 
   void register_with_guard(const StartVm& start);

@@ -61,6 +61,7 @@ struct ActionContext {
   std::function<void(const MigrateVm&, std::function<void(Outcome)>)> migrate;
   // Performs a step of replication, and calls back when it has ended.
   std::function<void(const Replicate&, std::function<void(Outcome)>)> replicate;
+  std::function<void(const FenceVm&, const std::function<void(Outcome)>&)> fence;
   // Opens, changes or closes the cloud gateway, and calls back when that is done.
   std::function<void(const SetGateway&, std::function<void(Outcome)>)> set_gateway;
   // The oldest unfinished call that pauses or continues the CPUs. An instance's actions share it.

@@ -149,7 +149,7 @@ void LocalInstance::settle_hangs(Time now) {
 }
 
 bool LocalInstance::waits_for_storage(PoolAccess pool) const {
-  return vm && (vm->primary.has_link(ReplicaLink::State::failed) ||
+  return vm && (disk_stalled || vm->primary.has_link(ReplicaLink::State::failed) ||
                 (storage_traits(vm->metadata.disk).pooled && pool == PoolAccess::timed_out));
 }
 

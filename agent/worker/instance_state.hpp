@@ -43,7 +43,7 @@ struct LocalInstance {
     return address.empty() ? vm->metadata.address : address;
   }
 
-  // True when the VM's writes stall on a failed replica or on Ceph.
+  // True when the VM's writes stall on the host's disk, on a failed replica or on Ceph.
   [[nodiscard]] bool waits_for_storage(PoolAccess pool) const;
 
   // These two take the instance's live migration from this host, which may be null.
@@ -59,6 +59,7 @@ struct LocalInstance {
   std::optional<Incarnation> died;   // The last VM whose process was seen to end.
   std::optional<DiskUse> overlay;    // None when it has no disk here.
   bool disk_unfit = false;           // Observed::disk_unfit
+  bool disk_stalled = false;         // DiskHealth::stalled
   int diskless = 0;        // Consecutive polls that found the VM running and its managed disk gone.
   bool unarrived = false;  // HostPoll::unarrived
   // The last VM that ran here on a disk that no host lists, and the kind of that disk.

@@ -177,7 +177,7 @@ void Worker::command(const Command& command) {
     batch.notes[failovers_note] = failovers_;
   deps_.store.commit(std::move(batch), [this, name = command.action.instance, id = command.id] {
     Local& local = locals_[name];
-    for (std::deque<Queued>* queue : {&local.queue, &local.replication_queue}) {
+    for (std::deque<Queued>* queue : {&local.queue, &local.replication_queue, &local.fence_queue}) {
       const auto stored = std::ranges::find(*queue, id, [](auto& one) { return one.command.id; });
       if (stored == queue->end()) continue;
       stored->durable = true;
@@ -295,6 +295,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   };
   action_context.replicate =
       std::bind_front(&Replicator::perform, &replicator_, name, command.action.resource);
+  action_context.fence = std::bind_front(&Worker::fence_vm, this, name);
   action_context.cpu_call = found->second.cpu_call;
   action_context.set_gateway = [this, may_begin = action_context.may_begin](
                                    const SetGateway& settings,
@@ -328,7 +329,8 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   answer.error = result.outcome.text;
   if (!answer.ok)
     deps_.log.info("failed to " + to_string(command.action, "this host") + ": " + answer.error);
-  if (loads_host(command.action.work) || is_for_standby(command.action.work) ||
+  const bool fences = std::holds_alternative<FenceVm>(command.action.work);  // Polls may hang.
+  if ((loads_host(command.action.work) && !fences) || is_for_standby(command.action.work) ||
       std::holds_alternative<CancelMigration>(command.action.work)) {
     // The command stays unfinished until a poll that begins after now shows its effect. A
     // cancellation would be sent again if it ended before its migration.
@@ -396,6 +398,23 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   local.since = deps_.executor.now();
   update_monitor(name, local);
   report_soon();
+}
+
+// The last poll may be old, but only an unfinished start can have made a VM that runs since.
+void Worker::fence_vm(const InstanceName& name, const FenceVm& fence,
+                      const std::function<void(Outcome)>& done) {
+  const auto starts_it = [&](const auto& one) {
+    return one.second.instance == name && std::holds_alternative<StartVm>(one.second.work);
+  };
+  const std::optional<PolledVm>& vm = locals_[name].vm;
+  if (!polled_ || std::ranges::any_of(unfinished_, starts_it) ||
+      (vm && vm->metadata.incarnation != fence.incarnation))
+    return done({FailureKind::other, "the host may have another VM of the instance"});
+  locals_[name].started.reset();  // Its end is no crash.
+  disk_.fence(name, vm, [this, name, fence, done](const Outcome& outcome) {
+    if (outcome.ok()) process_died(name, fence.incarnation);
+    done(outcome);
+  });
 }
 
 void Worker::poll_soon() {
@@ -475,6 +494,7 @@ void Worker::note_poll_outcome(const Outcome& outcome, unsigned poll) {
   if (logged_error_ == outcome.text || (poll == 1 && !outcome.ok())) return;
   logged_error_ = outcome.text;
   if (outcome.ok()) return deps_.log.info("the hypervisor is responding");
+  if (disk_.health().stalled) return deps_.log.warn("the disk hangs. Check `dmesg`");
   deps_.log.warn("the hypervisor is not responding: " + outcome.text +
                  ". The state of this host's VMs is unknown, and no VM starts here. Check "
                  "`systemctl status libvirtd`");
@@ -521,7 +541,8 @@ void Worker::take_vms(const HostPoll& poll) {
     update_monitor(name, local);
   }
   std::erase_if(locals_, [&](const auto& entry) {
-    const bool idle = entry.second.queue.empty() && entry.second.replication_queue.empty();
+    const bool idle = entry.second.queue.empty() && entry.second.replication_queue.empty() &&
+                      entry.second.fence_queue.empty();
     const bool obsolete = idle && entry.second.is_obsolete(migrator_.leave(entry.first), now);
     if (obsolete) migrator_.forget(entry.first);
     return obsolete;
@@ -601,6 +622,7 @@ void Worker::report_soon() {
     changed_at_ = deps_.executor.now();
     std::vector<const LocalInstance*> instances;
     for (auto& [name, local] : locals_) {
+      local.disk_stalled = disk_.health().stalled;
       local.note_health();
       local.settle_hangs(changed_at_);
       checks_.update(local);
@@ -674,6 +696,12 @@ Report Worker::report() const {
   report.hypervisor_answers = hypervisor_answers_;
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
   report.disks_unreadable = disks_unreadable_;
+  report.disk_health = disk_.health();
+  if (report.disk_health.stalled) {  // Even a poll that succeeds shows only symptoms. (rule 37.1)
+    report.hypervisor_answers = false;
+    report.disks_unreadable = true;
+    report.hypervisor_error = "the disk hangs and completes no write; on that host, run: dmesg";
+  }
   report.guard_error = deps_.guard.error(now);
   report.capacity = reported_capacity(poll);
   report.images = poll.images.digests;

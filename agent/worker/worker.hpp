@@ -22,6 +22,7 @@
 #include "agent/worker/action_runner.hpp"
 #include "agent/worker/checks/check_sender.hpp"
 #include "agent/worker/cloud_gateway.hpp"
+#include "agent/worker/disk/disk_monitor.hpp"
 #include "agent/worker/hang_monitor.hpp"
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
@@ -56,6 +57,7 @@ struct WorkerConfig {
   std::string name{};                 // The name of this host.
   RetentionPolicy retention{};
   GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
+  Duration hung_disk_timeout = default_hung_disk_timeout;
 };
 
 // The parts of the agent that a worker needs.
@@ -133,10 +135,11 @@ class Worker final : private MigratorOwner {
     bool begun = false;
   };
   struct Local : LocalInstance {
-    // Only the first command of each queue runs. Replication has its own (see Replicate).
-    std::deque<Queued> queue, replication_queue;
+    // Only the first command of each queue runs. Replicate and FenceVm have their own.
+    std::deque<Queued> queue, replication_queue, fence_queue;
     std::shared_ptr<PendingCall> cpu_call = std::make_shared<PendingCall>();  // See ActionContext.
     std::deque<Queued>& queue_of(const Action& action) {
+      if (std::holds_alternative<FenceVm>(action.work)) return fence_queue;
       return std::holds_alternative<Replicate>(action.work) ? replication_queue : queue;
     }
   };
@@ -151,6 +154,8 @@ class Worker final : private MigratorOwner {
   void arrival_expected(const InstanceName& name) override;
 
   void process_died(const InstanceName& name, const Incarnation& incarnation);
+  void fence_vm(const InstanceName& name, const FenceVm& fence,
+                const std::function<void(Outcome)>& done);
   void poll();
   void take_poll(std::optional<HostPoll> poll, unsigned number);
   void note_poll_outcome(const Outcome& outcome, unsigned poll);
@@ -174,6 +179,7 @@ class Worker final : private MigratorOwner {
   Migrator migrator_;
   Replicator replicator_;
   StorageMonitor storage_;
+  DiskMonitor disk_{deps_.executor, deps_.drivers.disk_watch, config_.hung_disk_timeout, *this};
   NetworkMonitor network_;
   ClaimedAddressReader claims_;
   ActivityReader activity_;

@@ -8,6 +8,20 @@
 
 namespace cierzo {
 
+// Derives one host's DiskHealth from its readings.
+class DiskJudge {
+ public:
+  // With a timeout of zero, a stalled disk never counts as hung.
+  explicit DiskJudge(Duration hung_timeout) : hung_timeout_(hung_timeout) {}
+  // Updates `health` with the next reading.
+  void take(const DiskReading& reading, DiskHealth& health);
+
+ private:
+  Duration hung_timeout_, stuck_for_{};
+  bool knows_writes_ = false;
+  std::vector<std::uint32_t> latencies_ms_;  // The oldest first.
+};
+
 // Returns the online hosts whose disks are slow or hang, unless that is true of most hosts.
 [[nodiscard]] HostFaults find_disk_faults(const std::vector<HostView>& hosts);
 

@@ -88,6 +88,10 @@ struct ActionWording {
     const std::string what = resize.disk_sizes.empty() ? "" : "the disks of ";
     return {"resize", "resizing " + what + "the VM", "resize " + what + vm_on_host};
   }
+  ActionTexts operator()(const FenceVm&) const {
+    return {"fence-vm", "killing the VM on " + host + ", whose disk hangs",
+            "kill and disconnect " + vm_on_host};
+  }
   ActionTexts operator()(const PauseVm&) const {
     return {"pause", "pausing the VM", "pause " + vm_on_host};
   }

@@ -223,11 +223,20 @@ struct SetGuarding {
   bool released = false;
 };
 
+// Sends SIGKILL to the instance's VM on a host whose disk hangs, and disconnects its interfaces. It
+// waits neither for the process nor for other commands. DiskHealth::fenced shows its effect.
+// (rule 37)
+struct FenceVm {
+  static constexpr bool loads_host = true;
+  Incarnation incarnation;  // It fails if the host has another VM of the instance.
+};
+
 // Each alternative has the constant `loads_host`, and its texts in action.cpp.
-using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                                SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
-                                Replicate, PauseVm, SetGateway, DeleteSnapshot, RollBackDisk,
-                                ResizeVm, CancelMigration, StartStandby, StopStandby, SetGuarding>;
+using ActionSpec =
+    std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
+                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate,
+                 PauseVm, SetGateway, DeleteSnapshot, RollBackDisk, ResizeVm, CancelMigration,
+                 StartStandby, StopStandby, SetGuarding, FenceVm>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

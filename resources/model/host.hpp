@@ -12,6 +12,7 @@
 #include "resources/model/image.hpp"
 #include "resources/model/observed.hpp"
 #include "resources/model/standby.hpp"
+#include "resources/model/storage/disk_health.hpp"
 #include "resources/model/storage/original_vm.hpp"
 #include "resources/model/storage/snapshot.hpp"
 
@@ -83,6 +84,7 @@ struct HostInventory {
   // until a poll has seen the end of the VM. (docs/design/FIRMWARE.md)
   std::map<std::string, std::string> unsaved_variables{};
   std::vector<Standby> standbys{};  // By instance, and at most one of each.
+  DiskHealth disk_health{};
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);

@@ -82,6 +82,7 @@ std::string why_unreachable(const HostView& host) {
   }
   if (host.state == HostState::unreachable)
     return "host " + host.name + " is unreachable but not yet lost";
+  if (host.disk_health.stalled) return "the disk of host " + host.name + " hangs";
   const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
   if (!host.hypervisor_answers || !why.empty()) {
     return "the hypervisor of host " + host.name + " is not responding" + why;
@@ -182,6 +183,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
     if (!on || std::holds_alternative<CopyImage>(work) || is_for_standby(work)) continue;
     if (std::holds_alternative<CancelMigration>(work)) continue;  // It must not hide the migration.
     if (std::holds_alternative<SetGuarding>(work)) continue;
+    if (on->disk_health.fenced.contains(command.action.instance)) continue;  // rule 37.4
     if (std::holds_alternative<Replicate>(work)) {
       replicating_.emplace(command.action.instance.value, &command.action);
       if (!is_promotion(work)) continue;
@@ -296,6 +298,8 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       (!copies.left || copies.left->leave.copy < seen.leave.copy)) {
     copies.left = &seen;
   }
+  const bool skips_fencing = on->disk_health.hung && ignores_clause(cluster_, 3, 37);
+  if (on->disk_health.fenced.contains(seen.name) || skips_fencing) return;  // rule 37.3
   if (on->state == HostState::lost) {
     if (seen.presence == Presence::absent && !seen.overlay) return;
     if (seen.arrival == Arrival::no) {

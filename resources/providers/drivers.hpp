@@ -19,6 +19,7 @@ namespace cierzo {
 
 class BackupDriver;
 class CheckProbe;
+class DiskWatch;
 class NetworkProbe;
 class ScrubDriver;
 class SnapshotDriver;
@@ -39,6 +40,7 @@ struct HostDrivers {
   SnapshotDriver* snapshots = nullptr;  // See snapshots.hpp.
   UsageSource* usage = nullptr;         // See usage.hpp.
   CheckProbe* checks = nullptr;         // See check_probe.hpp.
+  DiskWatch* disk_watch = nullptr;      // See disk_watch.hpp.
 };
 
 }  // namespace cierzo

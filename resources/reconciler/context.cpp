@@ -93,7 +93,8 @@ Subject Context::subject(std::size_t resource, std::size_t which) const {
 Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
                          bool despite_maintenance) {
   const FreeCapacity* capacity = ledger().of(on);
-  if (!capacity || !StateIndex::answers(*capacity->host)) {
+  const bool fences = std::holds_alternative<FenceVm>(work);  // It needs no hypervisor.
+  if (!capacity || (!fences && !StateIndex::answers(*capacity->host))) {
     return {ReasonCode::host_unreachable, "host " + index.host_name(on) + " is not responding"};
   }
   const HostView& host = *capacity->host;
@@ -102,7 +103,7 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
   const bool urgent = replicate && replicate->step == Replicate::Step::detach;
   const bool takes_over = std::holds_alternative<StartVm>(work) && !boots_guest(work);
   const auto in_progress = capacity->slots.queued_behind(work, index.resource_of(instance));
-  if (in_progress && !takes_over) {
+  if (in_progress && !takes_over && !fences) {
     return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
                                                std::to_string(*in_progress) +
                                                " actions in progress"};

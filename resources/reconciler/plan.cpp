@@ -14,6 +14,7 @@
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/replication/hung_disk.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/standby/provisioning.hpp"
@@ -138,6 +139,7 @@ constexpr Step step_table[] = {
     // Safety comes first, whatever is desired.
     {When::no_vm, stateless<request_fencing>},
     {When::always, maintain_replica},
+    {When::no_vm, stateless<leave_hung_disk>},
     {When::unwanted, stateless<cut_shutdown_short>},
     {When::always, stateless<await_command>},
     {When::always, stateless<follow_launch>},

@@ -36,6 +36,7 @@ std::string state_problem(const HostView& host) {
       break;
   }
   if (!host.inventory_known) return "has not reported yet";
+  if (host.disk_health.stalled) return "has a disk that hangs";
   if (!host.hypervisor_answers) return "has an unresponsive hypervisor";
   if (!host.guard_error.empty()) return "cannot self-fence: " + host.guard_error;
   return {};

@@ -6,6 +6,7 @@
 #include "resources/providers/bridge/probe.hpp"
 #include "resources/providers/libvirt/backup/driver.hpp"
 #include "resources/providers/libvirt/compute.hpp"
+#include "resources/providers/libvirt/disk_watch/driver.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/scrub.hpp"
 #include "resources/providers/libvirt/snapshots/driver.hpp"
@@ -57,10 +58,21 @@ struct Host {
   bridge::BridgeProbe network{config.networks};
   LibvirtScrub scrub{config, hypervisor, replication};
   LibvirtUsage usage{hypervisor};
-  const HostDrivers drivers{compute,      storage,    images,
-                            guests,       &migration, &console,
-                            &replication, &backup,    compute.is_test_driver() ? nullptr : &network,
-                            &scrub,       &snapshots, &usage};
+  LinuxDiskWatch disk_watch{config};
+  const HostDrivers drivers{compute,
+                            storage,
+                            images,
+                            guests,
+                            &migration,
+                            &console,
+                            &replication,
+                            &backup,
+                            compute.is_test_driver() ? nullptr : &network,
+                            &scrub,
+                            &snapshots,
+                            &usage,
+                            nullptr,
+                            compute.is_test_driver() ? nullptr : &disk_watch};
 };
 
 }  // namespace cierzo::libvirt

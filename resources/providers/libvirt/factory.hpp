@@ -29,7 +29,7 @@ struct LibvirtConfig {
   ReplicationConfig replication{};
   CephConfig ceph{};
   std::vector<std::string> trusted_vms{}, shared_addresses{};  // Of `filter` in agentd.yaml.
-  std::string keeper_program = "agentd";  // It runs the keepers (resources/firmware/keeper.hpp).
+  std::string keeper_program = "agentd";  // It runs the firmware keepers and the disk probe.
 };
 
 // The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls

@@ -35,20 +35,6 @@ const HostedReplica* choose_replica(Context& ctx, const Subject& s,
   return best == replicas.end() ? nullptr : *best;
 }
 
-// Returns a replica that has every acknowledged write and whose host answers. (rule 25.3)
-const HostedReplica* find_promotable(Context& ctx, const Subject& s) {
-  const ReplicationRecord& record = ctx.record(s).replication;
-  std::vector<const HostedReplica*> found;
-  for (const RecordedReplica& recorded : record.replicas) {
-    const HostedReplica* one = find_replica(ctx.index, s.name, recorded);
-    if (one && (recorded.in_sync || ignores_clause(ctx.cluster, 3)) &&
-        StateIndex::answers(*one->host)) {
-      found.push_back(one);
-    }
-  }
-  return choose_replica(ctx, s, found);
-}
-
 // True when nothing is known against the content of the instance's disk on the primary.
 bool is_disk_sound(const Context& ctx, const Subject& s) {
   const HostId primary = ctx.record(s).host;
@@ -156,6 +142,19 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
 }
 
 }  // namespace
+
+const HostedReplica* find_promotable(Context& ctx, const Subject& s) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  std::vector<const HostedReplica*> found;
+  for (const RecordedReplica& recorded : record.replicas) {
+    const HostedReplica* one = find_replica(ctx.index, s.name, recorded);
+    if (one && (recorded.in_sync || ignores_clause(ctx.cluster, 3)) &&
+        StateIndex::answers(*one->host)) {
+      found.push_back(one);
+    }
+  }
+  return choose_replica(ctx, s, found);
+}
 
 bool promotion_keeps_failing(const ClusterState& cluster, const DiskRecord& record) {
   const Failure* failure =

@@ -15,6 +15,9 @@ namespace cierzo::reconciler {
 // link says nothing about the current replica.
 [[nodiscard]] bool has_superseded_vm(const Context& ctx, const Subject& s);
 
+// Returns a replica that has every acknowledged write and whose host answers. (rule 25.3)
+[[nodiscard]] const HostedReplica* find_promotable(Context& ctx, const Subject& s);
+
 // Returns why the VM could not start on its disk if that were on this host; empty when it could.
 [[nodiscard]] std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host);
 

@@ -104,7 +104,11 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
       (ctx.index.in_flight<MigrateVm>(s.name) && !ignores_clause(ctx.cluster, 13)) ||
       (vm.run == RunState::running ? ctx.index.in_flight<StopVm>(s.name) != nullptr
                                    : vm.run != RunState::paused);
-  if (link && link->state == Link::failed && !may_be_exiting) return link->error;
+  const bool has_failed = link && link->state == Link::failed && !may_be_exiting;
+  if (host->state == HostState::online &&
+      (has_failed ? host->disk_health.stalled : host->disk_health.hung))
+    return why_unreachable(*host);
+  if (has_failed) return link->error;
   if (host->id == vm.host) return "the VM has moved to its host";
   if (replica.in_sync) return link || vm.primary.unknown ? "" : "the VM is not attached to it";
   if (const Failure* failure = find_repeated_failure(ctx, s, host->id)) return failure->error;

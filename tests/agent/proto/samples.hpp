@@ -82,11 +82,12 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(StartStandby{});
   add_work(StopStandby{});
   add_work(SetGuarding{});
+  add_work(FenceVm{});
   add_work(RestoreDisk{});
   add_work(Replicate{});
   add_work(DeleteSnapshot{});
   add_work(RollBackDisk{});
-  static_assert(std::variant_size_v<ActionSpec> == 22, "a new kind of action: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 23, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});

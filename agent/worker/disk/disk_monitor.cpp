@@ -1,0 +1,46 @@
+#include "agent/worker/disk/disk_monitor.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr int missed_disk_readings_max = 10;
+constexpr Duration fence_vm_deadline = std::chrono::seconds(10);
+
+}  // namespace
+
+DiskMonitor::DiskMonitor(Executor& executor, DiskWatch* driver, Duration hung_timeout,
+                         ReportTrigger& trigger)
+    : executor_(executor), driver_(driver), trigger_(trigger), judge_(hung_timeout) {
+  if (driver_ != nullptr) executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
+}
+
+void DiskMonitor::read() {
+  executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
+  std::vector<DiskReading> readings = driver_->take_readings();
+  missed_readings_ = readings.empty() ? missed_readings_ + 1 : 0;
+  // A probe that has failed is no evidence against the disk.
+  if (missed_readings_ > missed_disk_readings_max) readings.emplace_back();
+  const DiskHealth before = health_;
+  for (const DiskReading& reading : readings) {
+    judge_.take(reading, health_);
+    if (std::max(reading.latency, reading.pending) >= disk_probe_interval)
+      delayed_until_ = executor_.now() + disk_probe_interval;
+  }
+  // The worker also passes a delay on to the health checks. An unchanged report is not sent.
+  if (health_ != before || has_stalled_since(executor_.now())) trigger_.report_soon();
+}
+
+void DiskMonitor::fence(const InstanceName& name, const std::optional<PolledVm>& vm,
+                        const std::function<void(Outcome)>& done) {
+  if (!health_.stalled) return done({FailureKind::other, "the disk no longer hangs"});
+  // The calls of all other pools of a host may be waiting for the disk.
+  offload_call(
+      executor_, {Pool::fence, "fencing VM " + name.value}, fence_vm_deadline, "timed out",
+      [driver = driver_, vm] { return vm ? driver->fence(*vm) : Outcome{}; },
+      lifetime_.bind([this, name, done](const Outcome& outcome) {
+        if (outcome.ok() && health_.stalled) health_.fenced.insert(name);
+        done(outcome);
+      }));
+}
+
+}  // namespace cierzo

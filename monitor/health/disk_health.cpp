@@ -1,0 +1,78 @@
+#include "monitor/health/disk_health.hpp"
+
+#include <algorithm>
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A stall must be known before the link to a replica times out, or that replica would be dropped.
+constexpr Duration disk_stalled_after = 4s;
+// The lasting latency is the one that all but a few of the recent readings reach.
+constexpr std::size_t disk_readings_kept = 15, disk_readings_ignored = 3;
+constexpr std::uint32_t disk_reported_ms = 50;  // An idle hard disk needs 10 to 40 ms.
+constexpr std::uint32_t disk_slow_ms = 200, disk_slow_factor = 4;
+// The slowest healthy hard disk does twice as much in a second.
+constexpr std::uint64_t busy_disk_requests = 30, disk_bytes_per_request = 256 << 10;
+
+// A dying drive is active and completes little. The drive of a blocked file system is not active.
+bool is_disk_busy(const DiskReading& reading) {
+  return reading.active >= disk_probe_interval / 2 &&
+         reading.requests + reading.bytes / disk_bytes_per_request >= busy_disk_requests;
+}
+
+}  // namespace
+
+void DiskJudge::take(const DiskReading& reading, DiskHealth& health) {
+  const bool is_busy = is_disk_busy(reading);
+  // Reads go on in a frozen file system, so the load counts only if the writes are unknown.
+  knows_writes_ = knows_writes_ || reading.writes > 0;
+  const bool progresses = knows_writes_ ? reading.writes > 0 : is_busy;
+  const bool is_stuck = reading.pending >= disk_probe_interval && !progresses;
+  // Readings are counted, so that the time for which the whole host was frozen is not.
+  stuck_for_ = is_stuck ? stuck_for_ + disk_probe_interval : Duration{};
+  health.stalled = stuck_for_ >= disk_stalled_after;
+  health.hung = health.stalled && hung_timeout_ > Duration{} && stuck_for_ >= hung_timeout_;
+  if (!health.stalled) health.fenced.clear();
+
+  const Duration latency =
+      std::clamp<Duration>(std::max(reading.latency, reading.pending), 0s, 1min);
+  latencies_ms_.resize(disk_readings_kept);
+  latencies_ms_.erase(latencies_ms_.begin());
+  latencies_ms_.push_back(is_busy && !health.stalled ? 0
+                                                     : static_cast<std::uint32_t>(latency / 1ms));
+  std::vector<std::uint32_t> sorted = latencies_ms_;
+  std::ranges::sort(sorted);
+  // Each change sends a report, so the figure follows only large ones.
+  const std::uint32_t is = sorted[disk_readings_ignored], was = health.latency_ms;
+  if (is > 2 * was || 2 * is < was || (is >= disk_slow_ms && was < disk_slow_ms))
+    health.latency_ms = is < disk_reported_ms ? 0 : is;
+}
+
+HostFaults find_disk_faults(const std::vector<HostView>& hosts) {
+  std::vector<const HostView*> compared;
+  for (const HostView& host : hosts) {
+    if (host.state == HostState::online && host.inventory_known) compared.push_back(&host);
+  }
+  if (compared.empty()) return {};
+  std::ranges::sort(compared, {}, [](const HostView* one) { return one->disk_health.latency_ms; });
+  const DiskHealth& usual = compared[(compared.size() - 1) / 2]->disk_health;
+  if (usual.latency_ms >= disk_slow_ms) return {};
+  const std::string others = usual.latency_ms == 0 ? "less than " + std::to_string(disk_reported_ms)
+                                                   : std::to_string(usual.latency_ms);
+  HostFaults faults;
+  for (const HostView* host : compared) {
+    const DiskHealth& disk = host->disk_health;
+    if (disk.latency_ms < std::max(disk_slow_ms, disk_slow_factor * usual.latency_ms)) continue;
+    faults[host->id] =
+        disk.stalled
+            ? HostFault{HostFault::Kind::hung_disk, "its disk hangs and completes no write"}
+            : HostFault{HostFault::Kind::slow_disk,
+                        "its disk needs " + std::to_string(disk.latency_ms) +
+                            " ms for a write, and those of the other hosts " + others + " ms"};
+  }
+  return faults;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,34 @@
+// The state of the file system that has a host's disks. Pure. (rule 37)
+#pragma once
+#include <cstdint>
+#include <set>
+
+#include "resources/common/ids.hpp"
+
+namespace cierzo {
+
+inline constexpr Duration disk_probe_interval = std::chrono::seconds(1);
+inline constexpr Duration default_hung_disk_timeout = std::chrono::seconds(30);
+
+// What a host has measured in one `disk_probe_interval`.
+struct DiskReading {
+  Duration latency{};  // Of the last test write that has ended.
+  Duration pending{};  // The age of the test write in progress, or zero.
+  // The writes that the file system's own device has completed; 0 if that device is unknown.
+  std::uint64_t writes = 0;
+  // The completed reads and writes of the busiest drive below it, and how long that drive worked.
+  std::uint64_t requests = 0, bytes = 0;
+  Duration active{};
+};
+
+// What a host reports. It does not change while the disk works.
+struct DiskHealth {
+  std::uint32_t latency_ms = 0;  // The lasting latency that no load explains; 0 if it is low.
+  bool stalled = false;          // No write completes. The host's VMs are then `unknown`.
+  bool hung = false;             // It has been stalled for recovery.hung_disk_timeout.
+  // The instances that FenceVm has ended during this stall. None of them can run on the host.
+  std::set<InstanceName> fenced{};
+  bool operator==(const DiskHealth&) const = default;
+};
+
+}  // namespace cierzo

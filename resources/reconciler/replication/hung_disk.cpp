@@ -1,0 +1,79 @@
+#include "resources/reconciler/replication/hung_disk.hpp"
+
+#include "resources/reconciler/replication/failover.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// StateIndex has only the first command of an instance, and several can wait for a hung disk.
+template <class Work>
+const Action* find_sent_to(const Context& ctx, const Observed& seen) {
+  for (const InFlight& sent : ctx.cluster.in_flight) {
+    const Action& action = sent.action;
+    if (std::holds_alternative<Work>(action.work) && action.on == seen.host &&
+        action.instance == seen.name)
+      return &action;
+  }
+  return nullptr;
+}
+
+// Returns why the VM must not be killed, whatever its replicas are; empty if it may.
+std::string why_not_fenced(const Context& ctx, const Subject& s, const Observed& seen) {
+  if (ctx.cluster.maintenance || ctx.cluster.network_maintenance ||
+      ctx.index.host(seen.host)->maintenance)
+    return "failover is suspended during maintenance";
+  if (seen.external_disks || !s.instance.external_disks.empty())
+    return "it may still write to its external disks";
+  return find_sent_to<StartVm>(ctx, seen) ? "its start has not ended" : "";
+}
+
+// Makes the record `promoting`, or returns why no replica can take over. (rule 37.2)
+std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.record(s);
+  if (record.replication.state == ReplicationState::promoting) {
+    const HostView* next = ctx.index.host(record.next_host);
+    if (next && StateIndex::answers(*next)) return {};
+    if (!next || next->state != HostState::lost) return "the host of its replica does not respond";
+  }
+  const HostedReplica* replica = find_promotable(ctx, s);
+  if (!replica)
+    return ignores_clause(ctx.cluster, 2, 37) ? ""
+                                              : "no working host has a replica that is in sync";
+  if (const std::string lacks = why_cannot_start(ctx, s, *replica->host); !lacks.empty())
+    return "its replica is on " + replica->host->name + ", which " + lacks;
+  begin_promotion(ctx.cluster, ctx.index, ctx.ledger().records().edit(s.instance), *replica, false);
+  return {};
+}
+
+}  // namespace
+
+Decision leave_hung_disk(Context& ctx, const Subject& s) {
+  if (!storage_traits(s.instance.disk).replicated || s.ensure != Ensure::running)
+    return Decision::pass();
+  for (const Observed* seen : ctx.index.observed(s.name)) {
+    const HostView& host = *ctx.index.host(seen->host);
+    if (host.state != HostState::online || !host.disk_health.hung ||
+        host.disk_health.fenced.contains(s.name)) {
+      continue;
+    }
+    // An older VM or disk on such a host would keep the instance from starting too.
+    const DiskRecord& record = ctx.record(s);
+    const bool is_primary = host.id == record.host;
+    const bool is_superseded =
+        seen->incarnation < record.incarnation && host.id != record.next_host;
+    if (!is_primary && (!is_superseded || s.copies.unknown.empty())) continue;
+    if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);
+    std::string why = why_not_fenced(ctx, s, *seen);
+    if (why.empty() && is_primary) why = promote_from_hung_disk(ctx, s);
+    if (why.empty() && ignores_clause(ctx.cluster, 3, 37)) continue;
+    if (why.empty())
+      return ctx.emit(s.name, host.id, FenceVm{seen->incarnation}, why_unreachable(host));
+    if (s.copies.unknown.empty()) continue;
+    return ctx.block(s.name, ReasonCode::disk_unavailable,
+                     why_unreachable(host) + ", and the VM cannot fail over: " + why);
+  }
+  return Decision::pass();
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,11 @@
+// Fails an instance over from a host whose disk hangs. (rule 37)
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Begins the promotion and has the VM fenced. promote_replica() continues from there. The step
+// comes before the wait for commands in flight, because those may hang with the disk.
+Decision leave_hung_disk(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler

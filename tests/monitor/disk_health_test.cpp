@@ -1,0 +1,67 @@
+// Which disks count as slow or hung, and which are only busy or a slower model.
+#include "monitor/health/disk_health.hpp"
+
+#include <gtest/gtest.h>
+
+namespace cierzo::disk_health_test {
+
+using namespace std::chrono_literals;
+
+const DiskReading fast{1ms, {}, 1, 1, 4096, 1ms}, dying{900ms, {}, 3, 3, 12288, 1s},
+    stuck{1ms, 1min};
+
+DiskHealth after(int seconds, const DiskReading& reading, const DiskReading& first = fast,
+                 Duration timeout = 30s) {
+  DiskJudge judge(timeout);
+  DiskHealth health;
+  judge.take(first, health);
+  while (seconds-- > 0) judge.take(reading, health);
+  return health;
+}
+
+HostFaults faults_of(const std::vector<DiskReading>& readings, int seconds = 15) {
+  std::vector<HostView> hosts;
+  for (const DiskReading& reading : readings) {
+    HostView& host = hosts.emplace_back();
+    host.id = HostId{static_cast<std::uint32_t>(hosts.size())};
+    host.state = HostState::online;
+    host.inventory_known = true;
+    host.disk_health = after(seconds, reading);
+  }
+  return find_disk_faults(hosts);
+}
+
+TEST(DiskFaults, ASlowDiskIsFoundOnlyIfItLasts) {
+  EXPECT_TRUE(faults_of({fast, dying, fast}, 10).empty());
+  EXPECT_EQ(faults_of({fast, dying, fast}).at(HostId{2}).measurement,
+            "its disk needs 900 ms for a write, and those of the other hosts less than 50 ms");
+  EXPECT_EQ(faults_of({stuck, fast}).at(HostId{1}).kind, HostFault::Kind::hung_disk);
+}
+
+TEST(DiskFaults, BusyDisksAndSlowerModelsAreHealthy) {
+  const DiskReading seeking{3s, 1min, 80, 80, 80 << 12, 1s}, streaming{3s, 1min, 9, 9, 9 << 22, 1s};
+  EXPECT_EQ(after(100, seeking), DiskHealth{});
+  EXPECT_EQ(after(100, streaming), DiskHealth{});
+  EXPECT_TRUE(faults_of({fast, {80ms, {}, 1, 1, 4096, 80ms}, fast}).empty());
+}
+
+TEST(DiskFaults, HostsThatSufferAlikeHaveNone) {
+  EXPECT_TRUE(faults_of({dying}).empty());
+  EXPECT_TRUE(faults_of({dying, dying, stuck}).empty());
+  EXPECT_TRUE(faults_of({{190ms}, {210ms}, {180ms}}).empty());
+}
+
+TEST(DiskFaults, ADiskHangsAfterTheTimeout) {
+  EXPECT_TRUE(after(29, stuck).stalled);
+  EXPECT_FALSE(after(29, stuck).hung);
+  EXPECT_TRUE(after(30, stuck).hung);
+  EXPECT_FALSE(after(100, stuck, fast, 0s).hung);
+}
+
+TEST(DiskFaults, LoadExplainsAStallOnlyIfTheDeviceIsUnknown) {
+  const DiskReading loaded{1ms, 1min, 0, 500, 1 << 24, 1s};
+  EXPECT_TRUE(after(30, loaded).hung);
+  EXPECT_EQ(after(30, loaded, {}), DiskHealth{});
+}
+
+}  // namespace cierzo::disk_health_test

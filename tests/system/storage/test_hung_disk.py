@@ -1,0 +1,36 @@
+"""A VM leaves a disk that hangs, although its QEMU process cannot end (rule 37)."""
+
+from harness import hardware, samples
+from harness.cluster import Cluster
+from harness.replication import Instance
+from harness.waiting import wait_until
+from harness.writers import RecordWriter, recorder_images, recorder_manifest
+
+ADDRESS = "10.77.9.1"
+
+
+def test_a_vm_fails_over_from_a_hung_disk():
+    with Cluster(images=recorder_images(), loop_disks=True,
+                 settings="recovery: {hung_disk_timeout: 15s}") as cluster:
+        cluster.start_agents()
+        cluster.wait_until_online()
+        samples.apply(cluster, cluster.leader(), recorder_manifest("safe", ADDRESS, stateful=True))
+        safe = Instance(cluster, "safe-vm-1")
+        with RecordWriter(cluster, ADDRESS) as writer:
+            writer.wait_for_writes()
+            replica = safe.wait_until_in_sync().host
+            primary = safe.primary()
+
+            def hosts():
+                return cluster.agentctl(replica, "hosts")
+
+            with hardware.hung_disk(cluster, primary):
+                wait_until(lambda: "disk hangs" in hosts(), 30, "the hung disk is reported")
+                assert "libvirtd" not in hosts()
+                writer.wait_for_writes()
+                assert safe.wait_until_in_sync().host is not primary
+                assert replica in safe.hosts()
+                assert primary.run("ip", "tuntap", "list").strip() == ""
+            wait_until(lambda: not safe.disk_file(primary).exists(), 60, "the old disk is retained")
+            writer.wait_for_writes()
+            assert writer.missing() == []
