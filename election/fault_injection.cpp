@@ -61,7 +61,9 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "35-2",
     "35-3",
     "35-4",
-    "35-5"};
+    "35-5",
+    "37-2",
+    "37-3"};
 }
 
 int disabled_clause(const Mutations& mutations) {

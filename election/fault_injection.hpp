@@ -66,6 +66,8 @@ enum class Mutation {
   rule_35_3,   // a released VM counts as fenced when its host is lost
   rule_35_4,   // the address of a released VM is reused
   rule_35_5,   // a released VM migrates
+  rule_37_2,   // a VM on a hung disk is killed although no replica can take over
+  rule_37_3,   // a replica takes over from a hung disk before the old VM is fenced
   count
 };
 

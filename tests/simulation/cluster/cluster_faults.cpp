@@ -224,14 +224,14 @@ class Draw {
 // Adds one fault. Its host is chosen when it strikes, so its repair applies to every host.
 void add_replication_fault(Random& random, unsigned hosts, const InstanceName& name, Duration at,
                            std::vector<PlannedFault>& faults) {
-  const Duration until =
+  Duration until =
       at + (random.chance(0.5) ? random.between(5ms, 1500ms) : random.between(1s, 14s));
   const HostId host = random.chance(0.5) ? some_primary : some_replica;
   const auto add = [&](Fault fault) { faults.push_back({at, std::move(fault)}); };
   const auto repair = [&](const auto& make) {
     for (std::uint32_t id = 1; id <= hosts; ++id) faults.push_back({until, make(HostId{id})});
   };
-  switch (random.below(12)) {
+  switch (random.below(14)) {
     case 0:
       return add(fault::KillReplicaServers{some_replica});
     case 1:
@@ -259,6 +259,11 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
       add(fault::InterruptReplication{host, random.between(5ms, 3s)});
       return add(random.chance(0.5) ? Fault(fault::BreakLinks{some_primary})
                                     : Fault(fault::CrashGuest{name}));
+    case 10:
+    case 11:
+      until += simulated_hung_disk_timeout - 1s;  // It often wakes up just as its VMs fail over.
+      add(fault::HangDisk{host, true, random.chance(0.5)});
+      return repair([](HostId one) { return fault::HangDisk{one, false}; });
     default:
       add(fault::PowerCut{host});
       return repair([](HostId one) { return fault::Boot{one}; });

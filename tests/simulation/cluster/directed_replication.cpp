@@ -227,6 +227,27 @@ Violations one_of_two_replicas_misses_writes(const RulesOff& off) {
   return it.lose(it.primary);
 }
 
+Violations disk_of_the_primary_hangs(const RulesOff& off) {
+  ReplicatedVault it(off);
+  it.await_write();
+  it.cluster.inject(fault::HangDisk{it.primary, true, true});
+  it.await([&] { return it.has_vm(it.replica, true); }, "the failover");
+  it.await_write();
+  it.await_state(ReplicationState::in_sync);
+  it.cluster.inject(fault::HangDisk{it.primary, false});
+  it.await([&] { return it.cluster.hypervisor(it.primary).overlays().empty(); }, "the cleanup");
+  return it.cluster.checker().failures();
+}
+
+Violations disks_of_both_copies_hang(const RulesOff& off) {
+  ReplicatedVault it(off);
+  it.await_write();
+  for (const HostId host : {it.primary, it.replica}) it.cluster.inject(fault::HangDisk{host});
+  it.cluster.run_for(simulated_hung_disk_timeout + 2s);
+  if (!it.has_vm(it.primary, true)) return {"stall: the VM was killed, and nothing can replace it"};
+  return it.cluster.checker().failures();
+}
+
 // The isolated VM keeps its address until the lease of its host has expired.
 Violations host_of_a_vm_with_a_standby_is_isolated(const RulesOff& off) {
   ReplicatedVault it(off);
@@ -284,6 +305,8 @@ std::vector<DirectedCluster> directed_replication() {
        host_of_a_vm_with_a_standby_is_isolated},
       {"29-4", "the primary is lost before the first mount", "data",
        primary_is_lost_before_the_first_mount},
+      {"37-2", "the disks of both copies hang", "stall", disks_of_both_copies_hang},
+      {"37-3", "the primary's disk hangs, and wakes up", "S2", disk_of_the_primary_hangs},
   };
 }
 

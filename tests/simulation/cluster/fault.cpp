@@ -123,6 +123,10 @@ struct Describe {
   std::string operator()(const fault::FillReplicas& it) const {
     return "the replicas on " + who(it.host) + (it.is ? " have no space" : " have space again");
   }
+  std::string operator()(const fault::HangDisk& it) const {
+    return "the disk of " + who(it.host) + (it.is ? " hangs" : " wakes up") +
+           (it.with_polls ? " with libvirtd" : "");
+  }
   std::string operator()(const fault::FailDisk& it) const {
     return "the disk of " + it.instance.value + (it.is ? " fails" : " works again");
   }

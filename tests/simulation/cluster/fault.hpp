@@ -14,6 +14,9 @@ inline constexpr HostId current_leader{0};
 // These stand for the primary or the replica's host of a random replicated disk.
 inline constexpr HostId some_primary{UINT32_MAX}, some_replica{UINT32_MAX - 1};
 
+// It is short, so that a hung disk causes a failover while the other faults last.
+inline constexpr Duration simulated_hung_disk_timeout = std::chrono::seconds(6);
+
 namespace fault {
 
 struct KillAgent {  // SIGKILL. Only StartAgent restarts it.
@@ -145,6 +148,11 @@ struct FailDisk {  // The VM's current host cannot write to its disk, until `is`
   InstanceName instance;
   bool is = true;
 };
+struct HangDisk {  // The file system of the host's VMs and replicas, until `is` is false.
+  HostId host;
+  bool is = true;
+  bool with_polls = false;
+};
 struct InterruptReplication {  // Kills the agent in the middle of its next step of replication.
   HostId host;
   Duration restart_after{};
@@ -165,8 +173,8 @@ using Fault = std::variant<
     fault::StartHypervisor, fault::FailStarts, fault::FailMigrations, fault::FillDisk,
     fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
     fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,
-    fault::FailDisk, fault::InterruptReplication, fault::FailCable, fault::FailLinkSwitch,
-    fault::AnnounceShutdown, fault::FailStandbys, fault::StallPlanning>;
+    fault::FailDisk, fault::HangDisk, fault::InterruptReplication, fault::FailCable,
+    fault::FailLinkSwitch, fault::AnnounceShutdown, fault::FailStandbys, fault::StallPlanning>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

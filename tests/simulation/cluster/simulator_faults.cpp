@@ -450,6 +450,11 @@ void Simulator::inject(const Fault& ordered) {
     void operator()(const fault::FillReplicas& it) const {
       cluster.provider(it.host).replication().set_full(it.is);
     }
+    void operator()(const fault::HangDisk& it) const {
+      Host& host = cluster.host_of(it.host);
+      if (it.is) cluster.checker_.fault_ends_all(host.index);
+      host.hypervisor->set_disk_hangs(it.is, it.with_polls);
+    }
     void operator()(const fault::FailDisk& it) const {
       const auto on = cluster.host_of_vm(it.instance);
       if (it.is) cluster.failing_disks_.insert(it.instance);
@@ -483,6 +488,7 @@ void Simulator::heal() {
   for (const auto& host : hosts_) {
     host->drops_replication = false;
     host->hypervisor->replication().set_full(false);
+    host->hypervisor->set_disk_hangs(false, false);
     host->hypervisor->replication().interrupt_next_step({});
     for (const Fault& healed : std::vector<Fault>{
              fault::ThawHost{host->id}, fault::FreeDisk{host->id}, fault::SlowDisk{host->id, {}},

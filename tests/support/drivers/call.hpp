@@ -16,7 +16,8 @@ class FakeProvider::Call {
       : provider_(provider), lock_(provider.mutex_) {
     provider_.advance();
     if (call.empty()) return;  // A test's own call, not a driver's.
-    if (!provider_.hypervisor_answers_) {
+    const bool hangs = provider_.disk_hangs_ && (provider_.polls_hang_ || call != "poll");
+    if (hangs || !provider_.hypervisor_answers_) {
       failure_ = {FailureKind::unreachable, "there is no connection to libvirtd"};
       return;
     }

@@ -31,6 +31,7 @@ HostDrivers FakeProvider::drivers() {
   HostDrivers all{*this, *this, images_, *this, migration_.get(), this};
   all.replication = config_.reach_replica ? replication_.get() : nullptr;
   all.checks = this;
+  if (config_.reach_replica) all.disk_watch = this;
   return all;
 }
 
@@ -644,6 +645,7 @@ bool FakeProvider::write_data(const InstanceName& name, std::uint64_t write, boo
   const Vm* const vm = find(name);
   const auto disk = disks_.overlays.find(name);
   if (vm == nullptr || vm->paused || vm->stopped || disk == disks_.overlays.end()) return false;
+  if (disk_hangs_) return false;
   if (replication_->write(name, write, flush)) {
     disk->second.write(write, flush);
     return true;
@@ -789,6 +791,29 @@ void FakeProvider::set_hypervisor_answers(bool is) {
   queue_event(is ? What::hypervisor_back : What::hypervisor_gone, {});
 }
 
+void FakeProvider::set_disk_hangs(bool is, bool with_polls) {
+  disk_hangs_ = is;
+  polls_hang_ = with_polls;
+  if (is) return;
+  for (const auto& [name, process] : std::exchange(fenced_, {})) kill(name, process);
+}
+
+std::vector<DiskReading> FakeProvider::take_readings() {
+  return {{.pending = disk_hangs_ ? disk_probe_interval : Duration{}}};
+}
+
+Outcome FakeProvider::fence(const PolledVm& polled) {
+  const InstanceName& name = polled.metadata.instance;
+  if (!disk_hangs_) kill(name, polled.process);
+  const Call call(*this);
+  if (Vm* const vm = find(name); vm != nullptr && vm->process == polled.process) {
+    vm->paused = true;
+    fenced_[name] = vm->process;
+    ++changes_;
+  }
+  return {};
+}
+
 void FakeProvider::set_disk_full(bool is) {
   const Call call(*this);
   disks_.full = is;
@@ -815,6 +840,7 @@ void FakeProvider::lose_power() {
   replication_->lose_power();
   for (auto& [name, overlay] : disks_.overlays) overlay.lose_unflushed();
   faults_.clear();
+  disk_hangs_ = false;
   foreign_memory_kib_ = 0;
   foreign_vcpus_ = 0;
 }

@@ -18,6 +18,7 @@
 
 #include "resources/guest/scripts.hpp"
 #include "resources/providers/check_probe.hpp"
+#include "resources/providers/disk_watch.hpp"
 #include "resources/providers/drivers.hpp"
 #include "tests/support/drivers/disks.hpp"
 #include "tests/support/drivers/images.hpp"
@@ -66,6 +67,7 @@ class FakeProvider : public ComputeDriver,
                      public GuestChannel,
                      private CheckProbe,
                      private Console,
+                     private DiskWatch,
                      private HostStorage {
  public:
   FakeProvider(FakeConfig config, std::function<Time()> now);
@@ -145,6 +147,9 @@ class FakeProvider : public ComputeDriver,
   void set_disk_full(bool is);                // If true, no disk can be created.
   void lose_disks();                          // Deletes all disks. Call lose_power() first.
   void lose_power();                          // Ends all VMs without events; disks stay.
+  // While the disk hangs, no write completes, a fenced VM does not end, and calls fail. Polls fail
+  // only `with_polls`.
+  void set_disk_hangs(bool is, bool with_polls);
   // Sets the space that is free without retained disks.
   void set_free_space(std::uint64_t bytes);
   // Sets the identity of the storage at an external disk's source. By default all hosts share it.
@@ -292,6 +297,8 @@ class FakeProvider : public ComputeDriver,
   // True for its own images, and for any file below /shared/, which all hosts have mounted.
   [[nodiscard]] bool has(const std::string& image) const;
   void advance();
+  [[nodiscard]] std::vector<DiskReading> take_readings() override;
+  [[nodiscard]] Outcome fence(const PolledVm& polled) override;
   void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) override;
   [[nodiscard]] CheckLoss trace(const CheckRequest& request) override;
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
@@ -341,6 +348,8 @@ class FakeProvider : public ComputeDriver,
   std::uint64_t foreign_memory_kib_ = 0;
   int foreign_vcpus_ = 0;
   bool hypervisor_answers_ = true;
+  bool disk_hangs_ = false, polls_hang_ = false;
+  std::map<InstanceName, HypervisorProcess> fenced_;  // They end when the disk wakes up.
   std::uint64_t boots_ = 0, changes_ = 0;
   FakeDisks disks_{now_, changes_, config_.image_bytes};
   std::unique_ptr<StorageDriver> pool_;

@@ -53,7 +53,7 @@ Outcome FakeReplication::perform(const InstanceName& name, const Replicate& step
 
 FakeReplication::Peer FakeReplication::reach(const Link& link) const {
   FakeProvider* const other = host_.config_.reach_replica(link.address);
-  if (other == nullptr) return {.hangs = true};
+  if (other == nullptr || other->disk_hangs_) return {.hangs = true};
   for (auto& [key, stored] : other->replication_->replicas_) {
     if (stored.listed.port == 0 || stored.listed.key != link.key) continue;
     return {false, &stored, other->replication_->full_ || other->disks_.full};
