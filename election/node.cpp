@@ -187,6 +187,7 @@ void Node::State::set_leader(std::optional<Term> term, Time until) {
   known_until = until;
   if (known_leader == term) return;
   known_leader = term;
+  if (term) named_until = {};  // The handover is complete.
   emit(LeaderChanged{term});
 }
 
@@ -308,6 +309,8 @@ Output Node::hand_over(Time now, HostId successor) {
 }
 
 void Node::set_guarded(bool guarded) { state_->guarded = guarded; }
+
+void Node::set_reluctant(bool reluctant) { state_->reluctant = reluctant; }
 
 void Node::set_inventory_digest(std::string digest) { state_->digest = std::move(digest); }
 

@@ -276,6 +276,10 @@ class Node {
   // stamps, so its host lease expires even if it is the leader. (rule 13)
   void set_guarded(bool guarded);
 
+  // Sets whether this host lets the other voters stand first; initially false. It still votes, and
+  // stands if no other voter wins. (rule 36)
+  void set_reluctant(bool reluctant);
+
   // Sets the opaque digest that every HeartbeatAck carries.
   void set_inventory_digest(std::string digest);
 

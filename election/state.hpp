@@ -166,6 +166,11 @@ struct Node::State {
   bool may_lead() const { return voter && members.stays_voter(config.self); }
   void promise(Term term);
   void stop_suspecting();
+  void name_successor(Time now, HostId successor);
+  bool is_successor(Time now) const { return now < named_until && named_successor == config.self; }
+  bool stands_back(Time now) const {
+    return reluctant && !has_stood_back && failures == 0 && !is_successor(now);
+  }
   bool extend_grant(Time now, Term term, Duration lease);
   void on(Time now, HostId from, const Election& message);
   void on(Time now, HostId from, const Coordinator& message);
@@ -288,9 +293,13 @@ struct Node::State {
   std::optional<Candidacy> candidacy;
   int failures = 0;  // Failed candidacies since the last leader.
   std::optional<Leadership> lead;
-  Time yield_until{};     // This host defers to a named successor until then.
-  bool stopping = false;  // release() was called, so this host never stands again. (rule 8)
-  Time next_release{};    // When a restarted leader repeats its Release. (rule 8)
+  Time yield_until{};      // This host defers to a named successor until then.
+  HostId named_successor;  // The only voter that gets this host's pre-vote until `named_until`.
+  Time named_until{};
+  bool reluctant = false;       // Node::set_reluctant()
+  bool has_stood_back = false;  // The other voters have had their turn in this election.
+  bool stopping = false;        // release() was called, so this host never stands again. (rule 8)
+  Time next_release{};          // When a restarted leader repeats its Release. (rule 8)
   StateRound state_round;
   Time members_asked{};  // (rule 23)
   Time next_found{};

@@ -48,6 +48,7 @@ class ElectionDriver {
   void recover(const election::Recovery& recovery) noexcept;
   [[nodiscard]] bool use_key(const std::string& key) noexcept { return node_.use_key(key); }
   void set_guarded(bool guarded) { node_.set_guarded(guarded); }
+  void set_reluctant(bool reluctant) { node_.set_reluctant(reluctant); }
   void set_inventory_digest(const std::string& digest) { node_.set_inventory_digest(digest); }
 
   // Gives up the leadership for a graceful stop. (rule 8) `keep_vms_running` also disarms the

@@ -15,7 +15,13 @@ void Node::State::campaign(Time now) {
   }
   const RoundContext context{members, config.self, grant.term.owner, stood,
                              timing,  timeouts,    failures};
-  if (decide(*round, context, now).go) return stand(now);
+  if (decide(*round, context, now).go) {
+    if (!stands_back(now)) return stand(now);
+    // A quorum is free to vote from now on, so another voter can win in its next round. (rule 36)
+    has_stood_back = true;
+    yield_until = now + std::min(2 * timeouts.round(timing), timing.leader_lease);
+    return round.reset();
+  }
   if (now >= round->at + timeouts.round(timing)) start_round(now);
 }
 
@@ -34,7 +40,8 @@ void Node::State::on(Time now, HostId from, const Answer& message) {
   round->answers[from] = message.kind;
   // Wait once per election for a lower ID that answers `stand`. Its own Election message does not
   // count, because that host may be unable to receive. (rule 6)
-  if (message.kind == AnswerKind::stand && from < config.self) stood.try_emplace(from, now);
+  if (message.kind == AnswerKind::stand && from < config.self && !is_successor(now))
+    stood.try_emplace(from, now);
 }
 
 // Starts a candidacy by sending Coordinator with a term above every term seen. (rule 3)

@@ -20,7 +20,7 @@ void Node::State::give_up(Time now, HostId successor) {
   if (grant.term.owner == config.self) grant.until = std::min(grant.until, now);
   retry_at = now + timeouts.answer(timing);
   stop_suspecting();  // The next election waits for lower IDs again. (rule 6)
-  if (successor != HostId{}) yield_until = now + timing.leader_lease;
+  name_successor(now, successor);
   for (const Term term : given_up) {
     // Notify the successor last, so that the other voters know before it asks for their votes.
     for (const Member& member : members.all()) {

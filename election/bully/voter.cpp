@@ -15,6 +15,14 @@ void Node::State::promise(Term term) {
 void Node::State::stop_suspecting() {
   round.reset();
   stood.clear();
+  has_stood_back = false;
+}
+
+void Node::State::name_successor(Time now, HostId successor) {
+  if (successor == HostId{}) return;
+  named_successor = successor;
+  named_until = now + timing.leader_lease;
+  yield_until = successor == config.self ? now : named_until;
 }
 
 // Extends the grant and never shortens it. Returns false if another host holds the grant.
@@ -32,8 +40,10 @@ void Node::State::on(Time now, HostId from, const Election& message) {
   AnswerKind kind = AnswerKind::ok;
   if (grant.held_by_other(from, now)) {
     kind = AnswerKind::leader;  // A returning lower ID does not depose the leader. (rule 2)
+  } else if (now < named_until && from != named_successor) {
+    kind = AnswerKind::leader;  // The sender has missed the Release. (rule 36)
   } else if (from > config.self && !grant.held(now) && !stopping && may_lead() &&
-             now >= yield_until) {
+             now >= yield_until && !stands_back(now)) {
     kind = AnswerKind::stand;
     // Start this host's own election. Discard a round whose answers name the former leader.
     if (round && std::any_of(round->answers.begin(), round->answers.end(), [](const auto& answer) {
@@ -154,8 +164,7 @@ void Node::State::on(Time now, HostId from, const Release& message) {
   if (same && grant.held(now)) {
     grant.until = now;
     retry_at = now;
-    const bool yields = message.successor != HostId{} && message.successor != config.self;
-    if (yields) yield_until = now + timing.leader_lease;
+    name_successor(now, message.successor);
   }
   host_lease.end(message.term);
   if (known_leader == message.term) set_leader(std::nullopt, now);

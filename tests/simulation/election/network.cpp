@@ -162,7 +162,9 @@ void SimulatedNetwork::start_agent(HostId id) {
   config.run = h.run;
   config.guard_deadline = h.disarmed ? Time{} : h.guard_deadline;
   config.mutations = options_.mutations;
+  const bool is_reluctant = ((options_.reluctant >> (config.self.value % 64)) & 1) != 0;
   h.node = std::make_unique<Node>(std::move(config), h.disk, h.clock(now_));
+  h.node->set_reluctant(is_reluctant);
   h.outbox = std::make_unique<Outbox>(*h.node, options_.mutations);
   h.releasing = false;
   if (options_.trace) trace(h, "agent starts");

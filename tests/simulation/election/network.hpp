@@ -36,7 +36,8 @@ struct Options {
   double duplication = 0;
   double straggling = 0;  // Share of messages that take up to straggle_max.
   Duration straggle_max{2'000'000'000};
-  bool trace = false;  // Print every step to stderr.
+  bool trace = false;           // Print every step to stderr.
+  std::uint64_t reluctant = 0;  // One bit for each ID, modulo 64. (rule 36)
 };
 
 // The leader's command to start a host's VM.

@@ -48,6 +48,7 @@ Options random_options(std::uint64_t seed, const Mutations& mutations) {
   options.loss = random.chance(0.5) ? 0 : 0.02;
   options.duplication = 0.02;
   options.straggling = 0.01;
+  if (seed % 4 == 0) options.reluctant = Random(~seed).next();
   return options;
 }
 
