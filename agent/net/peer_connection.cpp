@@ -165,6 +165,7 @@ std::optional<PeerConnection::DataConnection> PeerConnection::connect_data() con
                                           {shared_.public_key, shared_.config.secret_key.reveal()},
                                           shared_.config.link_timeout);
     socket.set(zmq::sockopt::immediate, 0);
+    socket.set(zmq::sockopt::tos, 0);  // Images must not share the priority of heartbeats.
     socket.set(zmq::sockopt::sndhwm, bulk_queued_max);
     socket.connect(endpoint);
     return DataConnection{std::move(socket), link};

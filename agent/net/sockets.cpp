@@ -18,6 +18,9 @@ constexpr int handshake_within = 5000;
 constexpr int connections_waiting = 512;
 // ZMQ_ZAP_ENFORCE_DOMAIN: Debian's zmq.h hides it, the library has it (S2).
 constexpr int zap_enforce_domain = 93;
+// DSCP AF42. Linux derives the interactive socket priority from it, so that heartbeats overtake a
+// resync or a migration in every queue that has priorities. See tc-prio(8).
+constexpr int heartbeat_tos = 0x90;
 constexpr milliseconds connect_timeout{500};
 constexpr milliseconds reconnect_first{100};
 // After 5 s of silence, a host has 2 s to be heard, and ARP may take one of them. (rule 33)
@@ -37,6 +40,7 @@ zmq::context_t new_context() {
 zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpoint,
                                const std::string& secret_key) {
   zmq::socket_t socket(context, zmq::socket_type::pull);
+  socket.set(zmq::sockopt::tos, heartbeat_tos);
   socket.set(zmq::sockopt::linger, 0);
   socket.set(zmq::sockopt::rcvhwm, received_messages_max);
   socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(message_bytes_max));  // S10
@@ -59,6 +63,7 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
                              const std::string& server_key, const KeyPair& own,
                              Duration link_timeout) {
   zmq::socket_t socket(context, zmq::socket_type::push);
+  socket.set(zmq::sockopt::tos, heartbeat_tos);
   // Closing never waits for a peer (Z7).
   socket.set(zmq::sockopt::linger, 0);
   // Do not queue while disconnected, because old messages must not arrive later.
