@@ -56,6 +56,9 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       audit_replication_(deps_.executor, audit_, config_.self, node_.members(), deps_.network,
                          deps_.audit_archive, true),
       links_(deps_.executor, node_, deps_.network, events_, config_.self),
+      paths_(node_, deps_.network, config_.self, config_.replication_link),
+      reach_(deps_.executor, node_, deps_.network, config_.self),
+      succession_({deps_.executor, election_, catalog_, events_, paths_, reach_, config_.self}),
       address_tester_(deps_.executor, deps_.network, process_),
       worker_({deps_.executor, deps_.drivers, deps_.guard, deps_.store, deps_.network, events_,
                log_, *this},
@@ -81,7 +84,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                    {deps_.clouds, [this] { return deps_.process.random_id(); },
                     deps_.autoscale.wall_seconds},
                    {&notifier_.outlet(),
-                    [this](const auto& done) { observe_problems(router_.dependencies(), done); }}},
+                    [this](const auto& done) { observe_problems(router_.dependencies(), done); }},
+                   &paths_.faults()},
                   deps_.run_fence_agent, deps_.autoscale, safe_mode_,
                   election::disabled_clause(mutations_)),
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
@@ -185,6 +189,8 @@ void Agent::start() {
 void Agent::tick() {
   reports_.publish_if_clock_changed();
   publish_health();
+  paths_.tick(now());
+  succession_.tick();
   if (const auto relief = leadership_.find_relief()) election_.hand_over(*relief);
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {
@@ -278,6 +284,10 @@ void Agent::received(HostId from, PeerMessage message) {
     usage_.received(from, *figures);
   } else if (const auto* failures = std::get_if<LinkReport>(&message)) {
     links_.received(from, *failures);
+  } else if (const auto* measured = std::get_if<PathReport>(&message)) {
+    paths_.received(from, *measured, now());
+  } else if (const auto* reach = std::get_if<ReachMessage>(&message)) {
+    reach_.received(from, *reach, !safe_mode_->is_on(now()));
   } else if (const auto* test = std::get_if<AddressTest>(&message)) {
     if (node_.leader() && node_.leader()->owner == from) address_tester_.received(from, *test);
   } else if (const auto* tested = std::get_if<AddressTested>(&message)) {
@@ -372,6 +382,7 @@ void Agent::handle(const election::HostOnline& fact) {
 
 void Agent::handle(const election::HostUnreachable& fact) {
   host_changed(fact.host, HostState::unreachable, "is unreachable");
+  succession_.investigate();
 }
 
 void Agent::handle(const election::HostStopped& fact) {

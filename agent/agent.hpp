@@ -25,6 +25,7 @@
 #include "agent/graceful_stop.hpp"
 #include "agent/guard_supervisor.hpp"
 #include "agent/leader/leadership.hpp"
+#include "agent/leader/succession.hpp"
 #include "agent/links/address_tester.hpp"
 #include "agent/links/link_monitor.hpp"
 #include "agent/notify/host_notifier.hpp"
@@ -132,6 +133,9 @@ class Agent final : private ElectionListener, private WorkerOwner {
   TelemetryCollector telemetry_;
   EventReplication event_replication_, audit_replication_;
   LinkMonitor links_;
+  PathMonitor paths_;
+  ReachSurvey reach_;
+  Succession succession_;
   AddressTester address_tester_;
   LogSink log_;
   Worker worker_;

@@ -288,6 +288,12 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     return transport_->has_waiting_report(host);
   }
   Duration discover_links(HostId host) override { return transport_->discover_links(host); }
+  void send_probes(HostId host, std::uint32_t link, ProbeCount count) override {
+    transport_->send_probes(host, link, count);
+  }
+  std::optional<ProbeRound> collect_probes(HostId host) override {
+    return transport_->collect_probes(host);
+  }
   void test_address(HostId host, const std::string& address,
                     std::function<void(bool)> done) override {
     resolve(address, name_lookup_timeout, [this, host, done](const std::string& resolved) {

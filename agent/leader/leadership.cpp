@@ -27,6 +27,7 @@ void Leadership::begin(Term term, std::function<void()> started) {
                    config.reserve, disabled_clause_, context_.node.record().cluster, safe_mode_},
       deps_);
   // The controllers run in this order, after those that the Leader adds itself.
+  leader_->add(make_path_faults_controller(*context_.path_faults, *leader_));
   leader_->add(make_shutdown_controller(context_, *leader_), always);
   leader_->add(make_stopped_hosts_controller(context_), always);
   fencing_ = leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_),

@@ -34,6 +34,11 @@ class LinkNetwork : public PeerSender {
   // peer_links() shows which of them work, which is usually zero. See topology.hpp.
   virtual Duration discover_links(HostId /*host*/) { return {}; }
 
+  // Sends a round of probes to `host`, which its kernel answers.
+  virtual void send_probes(HostId /*host*/, std::uint32_t /*link*/, ProbeCount /*count*/) {}
+  // Returns the result of the last round, or nothing if that could not be sent.
+  [[nodiscard]] virtual std::optional<ProbeRound> collect_probes(HostId /*host*/) { return {}; }
+
   // Finds out whether the agent that has the key of `host` accepts a connection at `address`. Calls
   // `done` once, within address_test_timeout and a little more.
   virtual void test_address(HostId /*host*/, const std::string& /*address*/,

@@ -16,6 +16,7 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/net/address_probes.hpp"
 #include "agent/net/connection_limiter.hpp"
+#include "agent/net/echo_probe.hpp"
 #include "agent/net/endpoint.hpp"
 #include "agent/net/join_listener.hpp"
 #include "agent/net/peer_connection.hpp"
@@ -95,6 +96,11 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void set_peers(std::vector<Peer> peers);
   void set_invited(std::set<std::string> public_keys);
   Duration discover_links(HostId host);
+  void send_probes(HostId host, std::uint32_t link, ProbeCount count) {
+    Echoes& echoes = echoes_[host];
+    if (const EchoPath* path = find_value(echoes.paths, link)) echoes.probe.send(*path, count);
+  }
+  std::optional<ProbeRound> collect_probes(HostId host) { return echoes_[host].probe.collect(); }
   void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
   [[nodiscard]] const std::map<HostId, PeerConnection>& peers() const { return peers_; }
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
@@ -118,6 +124,12 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
     election::Message message;
   };
 
+  struct Echoes {
+    std::map<std::uint32_t, EchoPath> paths;  // By link.
+    EchoProbe probe;
+  };
+
+  void learn_path(HostId from, const Hello& hello, int connection);
   template <class Waiting>
   void defer(std::deque<Waiting>& queue, Waiting newest);
   void deliver_deferred_soon();
@@ -151,6 +163,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   std::optional<Instant> shortage_logged_at_;
   std::uint64_t dropped_ = 0;
   std::map<HostId, PeerConnection> peers_;
+  std::map<HostId, Echoes> echoes_;
   std::map<std::string, HostId> by_key_;
   std::map<HostId, std::string> next_keys_;
   std::deque<Received> reports_;  // One per connection, since a slow link brings older ones.
@@ -365,7 +378,10 @@ void Transport::Impl::deliver(const Received& received) {
     return;
   }
   if (!link.accept(*message, copy_id)) return;
-  if (const auto* hello = std::get_if<Hello>(&*message)) return link.on_hello(*hello, now);
+  if (const auto* hello = std::get_if<Hello>(&*message)) {
+    learn_path(from, *hello, connection);
+    return link.on_hello(*hello, now);
+  }
   link.note_use(now);
   if (auto* inner = std::get_if<election::Message>(&*message);
       inner != nullptr && std::holds_alternative<election::HeartbeatAck>(inner->body) &&
@@ -373,6 +389,15 @@ void Transport::Impl::deliver(const Received& received) {
     return defer(acknowledgments_, {from, key, connection, std::move(*inner)});
   }
   events_.message(from, std::move(*message));
+}
+
+// Only a question arrives over the link that it names. The descriptor may have been reused; the
+// next Hello corrects a wrong path.
+void Transport::Impl::learn_path(HostId from, const Hello& hello, int connection) {
+  if (hello.answer || hello.link >= links_max) return;
+  const auto ends = ends_of(connection);
+  if (!ends || !ports_.contains(ends->port)) return;
+  if (const auto path = echo_path_of(connection)) echoes_[from].paths[hello.link] = *path;
 }
 
 // The connection stays unauthenticated, so ConnectionLimiter drops it after a few seconds.
@@ -473,6 +498,7 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
            (still->second.public_key != key && still->second.next_key != key) ||
            still->second.name != entry.second.peer().name;
   });
+  std::erase_if(echoes_, [&](const auto& entry) { return !wanted.contains(entry.first); });
   by_key_.clear();
   next_keys_.clear();
   non_voters_.clear();
@@ -545,6 +571,12 @@ void Transport::set_invited(std::set<std::string> public_keys) {
 }
 bool Transport::has_waiting_report(HostId host) const { return impl_->has_waiting_report(host); }
 Duration Transport::discover_links(HostId host) { return impl_->discover_links(host); }
+void Transport::send_probes(HostId host, std::uint32_t link, ProbeCount count) {
+  impl_->send_probes(host, link, count);
+}
+std::optional<ProbeRound> Transport::collect_probes(HostId host) {
+  return impl_->collect_probes(host);
+}
 void Transport::test_address(HostId host, const std::string& address,
                              std::function<void(bool)> done) {
   impl_->test_address(host, address, std::move(done));

@@ -142,6 +142,8 @@ class Transport {
 
   // See LinkNetwork.
   Duration discover_links(HostId host);
+  void send_probes(HostId host, std::uint32_t link, ProbeCount count);
+  [[nodiscard]] std::optional<ProbeRound> collect_probes(HostId host);
 
   // See LinkNetwork. A DNS name must be resolved first (R10). `done` is not called after the
   // transport was destroyed.

@@ -25,6 +25,22 @@ void describe(Table<FailedLink>& table) {
 
 void describe(Table<LinkReport>& table) { table.add("failed", &LinkReport::failed); }
 
+void describe(Table<PathQuality>& table) {
+  table.add("loss_percent", &PathQuality::loss_percent);
+  table.add("lossy_rounds", &PathQuality::lossy_rounds);
+  table.add("outages", &PathQuality::outages);
+  table.add("blocked_rounds", &PathQuality::blocked_rounds);
+  table.add("blocked_bytes", &PathQuality::blocked_bytes);
+}
+
+void describe(Table<PathReport>& table) { table.add("paths", &PathReport::paths); }
+
+void describe(Table<ReachMessage>& table) {
+  table.add("kind", &ReachMessage::kind);
+  table.add("at", &ReachMessage::at, duration);
+  table.add("hosts", &ReachMessage::hosts);
+}
+
 void describe(Table<AddressTest>& table) {
   table.add("id", &AddressTest::id);
   table.add("host", &AddressTest::host);

@@ -1,12 +1,14 @@
 // The messages between agents, apart from those of the election. No message names its sender, which
 // the connection's key identifies. (PITFALLS.md S5)
 #pragma once
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "election/message.hpp"
 #include "monitor/events/event.hpp"
+#include "monitor/health/path_quality.hpp"
 #include "monitor/inventory/report.hpp"
 #include "resources/model/action.hpp"
 
@@ -32,6 +34,19 @@ struct FailedLink {
 // Host to leader: all failed links of the sender. It is used only for the status.
 struct LinkReport {
   std::vector<FailedLink> failed;
+};
+
+// Host to voters: the sender's measurements, while it knows of a faulty path.
+struct PathReport {
+  PathQualities paths;
+};
+
+// A step of the survey of agent/links/reach_survey.hpp. (rule 36)
+struct ReachMessage {
+  enum class Kind { question, ping, pong, answer };
+  Kind kind = Kind::question;
+  Time at{};  // The sender's clock in a question or ping. The answer or pong echoes it.
+  std::set<HostId> hosts{};  // The hosts in question, or in an answer all that the voter reaches.
 };
 
 // Leader to host: asks whether the agent of `host` can be reached at `address`.
@@ -174,6 +189,7 @@ struct JobMessage {
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
-                 JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer>;
+                 JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer,
+                 PathReport, ReachMessage>;
 
 }  // namespace cierzo

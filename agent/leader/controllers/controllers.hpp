@@ -13,6 +13,7 @@
 #include "monitor/events/event_sink.hpp"
 #include "resources/cloud/driver.hpp"
 #include "resources/common/executor.hpp"
+#include "resources/model/host_fault.hpp"
 
 namespace cierzo {
 
@@ -50,6 +51,7 @@ struct ControllerContext {
   std::string process;  // The ID of this run of the agent.
   CloudHost cloud{};
   NotifyHost notify{};
+  const HostFaults* path_faults = nullptr;  // PathMonitor::faults()
 
   [[nodiscard]] Time now() const { return executor.now(); }
   // Returns the committed record, which is empty if it is missing or unreadable.
@@ -83,6 +85,9 @@ struct ControllerContext {
 // Sets HostView::lost_at and the cluster's `failover_delay`. (rule 33)
 [[nodiscard]] std::unique_ptr<Controller> make_failover_delay_controller(
     const ControllerContext& context);
+// Adds the faults of the network, which outlive the controller, to ClusterState::host_faults.
+[[nodiscard]] std::unique_ptr<Controller> make_path_faults_controller(const HostFaults& faults,
+                                                                      Leader& leader);
 // Makes voters of the hosts that joined with a token and asked for a vote. (rule 23)
 // `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
 [[nodiscard]] std::unique_ptr<Controller> make_voter_promotion_controller(

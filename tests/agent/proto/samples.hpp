@@ -98,7 +98,9 @@ inline std::vector<PeerMessage> one_of_each() {
   add(AddressTested{});
   add(UsageQuestion{});
   add(UsageAnswer{});
-  static_assert(std::variant_size_v<PeerMessage> == 19, "a new kind of message: add it above");
+  add(PathReport{});
+  add(ReachMessage{});
+  static_assert(std::variant_size_v<PeerMessage> == 21, "a new kind of message: add it above");
   return all;
 }
 

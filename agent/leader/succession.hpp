@@ -1,0 +1,52 @@
+// Keeps the leadership away from this host while it is degraded, or while another voter reaches
+// more hosts. It outlives the terms, which may be short on a bad network. Main loop only. (rule 36)
+#pragma once
+#include <map>
+#include <set>
+
+#include "agent/cluster/catalog_writer.hpp"
+#include "agent/cluster/election_driver.hpp"
+#include "agent/links/path_monitor.hpp"
+#include "agent/links/reach_survey.hpp"
+#include "monitor/events/event_sink.hpp"
+
+namespace cierzo {
+
+class Succession {
+ public:
+  // All references outlive this.
+  struct Dependencies {
+    Executor& executor;
+    ElectionDriver& election;
+    CatalogWriter& catalog;
+    EventSink& events;
+    const PathMonitor& paths;
+    ReachSurvey& survey;
+    HostId self;
+  };
+  explicit Succession(const Dependencies& dependencies) : deps_(dependencies) {}
+
+  // Call it twice a second.
+  void tick();
+  // Asks the voters about the missing hosts. Call it when a host has become unreachable.
+  void investigate();
+
+ private:
+  // Returns true if the next question should follow at once.
+  bool review();
+  void hand_over(HostId successor, const std::set<HostId>& missing);
+  void close_incidents();
+  [[nodiscard]] bool is_missing(const election::HostStatus& host) const;
+  [[nodiscard]] bool is_unfit(HostId host) const;
+  [[nodiscard]] bool wants_relief() const;
+  [[nodiscard]] Time now() const { return deps_.executor.now(); }
+
+  const Dependencies deps_;
+  const election::Node& node_ = deps_.election.node();
+  std::map<HostId, Time> disputed_since_;  // The missing hosts that another voter reaches.
+  std::map<HostId, Time> online_since_;    // The hosts with a handover record.
+  Time stands_back_until_{};
+  bool is_investigating_ = false, is_handing_over_ = false;
+};
+
+}  // namespace cierzo
