@@ -439,6 +439,14 @@ std::string Scenario::inject_fault(const test::Command& command) {
        [&] {
          return fault::Cut{on(), host(word(1))};
        }},
+      {"impair-port",
+       [&] {
+         const auto ms = [&](const char* key) {
+           return std::chrono::milliseconds(number(command, key, "0"));
+         };
+         return fault::ImpairPort{on(), static_cast<double>(number(command, "loss", "0")) / 100,
+                                  number(command, "mtu", "0"), ms("silent-ms"), ms("period-ms")};
+       }},
       {"fail-switch", [&] { return fault::Switch{}; }},
       {"heal-network", [&] { return fault::Heal{}; }},
       {"lose-messages", [&] { return fault::Lose{std::stod(word(0)) / 100}; }},

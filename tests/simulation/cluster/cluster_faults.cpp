@@ -26,6 +26,7 @@ class Draw {
     }
     while (random_.chance(0.3)) shut_down_host();
     if (random_run_.seed % 4 == 1) stall_all_voters();
+    if (random_run_.seed % 8 == 2) impair_port();
     return std::move(faults_);
   }
 
@@ -76,6 +77,14 @@ class Draw {
     at_ = random_.between(0ms, fault_period);
     for (std::uint32_t id = 1; id <= random_run_.cluster.voters; ++id)
       now(fault::StallPlanning{HostId{id}});
+  }
+
+  // It lasts until the cluster is healed, so that the other faults meet a degraded host.
+  void impair_port() {
+    const HostId host = any_host();
+    const fault::ImpairPort kinds[] = {{host, 0.1}, {host, 0, 1200}, {host, 0, 0, 1200ms, 3200ms}};
+    at_ = random_.between(0ms, fault_period / 4);
+    now(kinds[random_.below(std::size(kinds))]);
   }
 
   void hit_agent() {

@@ -285,6 +285,7 @@ Failures called_while_it_is_led(const RulesOff& off) {
   part(healthy.cluster, node2, node5);
   healthy.cluster.run_for(800ms);
   healthy.cluster.inject(fault::Heal{});
+  part(healthy.cluster, node3, node5);  // Or node 3 would take over. (rule 36)
   for (const HostId host : {node2, node3, node4}) part(healthy.cluster, node1, host);
   part(healthy.cluster, node2, node5);
   healthy.cluster.run_for(20s);

@@ -19,6 +19,14 @@ struct Describe {
     return "link " + std::to_string(it.link) + (it.is ? " fails on " : " is repaired on ") +
            who(it.host) + (it.is && it.incoming_only ? ", for incoming messages" : "");
   }
+  std::string operator()(const fault::ImpairPort& it) const {
+    std::string text;
+    if (it.loss > 0) text += " loses " + std::to_string(static_cast<int>(it.loss * 100)) + " %";
+    if (it.mtu > 0) text += " has an MTU of " + std::to_string(it.mtu);
+    if (it.period > Duration{})
+      text += " is silent for " + ms(it.silent_for) + " of " + ms(it.period);
+    return "the port of " + who(it.host) + (text.empty() ? " is repaired" : text);
+  }
   std::string operator()(const fault::FailLinkSwitch& it) const {
     return "the switch of link " + std::to_string(it.link) + (it.is ? " fails" : " is repaired");
   }

@@ -78,6 +78,12 @@ struct FailLinkSwitch {  // One cluster link of all hosts, until `is` is false.
   std::uint32_t link = 0;
   bool is = true;
 };
+struct ImpairPort {  // Link 0 of the host half works, in both directions. The defaults repair it.
+  HostId host;
+  double loss = 0;
+  std::size_t mtu = 0;              // Longer probes and messages are dropped, unless it is 0.
+  Duration silent_for{}, period{};  // It is silent at the start of each period.
+};
 struct Heal {};  // Removes all cuts.
 struct Lose {    // Drops this share of all messages from now on.
   double share = 0;
@@ -168,8 +174,8 @@ struct FailStandbys {                        // Strikes the standbys that the ho
 using Fault = std::variant<
     fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent, fault::PowerCut,
     fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze, fault::Thaw, fault::FreezeHost,
-    fault::ThawHost, fault::Isolate, fault::Cut, fault::Switch, fault::Heal, fault::Lose,
-    fault::KillGuard, fault::StartGuard, fault::HangHypervisor, fault::StopHypervisor,
+    fault::ThawHost, fault::Isolate, fault::Cut, fault::Switch, fault::Heal, fault::ImpairPort,
+    fault::Lose, fault::KillGuard, fault::StartGuard, fault::HangHypervisor, fault::StopHypervisor,
     fault::StartHypervisor, fault::FailStarts, fault::FailMigrations, fault::FillDisk,
     fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
     fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,

@@ -327,15 +327,19 @@ bool Simulator::send(Host& from, HostId to, const PeerMessage& message) {
     promises_.ordered(*command);
   }
   if (cut_.contains({from.id, to})) return true;
+  const auto passes = [&](std::uint32_t link) {
+    return links_.works(from.id, to, link, now()) &&
+           (link > 0 || ports_.carry_message(from.id, to, message, now()));
+  };
   if (to == from.id || options_.links == 1) {
-    if (to == from.id || links_.works(from.id, to, 0, now())) transmit(from.id, to, message, 0);
+    if (to == from.id || passes(0)) transmit(from.id, to, message, 0);
     return true;
   }
   const std::vector<bool> up = links_between(from, to).up;
   const std::uint64_t copy_id = up.size() > 1 ? redundancy(from, to).on_send(message) : 0;
   for (std::uint32_t link = 0; link < up.size(); ++link) {
     const bool is_used = copy_id != 0 || link == choose_link(up, 0);
-    if (is_used && links_.works(from.id, to, link, now())) transmit(from.id, to, message, copy_id);
+    if (is_used && passes(link)) transmit(from.id, to, message, copy_id);
   }
   return true;
 }
@@ -359,9 +363,9 @@ PeerLinks Simulator::links_between(const Host& from, HostId to) const {
 // Sends over one link. Each copy of a message is lost, delayed or duplicated by itself.
 void Simulator::transmit(HostId from, HostId to, const PeerMessage& message,
                          std::uint64_t copy_id) {
-  // Event replication uses no random numbers, so that a change of events does not change the
-  // schedule.
-  if (std::holds_alternative<ReplicatedEvents>(message))
+  // Events and surveys use no random numbers, so that their number does not change the schedule.
+  if (std::holds_alternative<ReplicatedEvents>(message) ||
+      std::holds_alternative<ReachMessage>(message))
     return deliver(from, to, message, copy_id, options_.network.max);
   Duration delay{};
   if (to != from) {

@@ -22,6 +22,7 @@
 #include "tests/simulation/cluster/guard.hpp"
 #include "tests/simulation/cluster/links.hpp"
 #include "tests/simulation/cluster/mass_failure_checker.hpp"
+#include "tests/simulation/cluster/ports.hpp"
 #include "tests/simulation/cluster/process.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
 #include "tests/simulation/cluster/tunnel.hpp"
@@ -195,6 +196,10 @@ class Simulator {
     void set_members(const election::Members& members) override;
     std::vector<PeerLinks> peer_links() const override;
     Duration discover_links(HostId host) override;
+    void send_probes(HostId host, std::uint32_t link, ProbeCount count) override;
+    std::optional<ProbeRound> collect_probes(HostId host) override {
+      return std::exchange(probes_[host], std::nullopt);
+    }
     // Opens the connection to a peer, or keeps it open, if it is on demand.
     void note_use(HostId peer);
     void test_address(HostId host, const std::string& address,
@@ -211,6 +216,7 @@ class Simulator {
 
     Simulator& simulator_;
     Host& host_;
+    std::map<HostId, std::optional<ProbeRound>> probes_;
     std::map<HostId, OnDemand> on_demand_;  // Only with several links; opening is a mere delay.
   };
 
@@ -286,6 +292,7 @@ class Simulator {
   std::vector<std::unique_ptr<Host>> hosts_;
   std::set<std::pair<HostId, HostId>> cut_;
   SimulatedLinks links_;
+  SimulatedPorts ports_{options_.seed};
   Ways ways_;
   ClusterChecker checker_;
   Promises promises_;

@@ -107,6 +107,26 @@ Duration Simulator::AgentEnvironment::discover_links(HostId host) {
       on_demand_[host].opened_at + link_discovery_time - host_.executor->now(), {});
 }
 
+// Probes are no events, so they cost little. The peer's kernel answers even without an agent.
+void Simulator::AgentEnvironment::send_probes(HostId host, std::uint32_t link, ProbeCount count) {
+  Simulator& cluster = simulator_;
+  if (host.value > cluster.hosts()) return;
+  ProbeRound& round =
+      probes_[host].emplace(ProbeRound{count, {}, cluster.options_.network.max, 1500});
+  const auto is_open = [&](HostId from, HostId to) {
+    return !cluster.cut_.contains({from, to}) &&
+           cluster.links_.works(from, to, link, cluster.now());
+  };
+  if (!cluster.is_up(host) || !is_open(host_.id, host) || !is_open(host, host_.id)) return;
+  for (unsigned i = 0; i < count.small + count.large; ++i) {
+    const std::size_t bytes = i < count.small ? 0 : round.large_bytes;
+    if (link > 0 || (cluster.ports_.carry_packet(host_.id, host, bytes, cluster.now()) &&
+                     cluster.ports_.carry_packet(host, host_.id, bytes, cluster.now()))) {
+      ++(i < count.small ? round.answered.small : round.answered.large);
+    }
+  }
+}
+
 void Simulator::AgentEnvironment::test_address(HostId host, const std::string& address,
                                                std::function<void(bool)> done) {
   const auto [owner, link] = SimulatedLinks::parse(address);
@@ -361,6 +381,7 @@ void Simulator::inject(const Fault& ordered) {
     void operator()(const fault::FailLinkSwitch& it) const {
       cluster.links_.set_failed(HostId{}, it.link, it.is, cluster.now());
     }
+    void operator()(const fault::ImpairPort& it) const { cluster.ports_.impair(it); }
     void operator()(const fault::Heal&) const { cluster.cut_.clear(); }
     void operator()(const fault::Lose& it) const { cluster.options_.loss = it.share; }
     void operator()(const fault::KillGuard& it) const {
@@ -478,6 +499,7 @@ void Simulator::heal() {
   trace("-- healed");
   cut_.clear();
   links_.repair_all(now());
+  ports_.repair_all();
   options_.loss = options_.duplication = options_.straggling = 0;
   for (const InstanceName& name : std::exchange(silenced_, {})) {
     inject(fault::SilenceGuest{name, false});
