@@ -33,4 +33,12 @@ UniqueFd bind_tcp(const std::string& address, std::uint16_t port, PortReuse reus
   return {};
 }
 
+void limit_tcp_backoff(const UniqueFd& socket) {
+  constexpr int tcp_rto_max_ms = 44;  // Older headers lack TCP_RTO_MAX_MS.
+  // TCP derives its own timeout from the longest interval, so the usual one is restored.
+  constexpr int interval_ms = 1000, timeout_ms = 15 * 60 * 1000;
+  if (::setsockopt(socket.get(), IPPROTO_TCP, tcp_rto_max_ms, &interval_ms, sizeof(int)) == 0)
+    ::setsockopt(socket.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(int));
+}
+
 }  // namespace cierzo

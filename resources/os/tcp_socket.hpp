@@ -18,4 +18,9 @@ enum class PortReuse { after_time_wait, at_once };
 // small writes in parallel wait for delayed ACKs.
 [[nodiscard]] UniqueFd bind_tcp(const std::string& address, std::uint16_t port, PortReuse reuse);
 
+// Makes TCP retransmit at least once a second. Its backoff would otherwise stall a connection for
+// up to twice the length of a network outage. The connections of a listener inherit the limit. It
+// has no effect before Linux 6.15.
+void limit_tcp_backoff(const UniqueFd& socket);
+
 }  // namespace cierzo

@@ -144,6 +144,7 @@ std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths&
     const auto port = static_cast<std::uint16_t>(listener_.first_port + next_++ % ports);
     const UniqueFd socket = bind_tcp(listener_.address, port, PortReuse::after_time_wait);
     if (!socket) continue;
+    limit_tcp_backoff(socket);
     // The filter comes first, or a stranger could take the server's few connections.
     if (listener_.admit) listener_.admit(port, client);
     if (::listen(socket.get(), SOMAXCONN) != 0)

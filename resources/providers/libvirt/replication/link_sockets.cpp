@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "resources/os/files.hpp"
+#include "resources/os/tcp_socket.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -87,13 +88,7 @@ std::optional<std::uint64_t> LinkSockets::received_while_waiting() const {
 }
 
 void LinkSockets::limit_backoff() const {
-  constexpr int tcp_rto_max_ms = 44;  // Older headers lack TCP_RTO_MAX_MS.
-  // TCP derives its own timeout from the longest interval, so the usual one is restored.
-  constexpr int interval_ms = 1000, timeout_ms = 15 * 60 * 1000;
-  for (const UniqueFd& socket : sockets_) {
-    if (::setsockopt(socket.get(), IPPROTO_TCP, tcp_rto_max_ms, &interval_ms, sizeof(int)) == 0)
-      ::setsockopt(socket.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(int));
-  }
+  for (const UniqueFd& socket : sockets_) limit_tcp_backoff(socket);
 }
 
 void LinkSockets::shut_down() const {

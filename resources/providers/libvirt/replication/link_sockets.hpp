@@ -22,8 +22,7 @@ class LinkSockets {
   // For the connections that have sent a request since their last reply, the bytes that they have
   // received in all. None if no request is open. The same value twice means that none was answered.
   [[nodiscard]] std::optional<std::uint64_t> received_while_waiting() const;
-  // Makes TCP retransmit at least once a second. Its backoff would otherwise stall the guest for up
-  // to twice the length of a network outage. It has no effect before Linux 6.15.
+  // Calls limit_tcp_backoff() for each connection.
   void limit_backoff() const;
   // Makes all open and later requests fail.
   void shut_down() const;
