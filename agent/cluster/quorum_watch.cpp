@@ -15,6 +15,9 @@ constexpr int leases_to_remember_quorum_loss = 4;
 void QuorumWatch::observe(const election::Node& node, Time now) {
   const Duration lease = node.timing().leader_lease;
   if (node.leader()) {
+    // If the term has outlasted the silence, only this host was cut off.
+    if (leaderless_since_ && *node.leader() == last_leader_) is_lost_ = false;
+    last_leader_ = *node.leader();
     leaderless_since_.reset();
     const bool is_recovering = node.has_leader_lease(now) && !node.ready(now);
     if (!is_recovering && std::exchange(is_lost_, false))

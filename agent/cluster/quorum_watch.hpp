@@ -16,6 +16,7 @@ class QuorumWatch {
 
  private:
   std::optional<Time> leaderless_since_;
+  Term last_leader_{};
   bool is_lost_ = false;
   Time remembered_until_{};
 };

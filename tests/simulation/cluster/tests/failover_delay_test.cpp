@@ -92,6 +92,15 @@ TEST_P(FailoverDelay, ADeadLeaderGetsTheDelayButNoGracePeriod) {
   EXPECT_TRUE(moves_within(2s));
 }
 
+TEST_P(FailoverDelay, TheIsolationOfTheNextLeaderIsNoLossOfQuorum) {
+  begin();
+  hand_over(home);
+  silence(HostId{1}, 3s);
+  cluster.run_for(500ms);
+  cluster.inject(fault::PowerCut{home});
+  EXPECT_TRUE(moves_within(8500ms));
+}
+
 TEST_P(FailoverDelay, ARoleOverridesTheDelay) {
   begin(", failover_delay: 20s");
   cluster.inject(fault::PowerCut{home});
