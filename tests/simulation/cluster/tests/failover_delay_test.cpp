@@ -25,6 +25,9 @@ class FailoverDelay : public testing::TestWithParam<std::string> {
   }
 
   void begin(const std::string& more = {}) {
+    begin_with("image: mini.qcow2, " + GetParam() + more);
+  }
+  void begin_with(const std::string& settings) {
     ASSERT_TRUE(cluster.run_until([this] { return cluster.leader().has_value(); }, lead_limit));
     cluster.run_for(2s);  // All hosts must have reported, so that the pool decides.
     const auto reply = cluster.apply(*cluster.leader(), R"(
@@ -32,8 +35,7 @@ generic:
   app:
     ensure: running
     pool: [node5, node4, node3]
-    node: {ip: 10.1.0.10, image: mini.qcow2, )" + GetParam() +
-                                                            more + "}\n");
+    node: {ip: 10.1.0.10, )" + settings + "}\n");
     cluster.run_for(30s);
     ASSERT_TRUE(reply->has_value());
     ASSERT_EQ((*reply)->status, 200) << (*reply)->body;
@@ -169,6 +171,16 @@ TEST_P(FailoverDelay, AReplicaStaysOnAHostThatReturns) {
     expect_resume();
     EXPECT_EQ(replicas().at(0).host, before.host);
   }
+}
+
+using FailoverDelayByDisk = FailoverDelay;
+
+TEST_F(FailoverDelayByDisk, ASharedDiskSurvivesAGlitchButAKilledVmIsNotAwaited) {
+  begin_with("image: /shared/app.qcow2, disk: shared");
+  silence(home, 5s);
+  expect_resume();
+  reboot_switch_without_home();
+  EXPECT_TRUE(moves_within(11s));
 }
 
 INSTANTIATE_TEST_SUITE_P(Disks, FailoverDelay,
