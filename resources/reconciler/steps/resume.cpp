@@ -1,15 +1,37 @@
 #include "resources/reconciler/steps/resume.hpp"
 
+#include <algorithm>
+
 #include "resources/desired/interfaces.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
+namespace {
+
+// True when the catalog proves that no host has a newer VM. Every start raises `before_start` above
+// the links of the earlier VMs, and every move names its host, before it is sent. (rule 33.5)
+bool is_recorded_as_newest(const Context& ctx, const Subject& s) {
+  const Observed& vm = *s.vm;
+  const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
+  if (!stored || !has_local_data(s.instance) || stored->host != vm.host ||
+      stored->next_host != HostId{} || stored->abandoned || !stored->restore.empty() ||
+      std::ranges::any_of(ctx.cluster.hosts, &HostView::unjoined)) {
+    return false;
+  }
+  const std::uint64_t outdated =
+      std::max(stored->replication.before_start, first_trusted_generation(ctx.cluster));
+  return std::ranges::any_of(vm.primary.links,
+                             [&](const ReplicaLink& link) { return link.generation > outdated; });
+}
+
+}  // namespace
 
 Decision resume_vm(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   // A host lease resumes nothing. A resume is decided like a start, so nothing may be unknown.
-  if (!s.copies.unknown.empty()) {
+  if (!s.copies.unknown.empty() && !is_recorded_as_newest(ctx, s)) {
     return ctx.wait(s.name, ReasonCode::host_unreachable, "cannot resume yet: " + s.copies.unknown);
   }
   // The host may have paused the VM for a moment to attach or detach its replica.

@@ -55,15 +55,23 @@ generic:
     cluster.run_for(length);
     cluster.inject(fault::Heal{});
   }
-  void reboot_switch_without_home() {
+  void reboot_switch_without(HostId late) {
     cluster.inject(fault::Switch{});
     cluster.run_for(15s);
     cluster.inject(fault::Heal{});
-    cluster.inject(fault::Isolate{home});
+    cluster.inject(fault::Isolate{late});
   }
   bool moves_within(Duration limit) {
     return cluster.run_until([this] { return cluster.host_of_vm(vm).value_or(home) != home; },
                              limit);
+  }
+  bool resumes_within(Duration limit) {
+    return cluster.run_until(
+        [this] {
+          const auto vms = cluster.hypervisor(home).vms();
+          return vms.contains(vm) && vms.at(vm).runs;
+        },
+        limit);
   }
   void expect_resume() {
     cluster.inject(fault::Heal{});
@@ -135,7 +143,7 @@ TEST_P(FailoverDelay, FlappingDoesNotPostponeTheFailover) {
 
 TEST_P(FailoverDelay, ALatePortRebootsNothingAndItsNextFailureIsOrdinary) {
   begin();
-  reboot_switch_without_home();
+  reboot_switch_without(home);
   cluster.run_for(15s);
   expect_resume();
   cluster.inject(fault::PowerCut{home});
@@ -144,7 +152,7 @@ TEST_P(FailoverDelay, ALatePortRebootsNothingAndItsNextFailureIsOrdinary) {
 
 TEST_P(FailoverDelay, TheGracePeriodOutlastsItsLeaderAndEnds) {
   begin();
-  reboot_switch_without_home();
+  reboot_switch_without(home);
   cluster.run_for(20s);
   cluster.inject(fault::PowerCut{current_leader});
   EXPECT_FALSE(moves_within(33s));
@@ -153,24 +161,12 @@ TEST_P(FailoverDelay, TheGracePeriodOutlastsItsLeaderAndEnds) {
 
 TEST_P(FailoverDelay, AConfirmationEndsTheWait) {
   begin();
-  reboot_switch_without_home();
+  reboot_switch_without(home);
   cluster.inject(fault::PowerCut{home});
   cluster.run_for(3s);
   cluster.request(HostId{1}, "POST", "/v1/confirm-lost",
                   test::json<api::ConfirmRequest>(std::vector<std::string>{"node5"}, false));
   EXPECT_TRUE(moves_within(2s));
-}
-
-TEST_P(FailoverDelay, AReplicaStaysOnAHostThatReturns) {
-  begin();
-  const auto replicas = [this] {
-    return cluster.disk_record(vm).value_or(DiskRecord{}).replication.replicas;
-  };
-  for (const RecordedReplica& before : replicas()) {
-    silence(before.host, 5s);
-    expect_resume();
-    EXPECT_EQ(replicas().at(0).host, before.host);
-  }
 }
 
 using FailoverDelayByDisk = FailoverDelay;
@@ -179,8 +175,33 @@ TEST_F(FailoverDelayByDisk, ASharedDiskSurvivesAGlitchButAKilledVmIsNotAwaited) 
   begin_with("image: /shared/app.qcow2, disk: shared");
   silence(home, 5s);
   expect_resume();
-  reboot_switch_without_home();
+  reboot_switch_without(home);
   EXPECT_TRUE(moves_within(11s));
+}
+
+constexpr const char* replicated = "image: mini.qcow2, stateful: true, disk: replicated";
+
+TEST_F(FailoverDelayByDisk, AReplicaStaysOnAHostThatReturns) {
+  begin_with(replicated);
+  const HostId before = cluster.disk_record(vm).value().replication.replica;
+  silence(before, 5s);
+  expect_resume();
+  EXPECT_EQ(cluster.disk_record(vm).value().replication.replica, before);
+}
+
+TEST_F(FailoverDelayByDisk, AReplicatedVmResumesWhileAnotherPortIsLate) {
+  begin_with(replicated);
+  reboot_switch_without(HostId{2});
+  EXPECT_FALSE(resumes_within(0s));
+  EXPECT_TRUE(resumes_within(1500ms));
+}
+
+TEST_F(FailoverDelayByDisk, AReplacedVmStaysPausedWhileThePortOfItsSuccessorIsLate) {
+  begin_with(replicated);
+  cluster.inject(fault::Isolate{home});
+  ASSERT_TRUE(moves_within(9s));
+  reboot_switch_without(*cluster.host_of_vm(vm));
+  EXPECT_FALSE(resumes_within(10s));
 }
 
 INSTANTIATE_TEST_SUITE_P(Disks, FailoverDelay,
