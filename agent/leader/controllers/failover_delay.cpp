@@ -49,6 +49,8 @@ class FailoverDelayController final : public Controller {
       Loss& loss = losses_[host.id];
       if (is_lost) loss.at = *host.lost_at;
       if (loss.lasts && !is_lost) loss.spent = cluster.now - loss.at;
+      const std::string boot = context_.node.host(host.id, cluster.now).stamp.boot;
+      if (std::exchange(loss.boot, boot) != boot) loss.spent = {};  // A reboot is no flapping.
       loss.lasts = is_lost;
       if (host.state != HostState::online) {
         loss.online_since.reset();
@@ -62,6 +64,7 @@ class FailoverDelayController final : public Controller {
   struct Loss {
     Time at{};         // HostView::lost_at
     Duration spent{};  // The length of the losses that have ended.
+    std::string boot;
     bool lasts = false;
     std::optional<Time> online_since;
   };
