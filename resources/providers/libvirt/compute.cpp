@@ -379,6 +379,7 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start) {
 }
 
 void LibvirtCompute::resume_cpus(const DomainFound& domain) {
+  wake_if_suspended(domain.handle);
   const auto before = run_state(domain.handle);
   if (before == RunState::running) return;
   const bool resumed = virDomainResume(domain.handle.get()) == 0;
@@ -412,6 +413,7 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
 Outcome LibvirtCompute::suspend(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
+    wake_if_suspended(found.handle);  // Its own timer could end that kind of pause.
     if (run_state(found.handle) == RunState::paused) return;
     if (virDomainSuspend(found.handle.get()) != 0) {
       hypervisor_.refuse_last(found.connection, "pausing " + name.value);

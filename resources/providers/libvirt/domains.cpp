@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdlib>
+#include <thread>
 #include <utility>
 
 #include "manifests/ascii.hpp"
@@ -162,6 +164,23 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
   }
   known_ = std::move(seen);
   return rows;
+}
+
+void wake_if_suspended(const Domain& domain) {
+  const auto is_suspended = [&] {
+    int state = 0;
+    return virDomainGetState(domain.get(), &state, nullptr, 0) == 0 &&
+           state == VIR_DOMAIN_PMSUSPENDED;
+  };
+  if (!is_suspended()) return;
+  const std::string error =
+      virDomainPMWakeup(domain.get(), 0) == 0 ? "it stays suspended" : last_error().text;
+  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+  while (is_suspended()) {
+    if (std::chrono::steady_clock::now() >= give_up) refuse("cannot wake its guest: " + error);
+    // libvirt changes the state only with an event that QEMU sends after its reply.
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
 }
 
 void DomainList::undefine_ours(const Connection& connection) {

@@ -57,6 +57,10 @@ struct DomainRow {
 // True when QEMU has left one of libvirt's requests unanswered for that long.
 [[nodiscard]] bool monitor_hangs(const Domain& domain, unsigned long long limit_ms = 10'000);
 
+// Wakes a guest that has suspended itself to RAM, which libvirt can neither pause nor resume. It
+// does nothing to any other domain. Throws Refused if the guest stays suspended.
+void wake_if_suspended(const Domain& domain);
+
 // Makes the domain transient. Returns false on failure.
 bool undefine(virDomainPtr domain);
 

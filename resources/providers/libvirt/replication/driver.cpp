@@ -319,6 +319,7 @@ void LibvirtReplication::with_vm_paused(const DomainFound& domain,
     const std::lock_guard lock(mutex_);
     known_of(domain).paused_until = until;
   };
+  wake_if_suspended(domain.handle);
   int state = 0, reason = 0;
   if (virDomainGetState(domain.handle.get(), &state, &reason, 0) != 0) refuse(last_error().text);
   if (state == VIR_DOMAIN_PAUSED && reason != VIR_DOMAIN_PAUSED_IOERROR) return work();
