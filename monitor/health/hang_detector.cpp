@@ -14,7 +14,7 @@ void HangDetector::note_boot(Time now) {
 }
 
 void HangDetector::end_silence() {
-  disk_requests_.reset();
+  counters_.reset();
   silence_ = {};
 }
 
@@ -46,7 +46,8 @@ void HangDetector::take(const std::optional<GuestActivity>& activity, Time now) 
   // The guest may have hung before this host began to watch it. Its agent was running then.
   if (!boot_was_seen_ && !uses_ssh_ && activity->agent_connected && !agent_has_answered())
     agent_answered_at_ = boot_began_;
-  if (std::exchange(disk_requests_, activity->disk_requests) != activity->disk_requests) {
+  const std::pair counters{activity->disk_requests, activity->bytes_sent};
+  if (std::exchange(counters_, counters) != counters) {
     last_activity_ = now;
     silence_ = {};
     return;

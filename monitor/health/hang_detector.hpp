@@ -1,12 +1,14 @@
 // Tells a guest that shows no sign of life from one that is only busy with something else. One
 // object lasts as long as the VM's process on this host. Pure; times are on the host's clock.
 //
-// The signs of life are an answer of the guest's agent (or its sshd), an answer of its address, and
-// a disk request, as during a crash dump or a file system check. Anything that the host cannot find
-// out counts as a sign of life too, so that it restarts the timer.
+// The signs of life are an answer of the guest's agent (or its sshd), an answer of its address, a
+// packet that it sends, and a disk request, as during a crash dump or a file system check. Anything
+// that the host cannot find out counts as a sign of life too, so that it restarts the timer. CPU
+// time is none, because a kernel spins after a panic.
 #pragma once
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "monitor/health/network_health.hpp"
 #include "resources/model/silence.hpp"
@@ -58,7 +60,7 @@ class HangDetector {
   bool is_suspected_ = false;  // The last result of observe().
   bool was_excused_ = false;   // The next activity that is taken ends an excuse.
   Time excuse_ended_{};        // A boot or a shutdown gets its whole time again from then.
-  std::optional<std::uint64_t> disk_requests_;
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> counters_;  // Of the last activity.
   Time last_activity_{};
   std::uint32_t silences_ = 0;
   Silence silence_;

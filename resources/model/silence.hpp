@@ -9,8 +9,8 @@
 
 namespace cierzo {
 
-// Neither the guest's agent nor its address answers, it makes no disk request, and its host knows
-// of nothing that would explain that.
+// Neither the guest's agent nor its address answers, it uses neither disk nor network, and its host
+// knows of nothing that would explain that.
 struct Silence {
   // What the guest was last known to be doing. The values are sent between agents.
   enum class Phase {

@@ -77,6 +77,7 @@ struct GuestActivity {
   bool waits_for_storage = false;
   // A guest agent has its channel open. One that is ended closes it, and a hung one does not.
   bool agent_connected = false;
+  std::uint64_t bytes_sent = 0;  // A counter for all of its interfaces on bridges.
 };
 
 // A hint that the host should be polled again.

@@ -53,6 +53,18 @@ TEST_F(HangDetectorTest, AGuestHangsWhenNeitherItsAgentNorItsAddressAnswers) {
   EXPECT_TRUE(hangs());
 }
 
+TEST_F(HangDetectorTest, AGuestThatSendsPacketsIsAlive) {
+  boot_and_serve();
+  fall_silent();
+  for (int i = 0; i < 10; ++i) {
+    activity_->bytes_sent += 60;
+    run(20s);
+    EXPECT_FALSE(hangs());
+  }
+  run(12s);
+  EXPECT_TRUE(hangs());
+}
+
 TEST_F(HangDetectorTest, EveryExcuseRestartsTheTimer) {
   boot_and_serve();
   fall_silent();

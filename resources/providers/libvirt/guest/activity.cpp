@@ -4,6 +4,7 @@
 
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/usage/kernel.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -31,6 +32,16 @@ bool is_storage_stalled(const Domain& domain, std::int64_t pid) {
   return has_blocked_thread(pid) && count_disk_requests(domain) == before;
 }
 
+std::uint64_t count_bytes_sent(Hypervisor& hypervisor, const InstanceName& name) {
+  const auto row = hypervisor.domains.cached(name.value);
+  if (!row) return 0;
+  std::set<std::string> taps;
+  for (const BridgePort& port : row->plugs) taps.insert(port.interface);
+  const UsageReading usage =
+      KernelUsage().read_vm(hypervisor.processes.process(row->name).pid, taps);
+  return static_cast<std::uint64_t>(usage.values[Figure::network_out].value_or(0));
+}
+
 }  // namespace
 
 std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const InstanceName& name) {
@@ -48,7 +59,9 @@ std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const I
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
     const auto requests =
         hangs ? std::optional<std::uint64_t>(0) : count_disk_requests(domain->handle);
-    if (xml && requests) activity = {*requests, false, guest_agent_connected(xml.get())};
+    if (!xml || !requests) return;
+    activity = {*requests, false, guest_agent_connected(xml.get()),
+                count_bytes_sent(hypervisor, name)};
   });
   return activity;
 }
