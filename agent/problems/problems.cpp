@@ -342,7 +342,7 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
   if (instance.state() == api::InstanceState::failed ||
       instance.state() == api::InstanceState::unknown)
     return true;
-  if (is_unhealthy(instance)) return true;
+  if (is_unhealthy(instance) || instance.overdue()) return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
   if (code == ReasonCode::resize_blocked) return true;
@@ -446,6 +446,10 @@ notify::Observation observe(const api::StatusView& view) {
         made.hidden.push_back(
             instance_key(instance, instance.state() != api::InstanceState::failed));
       if (will_be_fenced(instance)) made.awaits_fencing = true;
+      // A new leader takes minutes to find it overdue again.
+      if (instance.state() != api::InstanceState::running &&
+          instance.state() != api::InstanceState::stopped)
+        made.hidden.push_back(instance_key(instance, false));
     }
     hide_quarantined(resource, made.hidden);
     if (has_outage) hide_consequences(resource, made);

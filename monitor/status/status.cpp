@@ -60,6 +60,9 @@ class Reporter {
     status.reason_code = reason_code_of(status);
     add_scale_in(desired, status);
     add_terminations(status);
+    for (InstanceStatus& one : status.instances)
+      one.is_overdue =
+          cluster_.overdue.contains(one.name) && !is_as_declared(one.state, status.ensure);
     status.scale = scale_of(*desired.resource, *desired.type);
     return status;
   }

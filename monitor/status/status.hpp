@@ -50,6 +50,12 @@ inline constexpr std::array health_names = {"unknown", "passing", "failing", "fl
   return health == Health::failing || health == Health::flapping;
 }
 
+// True when an instance has the state that its resource, or a user's stop, declares for it.
+[[nodiscard]] constexpr bool is_as_declared(InstanceState state, Ensure resource) {
+  return state == InstanceState::stopped ||
+         state == (resource == Ensure::running ? InstanceState::running : InstanceState::absent);
+}
+
 struct InstanceStatus {
   InstanceName name;
   std::vector<RoleName> roles;
@@ -69,6 +75,7 @@ struct InstanceStatus {
   bool is_faulty = false;  // It has failed, or lacks something that waiting does not bring.
   std::vector<InterfaceStatus> interfaces{};
   std::optional<StandbyStatus> standby{};  // Set if it is to run with a standby.
+  bool is_overdue = false;                 // See overdue.hpp.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

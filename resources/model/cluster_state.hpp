@@ -191,6 +191,7 @@ struct ClusterState {
   // The instances that stay stopped while their resource runs, with the user who stopped each.
   std::map<InstanceName, std::string> stopped{};
   std::map<InstanceName, InstanceRequest> requests{};
+  std::set<InstanceName> overdue{};     // Only the status uses them. (monitor/status/overdue.hpp)
   std::set<ResourceName> backing_up{};  // A backup is reading their disks.
   std::map<ResourceName, Quarantined> quarantined{};
   Duration failover_delay{};  // For the roles that set none. (rule 33)

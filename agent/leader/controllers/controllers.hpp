@@ -104,6 +104,8 @@ struct ControllerContext {
 // Sends problems and failovers to the notification targets, and keeps Leader::deliveries() current.
 [[nodiscard]] std::unique_ptr<Controller> make_notification_controller(
     const ControllerContext& context, Leader& leader);
+// Fills in ClusterState::overdue.
+[[nodiscard]] std::unique_ptr<Controller> make_overdue_controller();
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);

@@ -40,7 +40,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("address":"10.77.1.11","host":"","state":"absent","health":"unknown",)"
       R"("incarnation":"3.1.7","reason":"no host can take it","load":"server=5",)"
       R"("circuit_breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}],)"
-      R"("reason_code":"","reason_has_advice":false,"seat":"","interfaces":[]}],)"
+      R"("reason_code":"","reason_has_advice":false,"overdue":false,"seat":"","interfaces":[]}],)"
       R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}],"quarantine":""}],)"
       R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
