@@ -27,8 +27,12 @@ void FailoverDetector::update_homes(const ClusterState& cluster) {
   std::map<InstanceName, HostId> homes;
   std::set<InstanceName> wanted;
   for (const DesiredResource& desired : cluster.desired) {
+    const Rollback* rollback =
+        cluster.snapshots ? find_value(cluster.snapshots->rollbacks, desired.resource->name)
+                          : nullptr;
     for (const Instance& instance : desired.instances) {
       if (cluster.ensure_of(desired, instance.name) != Ensure::running) continue;
+      if (rollback && rollback->covers(instance.name)) continue;
       wanted.insert(instance.name);
       const HostId* home = find_value(homes_, instance.name);
       if (home == nullptr && (!is_first_ || cluster.cloud.launches.contains(instance.name)))
@@ -42,11 +46,16 @@ void FailoverDetector::update_homes(const ClusterState& cluster) {
     const auto home = homes.find(seen.name);
     const bool is_unknown = home != homes.end() && home->second == HostId{};
     const bool runs = seen.presence == Presence::present && seen.arrival == Arrival::no;
+    if (runs) shut_down_.erase(seen.name);
     if (runs || (is_unknown && seen.overlay)) homes[seen.name] = seen.host;
   }
   for (const InstanceName& name : std::exchange(inherited_, {})) {
     if (value_or(homes, name) == HostId{}) homes.erase(name);
   }
+  for (const InFlight& sent : cluster.in_flight) {
+    if (is_graceful_stop(sent.action.work)) shut_down_.insert(sent.action.instance);
+  }
+  std::erase_if(shut_down_, [&](const InstanceName& name) { return !wanted.contains(name); });
   homes_ = std::move(homes);
   is_first_ = false;
 }
@@ -57,6 +66,7 @@ Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) 
   std::set<InstanceName> promoted;
   for (const Action& action : plan.actions) {
     if (std::holds_alternative<StartVm>(action.work)) moves[action.instance] = action.on;
+    if (is_graceful_stop(action.work)) shut_down_.insert(action.instance);
   }
   for (const LaunchOrder& order : plan.cloud.launches) moves[order.instance.name] = {};
   for (const DiskRedundancy& disk : plan.redundancy) {
@@ -92,7 +102,7 @@ Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) 
     }
     if (host == nullptr || to == home) continue;
     const bool is_planned = host->drain != HostDrain::no || host->vacated ||
-                            cluster.requests.contains(name) ||
+                            cluster.requests.contains(name) || shut_down_.contains(name) ||
                             (cluster.move && cluster.move->instance == name);
     if (is_planned || (!promoted.contains(name) && !cluster.cut_from_ceph.contains(home))) continue;
     found[name.value] = host->name;

@@ -9,7 +9,8 @@
 namespace cierzo::notify {
 
 // An instance fails over if it is started or promoted elsewhere, because its host is lost or its
-// storage has failed there. A drain, a shutdown and a move on request are not failovers.
+// storage has failed there. A drain, a shutdown, a rollback, an update and a move on request are
+// not failovers.
 class FailoverDetector {
  public:
   // Takes every plan of a term from some point on, and returns each failover once. The first one
@@ -26,6 +27,7 @@ class FailoverDetector {
   // it was on a host that has not reported, such as that of the last leader.
   std::map<InstanceName, HostId> homes_;
   std::set<InstanceName> inherited_;  // Since the last take().
+  std::set<InstanceName> shut_down_;  // On purpose, and they have not run since.
   bool is_first_ = true;
 };
 
