@@ -59,6 +59,10 @@ void Notifier::add_failovers(const Failovers& failovers, std::size_t unnamed) {
     channel.tracker.add_failovers(failovers, outlet_.executor.now(), unnamed);
 }
 
+void Notifier::add_incident(const Incident& incident) {
+  for (auto& [name, channel] : channels_) channel.tracker.add_incident(incident, outlet_.moment());
+}
+
 void Notifier::observe(const Observation& observation) {
   const Moment moment = outlet_.moment();
   for (auto& [name, channel] : channels_) {

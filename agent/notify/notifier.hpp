@@ -53,6 +53,7 @@ class Notifier {
   // Passes the observation to each tracker, and sends the messages that are due.
   void observe(const Observation& observation);
   void add_failovers(const Failovers& failovers, std::size_t unnamed);
+  void add_incident(const Incident& incident);
 
   [[nodiscard]] const std::map<std::string, Channel>& channels() const { return channels_; }
 

@@ -19,6 +19,17 @@ Failovers read_failovers(const auto& record) {
   return failovers;
 }
 
+void write_incident(const Incident& incident, api::NotifyLedger::Incident& record) {
+  record.set_key(incident.key);
+  record.set_title(incident.title);
+  record.set_id(incident.id);
+  record.set_id_unique(incident.is_id_unique);
+}
+
+Incident read_incident(const api::NotifyLedger::Incident& record) {
+  return {record.key(), record.title(), record.id(), record.id_unique()};
+}
+
 }  // namespace
 
 Target target_of(const api::NotifyTargetRequest& request) {
@@ -54,6 +65,14 @@ std::string encode_ledger(const Ledger& ledger) {
   }
   write_failovers(ledger.failovers, record);
   record.set_unnamed_failovers(ledger.unnamed_failovers);
+  for (const auto& [key, series] : ledger.incidents.series) {
+    api::NotifyLedger::Series& made = *record.add_incidents();
+    write_incident(series.last, *made.mutable_last());
+    made.set_seen_at(series.seen_at);
+    made.set_sent_at(series.sent_at);
+    made.set_unsent(series.unsent);
+    made.set_messages(series.messages);
+  }
   record.set_last_sent(ledger.last_sent);
   return record.SerializeAsString();
 }
@@ -71,6 +90,10 @@ Ledger decode_ledger(const std::string& bytes) {
   }
   ledger.failovers = read_failovers(record);
   ledger.unnamed_failovers = record.unnamed_failovers();
+  for (const api::NotifyLedger::Series& one : record.incidents()) {
+    ledger.incidents.series[one.last().key()] = {read_incident(one.last()), one.seen_at(),
+                                                 one.sent_at(), one.unsent(), one.messages()};
+  }
   ledger.last_sent = record.last_sent();
   return ledger;
 }
@@ -84,6 +107,7 @@ std::string encode_journal(const std::vector<JournalEntry>& entries) {
     made.set_sequence(entry.id.sequence);
     write_failovers(entry.failovers, made);
     made.set_unnamed(entry.unnamed);
+    for (const Incident& one : entry.incidents) write_incident(one, *made.add_incidents());
   }
   return record.SerializeAsString();
 }
@@ -95,6 +119,8 @@ std::vector<JournalEntry> decode_journal(const std::string& bytes) {
   for (const api::FailoverEntries::Entry& one : record.entries()) {
     const Stamp id{{one.term(), HostId{one.leader()}}, one.sequence()};
     entries.push_back({id, read_failovers(one), one.unnamed()});
+    for (const auto& incident : one.incidents())
+      entries.back().incidents.push_back(read_incident(incident));
   }
   return entries;
 }

@@ -151,6 +151,7 @@ void describe(Table<Observed>& table) {
   table.add("forced_off", &Observed::forced_off);
   table.add("guarding", &Observed::guarding);
   table.add("last_reset", &Observed::last_reset);
+  table.add("crashed", &Observed::crashed);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);
 }

@@ -48,11 +48,12 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
   if (const auto* start_vm = std::get_if<StartVm>(&action.work)) {
     // An unreachable hypervisor does not count against the instance or its disk.
     if (outcome.kind == FailureKind::unreachable) return;
+    crashed = false;
     // Success clears the count only once the VM has lived for a while: see note_end().
     if (!outcome.ok() || early_ends == 0) note(start);
     if (outcome.ok()) {
       started = now;
-      forced_off = false;
+      forced_off = expects_end = false;
       hang.note_boot(now);
       // A guest that hangs in its takeover must not get the time for a boot.
       if (start_vm->standby != Incarnation{}) hang = HangDetector(now);
@@ -71,6 +72,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
   } else if (const auto* resume_vm = std::get_if<Resume>(&action.work)) {
     const bool inconclusive =
         outcome.kind == FailureKind::not_found || outcome.kind == FailureKind::unreachable;
+    expects_end = false;
     if (outcome.ok() || inconclusive) return;
     note(resume);
     stalled = resume_vm->incarnation;
@@ -84,7 +86,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     restarts.clear();
     resets = early_ends = 0;
     start = hangs = Failure{};
-    disk_unfit = false;
+    disk_unfit = crashed = false;
   } else if (outcome.ok() && std::holds_alternative<RemoveDisk>(action.work)) {
     // The host was not at fault, so it is not avoided.
     if (std::exchange(disk_unfit, false)) start = Failure{};
@@ -114,6 +116,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
 // The planner backs off after failed starts. The first early end is not counted, so that a VM that
 // crashes once is restarted immediately.
 void LocalInstance::note_end(Time now) {
+  crashed = vm && vm->arrival == Arrival::no && !expects_end;
   if (!started) return;
   const Duration lived = now - *started;
   started.reset();
@@ -154,6 +157,10 @@ bool LocalInstance::waits_for_storage(PoolAccess pool) const {
 }
 
 void LocalInstance::note_begin(const ActionSpec& work) {
+  // A failed start destroys its VM. The stop of a halted VM only cleans up after its crash.
+  const bool is_alive = run == RunState::running || run == RunState::paused;
+  expects_end |= std::holds_alternative<StartVm>(work) || std::holds_alternative<MigrateVm>(work) ||
+                 (std::holds_alternative<StopVm>(work) && is_alive);
   if (!vm) return;
   for (const ReplicaLink& link : vm->primary.links) {
     if (closes_link(work, link)) failed_generations.insert(link.generation);
@@ -161,6 +168,7 @@ void LocalInstance::note_begin(const ActionSpec& work) {
 }
 
 void LocalInstance::note_abandoned(const ActionSpec& work) {
+  if (std::holds_alternative<MigrateVm>(work)) expects_end = false;
   if (!vm) return;
   for (const ReplicaLink& link : vm->primary.links) {
     if (closes_link(work, link) && link.state != ReplicaLink::State::failed)
@@ -208,6 +216,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
   seen.resets = resets;
   if (hangs.count > 0) seen.hangs = aged(hangs);
   seen.forced_off = forced_off && !vm;
+  seen.crashed = crashed && !vm;
   seen.since = now - (watch ? std::max(since, watch->answers_since()) : since);
   seen.presence = vm ? Presence::present : Presence::absent;
   if (!vm && overlay) {

@@ -20,7 +20,7 @@ namespace cierzo {
 inline constexpr Duration early_end = std::chrono::seconds(20);
 
 struct LocalInstance {
-  // Keeps the links that the action closes from counting as failures, if a poll sees them go.
+  // Keeps the VM and the links that the action ends from counting as failures.
   void note_begin(const ActionSpec& work);
   // Undoes note_begin() for the links that a failed or refused action has left open.
   void note_abandoned(const ActionSpec& work);
@@ -70,7 +70,9 @@ struct LocalInstance {
   std::string address;       // From the last Configure of this VM, which overrides its metadata.
   ClaimedAddresses claimed;  // ObservedInterface::claimed
   HangDetector hang;
-  bool forced_off = false;  // Observed::forced_off
+  bool forced_off = false;   // Observed::forced_off
+  bool crashed = false;      // Observed::crashed
+  bool expects_end = false;  // A command may end the VM.
   Failure start, configure, resume, replication, hangs;
   // The generations of the links that are attached, and of those whose end is accounted for.
   std::set<std::uint64_t> attached, failed_generations;

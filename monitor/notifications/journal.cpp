@@ -1,5 +1,6 @@
 #include "monitor/notifications/journal.hpp"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -25,9 +26,11 @@ bool FailoverJournal::add(JournalEntry entry) {
   if (last_.size() > terms_max) last_.erase(last_.begin());
   if (unstored_.size() == entries_max) unstored_.erase(unstored_.begin());
   std::size_t names_left = names_max;
-  for (const JournalEntry& earlier : unstored_) names_left -= earlier.failovers.size();
+  for (const JournalEntry& earlier : unstored_)
+    names_left -= earlier.failovers.size() + earlier.incidents.size();
   for (; entry.failovers.size() > names_left; ++entry.unnamed)
     entry.failovers.erase(std::prev(entry.failovers.end()));
+  entry.incidents.resize(std::min(entry.incidents.size(), names_left - entry.failovers.size()));
   unstored_.push_back(std::move(entry));
   return true;
 }

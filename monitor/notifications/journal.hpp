@@ -1,5 +1,5 @@
-// Follows each failover from its plan until the catalog has it. Meanwhile it travels with the
-// leader's commands, so the next leader learns of it from any host that has acted on it.
+// Follows each failover and incident from its plan until the catalog has it. Meanwhile it travels
+// with the leader's commands, so the next leader learns of it from any host that has acted on it.
 // (docs/design/NOTIFICATIONS.md, N8) Pure.
 #pragma once
 #include <map>
@@ -9,11 +9,12 @@
 
 namespace cierzo::notify {
 
-// The failovers that one plan has begun.
+// The failovers that one plan has begun, and the incidents that it responds to.
 struct JournalEntry {
   Stamp id;  // The sequence counts the entries of the term, from 1.
   Failovers failovers{};
   std::size_t unnamed = 0;  // The number of further ones.
+  std::vector<Incident> incidents{};
 };
 
 class FailoverJournal {

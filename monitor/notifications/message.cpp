@@ -44,6 +44,10 @@ std::string and_more(const std::string& first, std::size_t count) {
   return count > 1 ? fmt::format("{} (and {} more)", first, count - 1) : first;
 }
 
+std::string describe_series(const IncidentSeries& one) {
+  return one_line(one.last.title) + (one.unsent > 1 ? fmt::format(" ({} times)", one.unsent) : "");
+}
+
 struct CivilTime {
   explicit CivilTime(std::int64_t seconds)
       : day(std::chrono::days(seconds / 86400)),
@@ -109,6 +113,10 @@ std::string render_json(const Message& message, const Envelope& envelope) {
     return fmt::format(R"({{"instance":{},"from":{},"state":{}}})", quoted(one.instance),
                        quoted(one.from), quoted(one.state));
   });
+  const std::string incidents = json_array(message.incidents, [&](const IncidentSeries& one) {
+    return fmt::format(R"({{"key":{},"text":{},"count":{}}})", quoted(one.last.key),
+                       quoted(one.last.title), one.unsent);
+  });
   const std::string resolved = json_array(message.ended, [&](const Message::Ended& one) {
     return fmt::format(R"({{"key":{},"text":{},"seconds":{}}})", quoted(one.subject.key),
                        quoted(one.subject.title), one.lasted / std::chrono::seconds(1));
@@ -116,10 +124,10 @@ std::string render_json(const Message& message, const Envelope& envelope) {
   const std::string text = title_of(message) + "\n\n" + text_of(message, envelope);
   return fmt::format(
       R"({{"kind":"{}","time":"{}","host":{},"title":{},"text":{},)"
-      R"("problems":{},"failovers":{},"failover_count":{},"resolved":{},"open":{}}})",
+      R"("problems":{},"failovers":{},"failover_count":{},"incidents":{},"resolved":{},"open":{}}})",
       kind_of(message), CivilTime(envelope.time).rfc3339(), quoted(envelope.host),
       quoted(title_of(message)), json_string(without_chat_markup(text)), problems, failovers,
-      message.failover_count(), resolved, message.open.size());
+      message.failover_count(), incidents, resolved, message.open.size());
 }
 
 }  // namespace
@@ -127,7 +135,8 @@ std::string render_json(const Message& message, const Envelope& envelope) {
 std::string kind_of(const Message& message) {
   if (message.is_test) return "test";
   if (message.failover_count() > 0) return "failover";
-  return message.problems.empty() ? "recovery" : "problem";
+  if (!message.problems.empty()) return "problem";
+  return message.incidents.empty() ? "recovery" : "incident";
 }
 
 std::string title_of(const Message& message) {
@@ -140,6 +149,8 @@ std::string title_of(const Message& message) {
   }
   if (message.failover_count() > 0)
     parts.push_back("failover of " + counted(message.failover_count(), "VM"));
+  if (!message.incidents.empty())
+    parts.push_back(and_more(describe_series(message.incidents.front()), message.incidents.size()));
   if (!message.ended.empty()) {
     parts.push_back("resolved: " +
                     and_more(message.ended.front().subject.title, message.ended.size()));
@@ -161,6 +172,7 @@ std::string text_of(const Message& message, const Envelope& envelope) {
         return one_line(one.instance + " from " + one.from + ": " + one.state);
       },
       message.unnamed_failovers);
+  text += text_section("Crashes, resets and repairs", message.incidents, describe_series);
   text += text_section("Resolved", message.ended, [](const Message::Ended& one) {
     return one_line(one.subject.title) + " (lasted " + format_duration(one.lasted) +
            (one.was_sent ? ")" : ", and ended before it could be sent)");

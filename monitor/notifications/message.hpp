@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "monitor/notifications/incidents.hpp"
 #include "monitor/notifications/problem.hpp"
 #include "monitor/notifications/target.hpp"
 
@@ -29,6 +30,7 @@ struct Message {
   std::vector<std::string> open{};  // The titles of the earlier problems that still last.
   bool is_test = false;
   std::size_t unnamed_failovers = 0;  // As in Ledger.
+  std::vector<IncidentSeries> incidents{};
 
   [[nodiscard]] std::size_t failover_count() const { return failovers.size() + unnamed_failovers; }
 };
@@ -40,7 +42,7 @@ struct Envelope {
   std::string id{};       // Letters and digits that never repeat.
 };
 
-// Returns "test", "failover", "problem" or "recovery": the first that applies.
+// Returns "test", "failover", "problem", "incident" or "recovery": the first that applies.
 [[nodiscard]] std::string kind_of(const Message& message);
 // Returns one line of printable ASCII: "node2 is lost; failover of 3 VMs".
 [[nodiscard]] std::string title_of(const Message& message);

@@ -45,6 +45,7 @@ int storage_rank(const std::string& key, const Ledger::Entry& entry) {
 Tracker::Tracker(const Ledger& ledger, Moment start)
     : failovers_(ledger.failovers),
       unnamed_failovers_(ledger.unnamed_failovers),
+      incidents_(ledger.incidents),
       last_sent_(ledger.last_sent),
       observed_at_(start.now) {
   for (const auto& [key, entry] : ledger.entries) {
@@ -87,6 +88,11 @@ void Tracker::add_failovers(const Failovers& failovers, Time now, std::size_t un
   ++revision_;
 }
 
+void Tracker::add_incident(const Incident& incident, Moment moment) {
+  incidents_.add(incident, moment.wall);
+  ++revision_;
+}
+
 std::optional<Message> Tracker::observe(const Observation& observation, Duration after,
                                         Moment moment) {
   const Time now = moment.now;
@@ -98,8 +104,13 @@ std::optional<Message> Tracker::observe(const Observation& observation, Duration
   if (now < std::min(hold_until_, busy_until_)) return std::nullopt;
   if (now < next_message_ && failovers_.empty()) return std::nullopt;
   Message message = compose(observation, now);
-  if (message.problems.empty() && message.failover_count() == 0 && message.ended.empty())
-    return std::nullopt;
+  bool is_due = !message.problems.empty() || message.failover_count() > 0 || !message.ended.empty();
+  for (const auto& [key, series] : incidents_.series) {
+    if (series.unsent > 0) message.incidents.push_back(series);
+    const bool may_be_consequence = key.starts_with("restart/") && now < aftermath_until_;  // N6
+    is_due = is_due || (series.is_due(moment.wall) && !may_be_consequence);
+  }
+  if (!is_due) return std::nullopt;
   return message;
 }
 
@@ -254,6 +265,7 @@ void Tracker::delivered(const Message& message, Moment moment) {
     if (value_or(failovers_, sent.instance) == sent.from) failovers_.erase(sent.instance);
   }
   unnamed_failovers_ -= std::min(unnamed_failovers_, message.unnamed_failovers);
+  for (const IncidentSeries& sent : message.incidents) incidents_.note_sent(sent, moment.wall);
   last_sent_ = moment.wall;
   next_message_ = moment.now + message_gap;
   ++revision_;
@@ -266,7 +278,7 @@ void Tracker::set_phase(Track& track, Phase phase) {
 }
 
 Ledger Tracker::ledger() const {
-  Ledger made{.last_sent = last_sent_};
+  Ledger made{.last_sent = last_sent_, .incidents = incidents_};
   for (const int rank : {0, 1, 2, 3}) {
     for (const auto& [key, track] : tracks_) {
       if (track.is_stored && storage_rank(key, track) == rank && made.entries.size() < stored_max)

@@ -35,6 +35,7 @@ struct Ledger {
   Failovers failovers{};                   // Those that were not sent yet.
   std::int64_t last_sent = 0;
   std::size_t unnamed_failovers = 0;  // The number of further ones, whose names did not fit.
+  IncidentLog incidents{};
 };
 
 // A reading of both clocks. Only the age of a problem that is handed over depends on `wall`.
@@ -54,6 +55,7 @@ class Tracker {
                                                Moment moment);
   // `unnamed` counts further failovers, whose names are not known.
   void add_failovers(const Failovers& failovers, Time now, std::size_t unnamed = 0);
+  void add_incident(const Incident& incident, Moment moment);
   // Notes that the target has accepted a message. observe() may have been called meanwhile.
   void delivered(const Message& message, Moment moment);
 
@@ -90,6 +92,7 @@ class Tracker {
   std::map<std::string, Track> tracks_;
   Failovers failovers_;
   std::size_t unnamed_failovers_ = 0;
+  IncidentLog incidents_;
   std::int64_t last_sent_ = 0;
   std::uint64_t revision_ = 0;
   Time observed_at_{};

@@ -67,6 +67,27 @@ TEST_F(Notifications, a_crash_loop_is_one_problem) {
   EXPECT_EQ(messages, 1U);
 }
 
+TEST_F(Notifications, a_crash_is_sent_once_whichever_leaders_find_it) {
+  const Incident crash{"crash/a", "a has crashed", "1", true};
+  tracker_.add_incident(crash, moment());
+  change_leader();
+  EXPECT_EQ(run(10min), Titles{"a has crashed"});
+  change_leader();
+  tracker_.add_incident(crash, moment());
+  EXPECT_EQ(run(1h), Titles{});
+}
+
+TEST_F(Notifications, repeated_crashes_are_counted_and_back_off) {
+  std::size_t messages = 0;
+  for (int i = 0; i < 120; ++i) {
+    tracker_.add_incident({"crash/a", "a has crashed", std::to_string(i), true}, moment());
+    messages += run(30s).size();
+    change_leader();
+  }
+  EXPECT_EQ(messages, 6U);  // After 0, 1, 3, 7, 15 and 31 minutes.
+  EXPECT_EQ(run(1h), Titles{"a has crashed (57 times)"});
+}
+
 TEST_F(Notifications, slow_flapping_is_damped) {
   std::size_t messages = 0;
   for (int i = 0; i < 6; ++i) messages += run(3min, {{failed("a")}}).size() + run(3min).size();

@@ -1,5 +1,6 @@
-// Sends the cluster's problems and failovers to the notification targets, and stores what each
-// target has received. Without a target it does nothing. See docs/design/NOTIFICATIONS.md.
+// Sends the cluster's problems, failovers and incidents to the notification targets, and stores
+// what each target has received. Without a target it does nothing. See
+// docs/design/NOTIFICATIONS.md.
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/notify/notifier.hpp"
@@ -48,11 +49,15 @@ class NotificationController final : public Controller {
       }
     }
     const notify::Failovers failovers = detector_.take(cluster, plan);
-    if (!failovers.empty()) add({journal_.next_id(leader_.term()), failovers});
+    auto incidents = notify::find_incidents(cluster, plan, context_.notify.outlet->moment().wall);
+    const auto known = std::exchange(incidents_, std::set(incidents.begin(), incidents.end()));
+    std::erase_if(incidents, [&](const notify::Incident& one) { return known.contains(one); });
+    if (!failovers.empty() || !incidents.empty())
+      add({journal_.next_id(leader_.term()), failovers, 0, incidents});
   }
 
   void after_plan(const ClusterState& /*cluster*/, const Plan& /*plan*/) override {
-    if (std::exchange(has_new_failovers_, false)) store();
+    if (std::exchange(has_new_entries_, false)) store();
   }
 
   void tick() override {
@@ -72,9 +77,11 @@ class NotificationController final : public Controller {
   // Returns false if the entry is known.
   bool add(const notify::JournalEntry& entry) {
     if (!journal_.add(entry)) return false;
-    notifier_.add_failovers(entry.failovers, entry.unnamed);
+    if (!entry.failovers.empty() || entry.unnamed > 0)
+      notifier_.add_failovers(entry.failovers, entry.unnamed);
+    for (const notify::Incident& incident : entry.incidents) notifier_.add_incident(incident);
     leader_.attach_failovers(notify::encode_journal(journal_.unstored()));
-    has_new_failovers_ = true;
+    has_new_entries_ = true;
     return true;
   }
 
@@ -128,7 +135,8 @@ class NotificationController final : public Controller {
   notify::Notifier notifier_;
   notify::FailoverDetector detector_;
   notify::FailoverJournal journal_;
-  bool has_new_failovers_ = false;               // In the current plan.
+  std::set<notify::Incident> incidents_;         // Those of the last plan.
+  bool has_new_entries_ = false;                 // In the current plan.
   std::map<std::string, std::uint64_t> stored_;  // The last revision written, by target.
   Time next_observation_{};
   Lifetime lifetime_;

@@ -1,0 +1,107 @@
+#include "monitor/notifications/incidents.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "resources/common/backoff.hpp"
+#include "resources/common/text.hpp"
+#include "resources/model/restart_policy.hpp"
+#include "resources/reconciler/plan.hpp"
+#include "resources/reconciler/predicates.hpp"
+
+namespace cierzo::notify {
+namespace {
+
+constexpr std::size_t series_max = 200;
+constexpr std::int64_t same_id_seconds = 60, series_ends_seconds = 3600;
+constexpr Backoff repeat_backoff{std::chrono::minutes(1), std::chrono::hours(6)};
+
+bool may_follow_incident(const ActionSpec& work) {
+  if (const auto* reset = std::get_if<ResetVm>(&work)) return reset->request.empty();
+  if (const auto* script = std::get_if<RunScript>(&work)) return script->repairs;
+  return std::holds_alternative<StartVm>(work) || is_promotion(work);
+}
+
+// `vm` is the instance's newest VM, or what it has left.
+std::optional<Incident> incident_behind(const Action& action, const Observed& vm,
+                                        const std::string& place) {
+  const std::string& name = action.instance.value;
+  const std::string id = to_string(vm.incarnation), subject = name + " " + place;
+  if (const auto* reset = std::get_if<ResetVm>(&action.work)) {
+    return Incident{
+        "reset/" + name,
+        subject + " is reset, because its " + (reset->hung ? "guest hangs" : "health check fails"),
+        fmt::format("{}/{}/{}", id, vm.hangs.count, vm.resets)};
+  }
+  if (const auto* script = std::get_if<RunScript>(&action.work)) {
+    const std::string& role = script->role.value;
+    return Incident{"restart/" + name + "/" + role,
+                    "service " + role + " of " + subject + " has failed and is restarted",
+                    fmt::format("{}/{}", id, role_of(vm, script->role).restarts)};
+  }
+  if (vm.presence != Presence::absent) return std::nullopt;
+  if (vm.crashed)
+    return Incident{"crash/" + name, subject + " has crashed or powered itself off", id, true};
+  const auto* start = std::get_if<StartVm>(&action.work);
+  if (!start || !start->new_disk || !is_exhausted(vm)) return std::nullopt;
+  return Incident{"replace/" + name, subject + " stays unhealthy and is replaced", id, true};
+}
+
+}  // namespace
+
+std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& plan,
+                                     std::int64_t now) {
+  std::vector<Incident> found;
+  for (const Action& action : plan.actions) {
+    if (!may_follow_incident(action.work)) continue;
+    const Observed* vm = find_value(cluster.cloud.vms, action.instance);
+    for (const Observed& seen : cluster.observed) {
+      if (seen.name == action.instance && (!vm || seen.incarnation > vm->incarnation)) vm = &seen;
+    }
+    if (vm == nullptr) continue;
+    const HostView* host = find_by(cluster.hosts, &HostView::id, vm->host);
+    if (const auto one = incident_behind(action, *vm, host ? "on " + host->name : "in a cloud"))
+      found.push_back(*one);
+  }
+  for (const auto& [name, scrub] : cluster.scrubs) {
+    if (scrub.repaired_blocks == 0 || now - scrub.finished_at >= series_ends_seconds) continue;
+    found.push_back({"repair/" + name.value,
+                     "a scrub has repaired " + counted(scrub.repaired_blocks, "block") +
+                         " of the disk of " + name.value,
+                     std::to_string(scrub.finished_at), true});
+  }
+  return found;
+}
+
+// A wall clock that is set back must not hold a message.
+bool IncidentSeries::is_due(std::int64_t now) const {
+  return unsent > 0 && (messages == 0 || std::chrono::seconds(std::abs(now - sent_at)) >=
+                                             repeat_backoff.after(messages));
+}
+
+void IncidentLog::add(const Incident& incident, std::int64_t now) {
+  std::erase_if(series, [now](const auto& entry) {
+    return entry.second.unsent == 0 && std::abs(now - entry.second.seen_at) > series_ends_seconds;
+  });
+  const bool fits = series.size() < series_max || series.contains(incident.key);
+  const Incident next =
+      fits ? incident : Incident{"other", "another VM has crashed or is repaired"};
+  IncidentSeries& one = series[next.key];
+  const bool is_known = fits && one.last == next &&
+                        (next.is_id_unique || std::abs(now - one.seen_at) < same_id_seconds);
+  if (!is_known) ++one.unsent;
+  one.last = next;
+  one.seen_at = now;
+}
+
+void IncidentLog::note_sent(const IncidentSeries& sent, std::int64_t now) {
+  IncidentSeries* one = find_value(series, sent.last.key);
+  if (one == nullptr) return;
+  one->unsent -= std::min(one->unsent, sent.unsent);
+  one->sent_at = now;
+  ++one->messages;
+}
+
+}  // namespace cierzo::notify
