@@ -539,6 +539,7 @@ void Worker::take_vms(const HostPoll& poll) {
     if (here && deps_.guard.stopped_under(name) == 0) replicator_.follow(*local.vm);
     note_run(name, local);
     update_monitor(name, local);
+    if (local.watch) local.watch->stalls().note_cpu_waits(local.vm->cpu_waits, now);
   }
   std::erase_if(locals_, [&](const auto& entry) {
     const bool idle = entry.second.queue.empty() && entry.second.replication_queue.empty() &&
@@ -625,6 +626,8 @@ void Worker::report_soon() {
       local.disk_stalled = disk_.health().stalled;
       local.note_health();
       local.settle_hangs(changed_at_);
+      if (local.watch && local.waits_for_storage(last_poll_.disks.pool.access))
+        local.watch->stalls().note_disk_stall(changed_at_);
       checks_.update(local);
       hangs_.update(local, migrator_.leave(name), last_poll_.disks.pool.access);
       claims_.update(local);

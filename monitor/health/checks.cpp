@@ -168,7 +168,7 @@ void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {
                            (is_excused && monitored.health == Health::failing) ||
                            (is_excused && !has_grace && monitored.unchecked);
   const bool is_unknown = result.kind == Result::Kind::unanswered || is_in_doubt;
-  monitored.unchecked = is_unknown && monitored.check.from_host;
+  monitored.unchecked = is_unknown && (monitored.check.from_host || is_excused);
   if (is_unknown) {
     monitored.health = Health::unknown;
     monitored.error = result.text;

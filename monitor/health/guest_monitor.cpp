@@ -222,19 +222,19 @@ void GuestMonitor::forget_results(const std::set<RoleName>& kept) {
 }
 
 void GuestMonitor::run_check(const RoleCheck& check) {
-  start_command(
-      command_of(check, check_script(check), "-check"),
-      while_running([this, role = check.role, changes = changes_](const GuestProgress& progress) {
-        if (changes_ != changes) {
-          checks_.overtaken(role, executor_.now());
-        } else {
-          take_check(role, progress);
-        }
-        turn();
-      }));
+  start_command(command_of(check, check_script(check), "-check"),
+                while_running([this, role = check.role, changes = changes_,
+                               sent = executor_.now()](const GuestProgress& progress) {
+                  if (changes_ != changes) {
+                    checks_.overtaken(role, executor_.now());
+                  } else {
+                    take_check(role, progress, sent);
+                  }
+                  turn();
+                }));
 }
 
-void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progress) {
+void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progress, Time sent) {
   Checks::Result result;
   result.text = brief(progress.last_lines);
   if (!progress.outcome.ok() || !progress.finished) {
@@ -248,6 +248,7 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
     if (was_killed(progress)) {
       result.text =
           "killed, probably by its timeout" + (result.text.empty() ? "" : ": " + result.text);
+      stalls_.excuse_timeout(result, sent);
     } else if (result.text.empty()) {
       result.text = "exit status " + std::to_string(progress.exit_code) + ", no output";
     }
@@ -267,10 +268,11 @@ void GuestMonitor::send_host_checks() {
                     if (host_turns_ == number) send_host_checks();
                   }));
   for (const RoleCheck& check : due) {
-    const auto take = [this, check, changes = changes_,
-                       sets = check_sets_](const Checks::Result& result) {
+    const auto take = [this, check, changes = changes_, sets = check_sets_,
+                       now](Checks::Result result) {
       if (sets != check_sets_) return;
       if (changes != changes_) return checks_.overtaken(check.role, executor_.now());
+      if (executor_.now() - now >= check.timeout) stalls_.excuse_timeout(result, now);
       take_host_check(check, result);
       send_host_checks();
     };

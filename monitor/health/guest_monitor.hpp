@@ -8,6 +8,7 @@
 #include <string>
 
 #include "monitor/health/checks.hpp"
+#include "monitor/health/host_stalls.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/guest/channel.hpp"
 #include "resources/guest/scripts.hpp"
@@ -48,6 +49,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   }
 
   void set_checks(const SetHealthChecks& action);
+  [[nodiscard]] HostStalls& stalls() { return stalls_; }  // The worker feeds them.
 
   // These record the effects of commands, so that no probe is needed.
   void configured(const std::string& network_digest);
@@ -95,7 +97,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void ping();
   void probe();
   void take_probe(const GuestProgress& progress, unsigned changes);
-  void take_check(const RoleName& role, const GuestProgress& progress);
+  void take_check(const RoleName& role, const GuestProgress& progress, Time sent);
   void run_check(const RoleCheck& check);
   void run_metrics(const RoleCheck& metrics);
   void take_metrics(const RoleCheck& metrics, const GuestProgress& progress);
@@ -135,6 +137,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   bool booted_;
   std::function<void()> changed_;
   Checks checks_;
+  HostStalls stalls_;
   Checks metrics_;  // Only schedules the metrics scripts. Their results are in `samples_`.
   // The last output of a role's metrics script.
   struct Sample {

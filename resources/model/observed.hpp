@@ -69,7 +69,7 @@ struct RoleObserved {
   // The load that `metrics` last printed in this boot; none if it is unknown.
   std::optional<int> load;
   MetricValues metrics{};  // The recent output of `metrics`, with the rates of its counters.
-  // Its check from the host says nothing about the guest now, as without a route. `error` says why.
+  // Its health check says nothing about the guest now, as without a route. `error` says why.
   bool unchecked = false;
 };
 

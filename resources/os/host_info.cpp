@@ -78,6 +78,23 @@ bool has_blocked_thread(std::int64_t pid) {
       sleeps, [&](const auto& entry) { return current_sleep(entry.first) == entry.second; });
 }
 
+bool may_lack_cpus() {
+  std::ifstream pressure("/proc/pressure/cpu");  // "some avg10=0.25 ..."
+  std::string label;
+  double percent = 0;
+  return !(std::getline(pressure, label, '=') >> percent) || percent >= 5;
+}
+
+std::map<std::string, std::chrono::nanoseconds> read_cpu_waits(std::int64_t pid) {
+  std::map<std::string, std::chrono::nanoseconds> waits;
+  for (const auto& thread : try_list_directory("/proc/" + std::to_string(pid) + "/task")) {
+    std::int64_t ran = 0, waited = 0;
+    if (std::ifstream(thread / "schedstat") >> ran >> waited)
+      waits[thread.filename()] = std::chrono::nanoseconds(waited);
+  }
+  return waits;
+}
+
 std::string random_hex(std::size_t digits) {
   std::random_device random;
   std::string text;

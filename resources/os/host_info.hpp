@@ -1,6 +1,8 @@
 // Facts about this host, mostly from its kernel.
 #pragma once
+#include <chrono>
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 
@@ -22,6 +24,14 @@ namespace cierzo {
 // True when a thread of the process stays in one uninterruptible sleep, as it does for a dead NFS
 // server or a suspended device. It may take 0.2 s to tell that from ordinary disk requests.
 [[nodiscard]] bool has_blocked_thread(std::int64_t pid);
+
+// False if the kernel's pressure stall information shows that hardly any thread waits for a CPU.
+// It is true on a kernel without that information.
+[[nodiscard]] bool may_lack_cpus();
+
+// Returns how long each thread of the process has waited for a CPU, by its ID. It is empty on a
+// kernel without CONFIG_SCHED_INFO. (the kernel's scheduler/sched-stats.rst)
+[[nodiscard]] std::map<std::string, std::chrono::nanoseconds> read_cpu_waits(std::int64_t pid);
 
 // Returns this number of hexadecimal digits from the kernel's random numbers.
 [[nodiscard]] std::string random_hex(std::size_t digits);

@@ -39,6 +39,8 @@ struct PolledVm {
   PrimaryState primary{};
   std::vector<BridgePort> ports{};              // Its interfaces on Linux bridges.
   std::vector<ObservedInterface> interfaces{};  // Without what the guest claims.
+  // How long each of its threads has waited for a CPU. It may be empty while the host has enough.
+  std::map<std::string, std::chrono::nanoseconds> cpu_waits{};
 };
 
 // The state of a host at one moment.

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "monitor/health/host_stalls.hpp"
 #include "resources/model/restart_policy.hpp"
 
 namespace cierzo::checks_test {
@@ -42,6 +43,33 @@ TEST(Checks, AreNotRunBeforeTheirServiceWasStarted) {
   EXPECT_TRUE(checks.take_due({}, 10s).empty());
   EXPECT_FALSE(checks.next_due({}).has_value());
   EXPECT_EQ(checks.take_due(configured, 10s).size(), 1U);
+}
+
+TEST(Checks, DoNotCountTimeoutsWhileTheHostStallsAndSaySo) {
+  for (const std::string part : {"CPUs", "storage"}) {
+    Checks checks;
+    checks.set_checks(server_check(3), 0s);
+    HostStalls stalls;
+    Time now{};
+    std::chrono::nanoseconds waited{};
+    const auto time_out_often = [&](bool is_stalled) {
+      for (int i = 0; i < 10; ++i) {
+        now += 2s;
+        waited += is_stalled && part == "CPUs" ? 1500ms : 200ms;
+        stalls.note_cpu_waits({{"1", waited}}, now);
+        if (is_stalled && part == "storage") stalls.note_disk_stall(now);
+        Checks::Result result{Kind::failed, "killed"};
+        stalls.excuse_timeout(result, now - 1s);
+        run_once(checks, result.kind, now, result.text);
+      }
+    };
+    time_out_often(true);
+    EXPECT_EQ(observed(checks).health, Health::unknown);
+    EXPECT_TRUE(observed(checks).unchecked);
+    EXPECT_NE(observed(checks).error.find(part), std::string::npos);
+    time_out_often(false);
+    EXPECT_EQ(observed(checks).health, Health::failing);
+  }
 }
 
 TEST(Checks, GiveARoleWithoutStartAGracePeriod) {

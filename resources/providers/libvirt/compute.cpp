@@ -134,6 +134,9 @@ HostPoll LibvirtCompute::poll() {
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
       }
     }
+    if (may_lack_cpus()) {
+      for (PolledVm& vm : poll.vms) vm.cpu_waits = read_cpu_waits(vm.process.pid);
+    }
     hypervisor_.processes.forget_dead_except(shown);
     std::string& no_migration = poll.host.capabilities[Capability::live_migration];
     if (const unsigned opened = hypervisor_.link.opened(); migration_checked_at_ != opened) {

@@ -1,0 +1,31 @@
+// Remembers when the host has kept one VM waiting for a CPU or for its disk. A health check that
+// times out meanwhile says nothing about the service, and a restart would add to the load. Pure.
+//
+// The measure for CPUs is the time that the VM's own threads spend in the host's run queue. Neither
+// a busy guest on a host with free CPUs nor an idle guest beside a busy one has much of it.
+#pragma once
+#include <chrono>
+#include <map>
+#include <string>
+
+#include "monitor/health/checks.hpp"
+
+namespace cierzo {
+
+class HostStalls {
+ public:
+  using CpuWaits = std::map<std::string, std::chrono::nanoseconds>;  // PolledVm::cpu_waits
+
+  void note_cpu_waits(const CpuWaits& waits, Time now);
+  void note_disk_stall(Time now) { disk_stalled_at_ = now; }
+
+  // Excuses the failure of a check that has timed out, if the host has stalled since it was `sent`.
+  void excuse_timeout(Checks::Result& result, Time sent) const;
+
+ private:
+  CpuWaits waits_;
+  Time sampled_at_{};
+  Time cpus_stalled_at_ = Time::min(), disk_stalled_at_ = Time::min();
+};
+
+}  // namespace cierzo
