@@ -19,6 +19,7 @@ HANG_TIMEOUT = 5
 # Longer than the detection of a silent guest agent, the next ARP probe and HANG_TIMEOUT together.
 SILENT_SECONDS = 28
 PANIC = "echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger"
+ARP_IGNORE = "/proc/sys/net/ipv4/conf/all/arp_ignore"
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
@@ -59,6 +60,19 @@ def test_a_guest_whose_kernel_has_panicked_serves_again_with_its_data(cluster):
     assert (vm.wait_until_in_sync(), vm.pid()) == (replica, pid), "a reset must not cost a resync"
 
 
+def test_a_guest_that_suspends_itself_is_woken_with_its_memory(cluster):
+    vm = Instance(cluster, NAME)
+    vm.wait_until_in_sync()
+    boot, incarnation = vm.shell(BOOT_ID), vm.row()["incarnation"]
+    with RecordWriter(cluster, ADDRESS) as writer:
+        writer.wait_for_writes()
+        run_detached(vm, "echo mem >/sys/power/state")
+        cluster.wait_until(lambda: vm.row()["incarnation"] != incarnation, 30, "the VM is resumed")
+        samples.wait_for_state(cluster, "db", "running")
+        assert writer.missing() == []
+    assert vm.shell(BOOT_ID) == boot
+
+
 def test_a_vm_whose_qemu_process_hangs_serves_again_with_its_data(cluster):
     vm = Instance(cluster, NAME)
     vm.wait_until_in_sync()
@@ -77,7 +91,10 @@ def test_a_vm_whose_qemu_process_hangs_serves_again_with_its_data(cluster):
     # A slow shutdown: the guest agent has ended, and nothing else happens.
     (f"chmod -x /usr/sbin/qemu-ga; killall qemu-ga; sleep {SILENT_SECONDS}",
      "chmod +x /usr/sbin/qemu-ga"),
-], ids=["crash dump", "shutdown"])
+    # It answers nothing, but sends packets.
+    (f"killall -STOP qemu-ga; echo 8 >{ARP_IGNORE}; ip link set eth0 up; ping -w {SILENT_SECONDS} 10.77.1.99",
+     f"echo 0 >{ARP_IGNORE}; killall -CONT qemu-ga"),
+], ids=["crash dump", "shutdown", "packets"])
 def test_a_silent_guest_that_is_busy_is_not_reset(cluster, silence, resume):
     vm = Instance(cluster, NAME)
     vm.wait_until_in_sync()
