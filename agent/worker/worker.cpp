@@ -411,6 +411,7 @@ void Worker::fence_vm(const InstanceName& name, const FenceVm& fence,
       (vm && vm->metadata.incarnation != fence.incarnation))
     return done({FailureKind::other, "the host may have another VM of the instance"});
   locals_[name].started.reset();  // Its end is no crash.
+  locals_[name].expects_end = true;
   disk_.fence(name, vm, [this, name, fence, done](const Outcome& outcome) {
     if (outcome.ok()) process_died(name, fence.incarnation);
     done(outcome);
@@ -626,7 +627,8 @@ void Worker::report_soon() {
       local.disk_stalled = disk_.health().stalled;
       local.note_health();
       local.settle_hangs(changed_at_);
-      if (local.watch && local.waits_for_storage(last_poll_.disks.pool.access))
+      if (local.watch && (disk_.has_stalled_since(changed_at_) ||
+                          local.waits_for_storage(last_poll_.disks.pool.access)))
         local.watch->stalls().note_disk_stall(changed_at_);
       checks_.update(local);
       hangs_.update(local, migrator_.leave(name), last_poll_.disks.pool.access);
