@@ -24,6 +24,8 @@ bool probe_each_other(const election::Members& members, HostId a, HostId b) {
 }  // namespace
 
 void PathMonitor::tick(Time now) {
+  // Planned work on the network is no fault of a host.
+  if (node_.network_maintenance_left(now) > Duration::zero()) histories_.clear();
   probe();
   received(self_, {own_}, now);
   faults_.clear();
