@@ -189,7 +189,8 @@ struct MigrateVm {
   // The generation of the replica on `to`, on which a VM with a replicated disk arrives. No disk
   // is then copied. (rule 25.13)
   std::uint64_t replica = 0;
-  // Its cause is a drain, a rebalancing or a user's request, and it is canceled when that ends.
+  // Its cause is a drain, a degraded host, a rebalancing or a user's request, and it is canceled
+  // when that ends.
   bool evacuates = false;
 };
 

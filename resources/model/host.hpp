@@ -9,6 +9,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/model/capacity.hpp"
+#include "resources/model/host_fault.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/observed.hpp"
 #include "resources/model/standby.hpp"
@@ -158,7 +159,16 @@ struct HostView : HostFacts, HostInventory {
   bool serves_replicas = false;
   // When `failover_delay` began: at the host's loss, or earlier if it is flapping. (rule 33)
   std::optional<Time> lost_at{};
+  // A degraded host is the last choice for anything new. (docs/design/DEGRADED_HOSTS.md)
+  std::optional<HostFault::Kind> degraded{};
+  DegradedMoves moves = DegradedMoves::none;
+  bool misses_commands = false;  // It is online, but has long failed to acknowledge a command.
 };
+
+// True when the host is so degraded that a sync or a live migration would never end.
+[[nodiscard]] inline bool stalls_transfers(const HostView& host) {
+  return host.degraded == HostFault::Kind::mtu || host.degraded == HostFault::Kind::hung_disk;
+}
 
 // Says why a host with a `drain` gets no VMs, as a phrase that follows its name.
 [[nodiscard]] inline std::string describe_drain(const HostView& host) {

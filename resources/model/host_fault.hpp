@@ -20,4 +20,24 @@ struct HostFault {
 // The hosts that are worse than their peers now. It is empty if all hosts suffer alike.
 using HostFaults = std::map<HostId, HostFault>;
 
+// Returns the enumerator's name, which is stable in JSON and metrics.
+[[nodiscard]] inline std::string to_string(HostFault::Kind kind) {
+  constexpr const char* names[] = {"packet_loss", "flapping",  "mtu",
+                                   "hung_starts", "slow_disk", "hung_disk"};
+  return names[static_cast<int>(kind)];
+}
+
+// What is moved off a degraded host.
+enum class DegradedMoves { none, replicas, all };
+
+// The catalog's record of a host that is degraded, or was so lately.
+struct DegradedRecord {
+  HostFault::Kind kind = HostFault::Kind::packet_loss;
+  std::string measurement{};
+  int relapses = 0;
+  DegradedMoves moves = DegradedMoves::none;
+  bool operator==(const DegradedRecord&) const = default;
+};
+using DegradedRecords = std::map<HostId, DegradedRecord>;
+
 }  // namespace cierzo

@@ -42,6 +42,7 @@ struct Failure {
   int count = 0;
   Time last{};  // Hosts send an age, which the leader converts to its own clock.
   std::string error;
+  bool timed_out = false;  // The last attempt did not end in time. It is set only for starts.
   bool operator==(const Failure&) const = default;
 };
 

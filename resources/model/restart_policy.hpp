@@ -53,6 +53,12 @@ inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
   return wait < std::chrono::minutes(1) ? std::chrono::minutes(1) : wait;
 }
 
+// True when these failed starts make another host the better choice. A start that hangs takes
+// minutes, so it gets no second attempt. If it ends after all, its VM stays paused. (rule 17)
+[[nodiscard]] inline bool needs_other_host(const Failure& start) {
+  return start.count >= starts_before_other_host || start.timed_out;
+}
+
 // Returns when a failed operation may be retried.
 [[nodiscard]] inline Time due(const Failure& failure) {
   return failure.last + restart_backoff.after(failure.count);

@@ -26,6 +26,7 @@
 #include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/hung_guest.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -95,7 +96,8 @@ When::Bits situation_of(const Subject& s) {
 Decision maintain_replica(Steps& steps, const Subject& s) {
   const Decision decision = steps.redundancy.maintain(s);
   if (decision && s.vm &&
-      (!evacuation_reason(steps.ctx, s, *s.vm).empty() || has_lost_uplink(steps.ctx, s))) {
+      (!evacuation_reason(steps.ctx, s, *s.vm).empty() || has_lost_uplink(steps.ctx, s) ||
+       vm_leaves_degraded_host(steps.ctx, s))) {
     steps.ctx.plan.leaving.push_back(
         {s.name, s.vm->host, Leaving::State::waiting, false, "preparing its disk", true});
   }
@@ -172,6 +174,8 @@ constexpr Step step_table[] = {
     {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
+    {When::running_on_host,
+     [](Steps& x, auto& s) { return leave_degraded_host(x.ctx, x.migrations, s); }},
     {When::running, stateless<leave_before_interruption>},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
     {When::running, stateless<leave_for_hosts>},

@@ -183,7 +183,8 @@ class Balance {
     for (const FreeCapacity& capacity : ledger_.all()) {
       ++evaluations_;
       const bool allowed = pool_rank(*placed.instance, *capacity.host).has_value() &&
-                           !failed_start(placed.tried, capacity.host->id);
+                           !failed_start(placed.tried, capacity.host->id) &&
+                           !capacity.host->degraded;
       if (!allowed || !is_better(placed, capacity, aim) ||
           !refusal(request, ledger_, capacity).empty())
         continue;

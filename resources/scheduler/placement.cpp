@@ -134,14 +134,13 @@ bool displaces_standby(const FreeCapacity& capacity, const Instance& instance) {
 }
 
 // The sort key of an eligible host. The smallest is the best.
-using Preference =
-    std::tuple<bool, bool, bool, int, bool, int, std::size_t, std::uint64_t, int, std::string_view>;
+using Preference = std::tuple<bool, bool, bool, int, bool, bool, int, std::size_t, std::uint64_t,
+                              int, std::string_view>;
 
 Preference preference(const PlacementRequest& request, const FreeCapacity& capacity,
                       std::size_t rank) {
   const HostId id = capacity.host->id;
   const Failure* failure = failed_start(*request.tried, id);
-  const int failures = failure ? failure->count : 0;
   // Finding the instance's network parses addresses, and most hosts have no fault at all.
   const bool has_fault =
       std::ranges::any_of(capacity.host->network_states,
@@ -149,7 +148,8 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
   return {request.towards.has_value() && request.towards != id,
           has_fault && !network_state(*capacity.host, *request.instance).fault.empty(),
           request.avoid == id,
-          failures < starts_before_other_host ? 0 : failures,
+          failure && needs_other_host(*failure) ? failure->count : 0,
+          capacity.host->degraded.has_value(),
           displaces_standby(capacity, *request.instance),
           value_or(*request.siblings, id),
           rank,
@@ -161,6 +161,11 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
 // Returns why the host cannot be the destination of a live migration, regardless of its image.
 std::string live_problem(const PlacementRequest& request, const HostView& host) {
   if (!request.live_from) return {};
+  // A degraded host is still better than a restart, or than a host that clients cannot reach.
+  if (host.degraded && request.live_from->drain == HostDrain::no &&
+      network_state(*request.live_from, *request.instance).fault.empty()) {
+    return "is degraded";
+  }
   if (needs_replica_host(*request.instance) && !host.supports(Capability::replication))
     return "cannot keep the replica that the VM would migrate onto";
   if (host.supports(Capability::live_migration)) return {};
@@ -339,6 +344,7 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
       const HostView* primary = index.host(record.host);
       const bool leaves =
           (primary && primary->drain != HostDrain::no) ||
+          (primary && primary->moves == DegradedMoves::all) ||
           (primary && !network_state(*primary, instance).fault.empty()) ||
           (cluster.move && cluster.move->instance == instance.name) ||
           cluster.find_request(instance.name, InstanceRequest::Kind::migrate) != nullptr;
@@ -688,8 +694,8 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
     const bool busy = std::ranges::any_of(host.copies, [&](const ImageCopy& other) {
       return other.in_progress && other.image != image;
     });
-    return std::tuple(!copy || !copy->in_progress, busy, copy ? copy->failure.count : 0,
-                      preference(request, capacity, rank));
+    return std::tuple(host.degraded.has_value(), !copy || !copy->in_progress, busy,
+                      copy ? copy->failure.count : 0, preference(request, capacity, rank));
   };
   return best_host(instance, ledger, key_of, [&](const FreeCapacity& capacity) {
     const HostView& host = *capacity.host;

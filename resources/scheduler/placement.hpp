@@ -122,10 +122,10 @@ struct Placement {
   Reason reason;                     // The last start error, or why no host is eligible.
 };
 
-// Chooses an eligible host. Hosts with repeated start failures come last, and before them those on
-// which the VM would displace a standby. The next criteria are the fewest instances of the role,
-// which limits the impact of a host's loss, then the pool's order, the most free memory, the most
-// free vCPUs, and the name.
+// Chooses an eligible host. Hosts with repeated start failures come last, and before them degraded
+// hosts and those on which the VM would displace a standby. The next criteria are the fewest
+// instances of the role, which limits the impact of a host's loss, then the pool's order, the most
+// free memory, the most free vCPUs, and the name.
 [[nodiscard]] Placement place(const PlacementRequest& request, const CapacityLedger& ledger);
 
 // Returns why a host of the pool is not eligible, including affinity; empty if it is.

@@ -27,6 +27,7 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   if (host.drain != HostDrain::no && !(is_reusable && request.is_urgent && !host.shutdown_at))
     return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
+  if (host.degraded && !request.is_urgent) return "is degraded";
   if (!host.supports(Capability::replication)) {
     const std::string why = host.problem_with(Capability::replication);
     return "cannot keep replicas" + (why.empty() ? "" : ": " + why);
@@ -74,7 +75,9 @@ std::optional<bool> is_same_image(const HostView& a, const HostView& b, const st
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
   ReplicaPlacement best;
-  std::tuple<bool, bool, bool, bool, bool, bool, std::size_t, std::size_t, std::uint64_t> best_key;
+  std::tuple<bool, bool, bool, bool, bool, bool, bool, bool, std::size_t, std::size_t,
+             std::uint64_t>
+      best_key;
   std::size_t refusals = 0;
   for (const FreeCapacity& capacity : ledger.all()) {
     const HostView& host = *capacity.host;
@@ -87,11 +90,12 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
       continue;
     }
     const bool lacks_space = lacks_replica_space(request, capacity, 0);
-    const std::tuple key(request.avoid == host.id, !request.reusable.contains(host.id),
-                         host.drain != HostDrain::no, lacks_space,
-                         !ledger.affinity().against(instance, host.id).empty(),
-                         !host.images.contains(request.image), host.replicas.size(), *rank,
-                         ~capacity.memory_free_kib);
+    const bool is_last_resort = host.degraded && !request.tolerated.contains(host.id);
+    const std::tuple key(
+        host.misses_commands || stalls_transfers(host), request.avoid == host.id, is_last_resort,
+        !request.reusable.contains(host.id), host.drain != HostDrain::no, lacks_space,
+        !ledger.affinity().against(instance, host.id).empty(), !host.images.contains(request.image),
+        host.replicas.size(), *rank, ~capacity.memory_free_kib);
     if (best.host && key >= best_key) continue;
     best.host = &host;
     best.lacks_space = lacks_space;

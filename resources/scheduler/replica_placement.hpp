@@ -30,6 +30,8 @@ struct ReplicaRequest {
   std::set<HostId> reusable{};
   // The disk has too few current copies, so such a host is eligible even if it is drained.
   bool is_urgent = false;
+  // A degraded host is eligible only then. It comes last, unless it is one of these.
+  std::set<HostId> tolerated{};
 };
 
 struct ReplicaPlacement {

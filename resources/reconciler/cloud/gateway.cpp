@@ -112,6 +112,7 @@ class GatewayPlanner {
   [[nodiscard]] static std::string drawback(const HostView& host) {
     if (!host.hypervisor_answers) return "its hypervisor is not responding";
     if (host.drain != HostDrain::no) return "it is drained";
+    if (host.moves != DegradedMoves::none) return "it is degraded";
     return host.maintenance ? "it is in maintenance" : "";
   }
 

@@ -29,7 +29,7 @@ const HostedReplica* choose_replica(Context& ctx, const Subject& s,
                                     const std::vector<const HostedReplica*>& replicas) {
   const auto best = std::ranges::min_element(replicas, {}, [&](const HostedReplica* one) {
     return std::tuple(!why_cannot_start(ctx, s, *one->host).empty(), !is_requested(ctx, s, *one),
-                      one->replica->unverified, one->host->drain,
+                      one->replica->unverified, one->host->drain, one->host->degraded.has_value(),
                       !find_ready_standby(ctx, s, one->host->id));
   });
   return best == replicas.end() ? nullptr : *best;
@@ -62,7 +62,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   if (is_requested(ctx, s, *find_promotable(ctx, s))) return "it is to start on another host";
   if (primary->drain != HostDrain::no) return "host " + name + " " + describe_drain(*primary);
   const HostedReplica& replica = *find_promotable(ctx, s);
-  if (may_restart_on_standby(ctx, s) && !replica.replica->unverified &&
+  if (may_restart_on_standby(ctx, s) && !replica.host->degraded && !replica.replica->unverified &&
       find_ready_standby(ctx, s, replica.host->id))
     return "its standby needs no boot";
   // The capacity that is reserved for the instance on the primary is its own.
@@ -81,7 +81,7 @@ const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const 
   }
   const Observed& disk = *s.copies.disks.front();
   if (disk.host != record.host || disk.incarnation != record.incarnation ||
-      (!disk.disk_unfit && disk.start.count < starts_before_other_host)) {
+      (!disk.disk_unfit && !needs_other_host(disk.start))) {
     return nullptr;
   }
   return find_replica_with_all_writes(ctx.cluster, ctx.index, record);

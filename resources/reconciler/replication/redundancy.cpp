@@ -11,6 +11,7 @@
 #include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
+#include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/storage/promotion.hpp"
@@ -28,6 +29,8 @@ constexpr int step_failures_max = 3;
 constexpr Duration replica_timeout_per_gib = std::chrono::seconds(30);
 constexpr Duration replica_timeout_max = std::chrono::minutes(30);
 constexpr std::uint64_t small_disk_bytes = 512 << 20;
+// A healthy host gets a full copy of this much within about ten seconds.
+constexpr std::uint64_t quickly_copied_bytes = 1 << 30;
 
 bool wants_replica(const Subject& s) {
   return storage_traits(s.instance.disk).replicated &&
@@ -44,14 +47,22 @@ bool lacks_current_copies(const ReplicationRecord& record, const Instance& insta
 }
 
 bool is_leaving(const Context& ctx, const Subject& s) {
-  return !evacuation_reason(ctx, s, *s.vm).empty() || has_lost_uplink(ctx, s);
+  return !evacuation_reason(ctx, s, *s.vm).empty() || has_lost_uplink(ctx, s) ||
+         vm_leaves_degraded_host(ctx, s);
 }
 
 // A replica stays until its host is off, because the VM's own host may be next.
 bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& replica) {
   const HostView* host = ctx.index.host(replica.host);
-  return host &&
-         ((host->drain != HostDrain::no && !host->shutdown_at) || !pool_rank(s.instance, *host));
+  return host && ((host->drain != HostDrain::no && !host->shutdown_at) ||
+                  !pool_rank(s.instance, *host) || replica_leaves_degraded_host(ctx, s, *host));
+}
+
+// True when a disk that lacks a copy is better off with a full sync to another host. A large disk
+// would lack the copy for too long, so it catches up on a degraded host first, and moves later.
+bool is_poor_sync_target(const Subject& s, const HostView& host) {
+  const bool is_large = s.vm && s.vm->primary.layout.used_bytes > quickly_copied_bytes;
+  return host.misses_commands || stalls_transfers(host) || (host.degraded && !is_large);
 }
 
 Duration replica_timeout_of(const Subject& s) {
@@ -67,6 +78,7 @@ std::vector<const HostView*> find_awaited_hosts(const Context& ctx, const Subjec
   for (const FormerCopy& copy : ctx.record(s).replication.former) {
     const HostView* host = ctx.index.host(copy.host);
     if (!host || host->id == s.vm->host || !pool_rank(s.instance, *host)) continue;
+    if (is_poor_sync_target(s, *host)) continue;
     // After a boot, the agent reports before the guard and the bridges are ready.
     const bool is_away =
         !could_ever_take(*host, s.instance) || host->shutdown_at || host->maintenance;
@@ -255,6 +267,8 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
     const ReusableCopy copy = find_reusable_copy(ctx_, s, host);
     if (copy.generation != 0) request.reusable.insert(host);
     if (copy.has_bitmap && !request.taken.contains(host)) with_bitmap.insert(host);
+    if (copy.has_bitmap && !is_poor_sync_target(s, *ctx_.index.host(host)))
+      request.tolerated.insert(host);
   };
   for (const HostedReplica& one : ctx_.index.replicas(s.name)) note_copy(one.host->id);
   for (const Observed* disk : s.copies.disks) note_copy(disk->host);
@@ -304,8 +318,26 @@ bool Redundancy::has_faster_host(const Subject& s, const RecordedReplica& syncin
     return false;
   }
   const HostView* other = place(s, s.vm->host).host;
-  return other && other->drain == HostDrain::no &&
+  return other && other->drain == HostDrain::no && !other->degraded && !other->misses_commands &&
          find_reusable_copy(ctx_, s, other->id).has_bitmap;
+}
+
+// True when a sync should start over on another host, because its own is to be left or is unfit.
+bool Redundancy::has_better_host(const Subject& s, const RecordedReplica& syncing) {
+  const ReplicationRecord& record = ctx_.record(s).replication;
+  const HostView& host = *ctx_.index.host(syncing.host);
+  const bool lacks_copies = lacks_current_copies(record, s.instance);
+  const bool is_stuck = host.misses_commands && !s.vm->primary.link(syncing.generation);
+  if (is_stuck || (host.degraded && lacks_copies)) {
+    const HostView* other = is_poor_sync_target(s, host) ? place(s, s.vm->host).host : nullptr;
+    // The sync may be here because the other host has failed. They must not take turns forever.
+    return other && !is_poor_sync_target(s, *other) &&
+           (other->id != record.failed || is_stuck || stalls_transfers(host));
+  }
+  // A copy on a drained host may catch up first, because that is the fastest way to redundancy.
+  const HostedReplica* replica = find_replica(ctx_.index, s.name, syncing);
+  const bool is_urgent = lacks_copies && (!replica || replica->replica->method != SyncMethod::full);
+  return must_move(ctx_, s, syncing) && !is_urgent && place(s, s.vm->host).host;
 }
 
 void Redundancy::drop_surplus(const Subject& s) {
@@ -313,13 +345,8 @@ void Redundancy::drop_surplus(const Subject& s) {
   if (ctx_.index.in_flight<MigrateVm>(s.name)) return;  // A detach would end the migration.
   if (const RecordedReplica* syncing = syncing_replica(record)) {
     const HostId host = syncing->host;
-    // A copy on a drained host may catch up first, because that is the fastest way to redundancy.
-    const HostedReplica* replica = find_replica(ctx_.index, s.name, *syncing);
-    const bool is_urgent = lacks_current_copies(record, s.instance) &&
-                           (!replica || replica->replica->method != SyncMethod::full);
-    const bool has_place = must_move(ctx_, s, *syncing) && !is_urgent && place(s, s.vm->host).host;
     const bool is_unneeded = !is_leaving(ctx_, s) && missing_replicas(s) < 0;
-    if (has_place || is_unneeded || has_faster_host(s, *syncing)) drop(s, host);
+    if (has_better_host(s, *syncing) || is_unneeded || has_faster_host(s, *syncing)) drop(s, host);
     return;
   }
   const auto moves = [&](const RecordedReplica& one) { return must_move(ctx_, s, one); };
@@ -559,7 +586,9 @@ bool Redundancy::needs_disk_on(const Subject& s, HostId host) const {
   const FormerCopy* copy = find_by(record.former, &FormerCopy::host, host);
   if (!copy || !copy->is_disk) return false;
   const RecordedReplica* syncing = syncing_replica(record);
-  if (syncing) return syncing->host == host || missing_replicas(s) > 0;
+  // The sync would wait for the removal, which a degraded host is slow to finish.
+  if (syncing)
+    return syncing->host == host || ctx_.index.host(host)->degraded || missing_replicas(s) > 0;
   return current_.pending.code == ReasonCode::replica_sync || ctx_.index.host(host)->shutdown_at;
 }
 

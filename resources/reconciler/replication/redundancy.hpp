@@ -55,6 +55,7 @@ class Redundancy {
   void drop_surplus(const Subject& s);
   void drop(const Subject& s, HostId host);
   [[nodiscard]] bool has_faster_host(const Subject& s, const RecordedReplica& syncing);
+  [[nodiscard]] bool has_better_host(const Subject& s, const RecordedReplica& syncing);
   [[nodiscard]] int missing_replicas(const Subject& s) const;
   std::vector<std::pair<HostId, const Instance*>> reserve_failovers(int priority);
   ReplicaPlacement place(const Subject& s, HostId primary);

@@ -44,6 +44,7 @@ std::uint64_t memory_beside_vms(const Context& ctx, const HostView& host) {
 std::string standby_refusal(Context& ctx, const Subject& s, const HostView& host) {
   if (host.drain != HostDrain::no) return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
+  if (host.degraded) return "is degraded";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
   FreeCapacity capacity = for_return(*ctx.ledger().of(host.id));
   capacity.memory_free_kib = std::min(capacity.memory_free_kib, memory_beside_vms(ctx, host));
@@ -86,7 +87,11 @@ Placement place_standby(Context& ctx, const Subject& s) {
     request.avoid = best.host->id;
     best = place(request, ctx.ledger());
   }
-  if (!best.host) best.host = place_copy(request, ctx.ledger());
+  if (best.host && best.host->degraded)
+    best = {.reason = {ReasonCode::no_eligible_host, best.host->name + " is degraded"}};
+  if (!best.host)
+    best.host =
+        place_copy(request, ctx.ledger(), [](const HostView& one) { return !one.degraded; });
   return best;
 }
 

@@ -20,7 +20,7 @@ namespace {
 // help.
 bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
   return (is_exhausted(disk) && !has_breaker(ctx, s.name)) ||
-         disk.start.count >= starts_before_new_disk;
+         disk.start.count >= starts_before_new_disk || (disk.disk_unused && disk.start.timed_out);
 }
 
 // A disk with data is kept even if nothing starts on it, because that may be its host's fault.
@@ -224,7 +224,7 @@ std::string first_start_reason(const Context& ctx, const Subject& s, const Failu
   if (failure) return "the last start failed: " + brief(failure->error);
   std::string reason = "declared";
   for (const Observed* seen : s.copies.tried) {
-    if (seen->start.count < starts_before_other_host) continue;
+    if (!needs_other_host(seen->start)) continue;
     reason = "start on " + ctx.index.host_name(seen->host) + " failed: " + brief(seen->start.error);
   }
   return reason;
@@ -371,7 +371,7 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
       find_by(s.copies.disks, &Observed::host, move->from))
     request.leaves = move->from;
   const Failure* failure = failed_start(s.copies.tried, move->to);
-  if (!failure || failure->count < starts_before_other_host) request.towards = move->to;
+  if (!failure || !needs_other_host(*failure)) request.towards = move->to;
   return request;
 }
 

@@ -430,6 +430,12 @@ class Scenario {
         host.disks_released_at = cluster_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "unguarded")
         host.fencing_due = cluster_.now + std::chrono::seconds(std::stoi(value));
+      else if (name == "degraded")
+        host.degraded = value == "mtu" ? HostFault::Kind::mtu : HostFault::Kind::slow_disk;
+      else if (name == "moves")
+        host.moves = value == "all" ? DegradedMoves::all : DegradedMoves::none;
+      else if (name == "misses-commands")
+        host.misses_commands = value == "yes";
       else if (name == "drain")
         host.drain = value == "no"           ? HostDrain::no
                      : value == "keep-disks" ? HostDrain::keep_disks

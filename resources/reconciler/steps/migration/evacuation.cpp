@@ -6,6 +6,7 @@
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/storage/promotion.hpp"
@@ -120,8 +121,10 @@ int reserve_evacuations(Context& ctx) {
 // If the command is not part of the move, the move comes later. Its effect on the disk is reported
 // now, so that the administrator who drains the host can be asked.
 void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
-  if (!s.vm || evacuation_reason(ctx, s, *s.vm).empty()) return;
+  if (!s.vm) return;
   const auto* migrate = std::get_if<MigrateVm>(&command.work);
+  if (evacuation_reason(ctx, s, *s.vm).empty() && !(migrate && vm_leaves_degraded_host(ctx, s)))
+    return;
   const StorageTraits storage = storage_traits(s.vm->disk);
   const bool loses_disk = !migrate && !storage.redundant;
   Leaving leaving{s.name,     s.vm->host, Leaving::State::in_progress,

@@ -6,6 +6,7 @@
 #include "resources/desired/interfaces.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/start.hpp"
@@ -93,8 +94,8 @@ void prefer_replica(Context& ctx, const Subject& s, PlacementRequest& request) {
   if (s.vm->leave.failure.count < 2) request.avoid.reset();
   for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
     const FreeCapacity* capacity = ctx.ledger().of(replica.host);
-    if (!request.towards && capacity && request.avoid != replica.host &&
-        pool_rank(s.instance, *capacity->host) &&
+    if (!request.towards && capacity && !capacity->host->degraded &&
+        request.avoid != replica.host && pool_rank(s.instance, *capacity->host) &&
         refusal(request, ctx.ledger(), *capacity).empty()) {
       request.towards = replica.host;
     }
@@ -154,8 +155,9 @@ std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, cons
       ctx.ledger().data_to_migrate(s.instance, work.to) > 0) {
     return to->name + " has run out of disk space";
   }
-  const bool must_leave =
-      !evacuation_reason(ctx, s, *s.vm).empty() || ctx.index.host(s.vm->host)->shutdown_at;
+  const bool must_leave = !evacuation_reason(ctx, s, *s.vm).empty() ||
+                          ctx.index.host(s.vm->host)->shutdown_at ||
+                          vm_leaves_degraded_host(ctx, s);
   return work.evacuates && !must_leave ? "it is no longer requested" : "";
 }
 
@@ -326,11 +328,21 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
     if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
       work.replica = replica->generation;
-    work.evacuates = !evacuation_reason(ctx_, s, vm).empty();
+    work.evacuates = !evacuation_reason(ctx_, s, vm).empty() || vm_leaves_degraded_host(ctx_, s);
     decision = ctx_.emit(s.name, vm.host, std::move(work), reason);
   }
   ctx_.plan.leaving.push_back(std::move(leaving));
   return {decision};
+}
+
+Decision LiveMigration::migrate_or_stay(const Subject& s, const std::string& reason) {
+  const Attempt live = migrate(s, reason);
+  if (live.decision) return *live.decision;
+  ctx_.plan.leaving.push_back(
+      {s.name, s.vm->host, Leaving::State::blocked, false,
+       "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle)});
+  if (live.lacks_capacity) ctx_.plan.leaving.back().code = ReasonCode::insufficient_capacity;
+  return Decision::pass();
 }
 
 }  // namespace cierzo::reconciler

@@ -52,6 +52,8 @@ class LiveMigration {
 
   // Tries to migrate a running VM. If it can be migrated, Plan::leaving gets its entry.
   [[nodiscard]] Attempt migrate(const Subject& s, const std::string& reason);
+  // The same for a VM that must not be restarted instead. It always gets an entry.
+  Decision migrate_or_stay(const Subject& s, const std::string& reason);
 
  private:
   std::map<HostId, InstanceName>& migrating();

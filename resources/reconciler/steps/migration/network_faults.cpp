@@ -92,14 +92,8 @@ Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Sub
   if (ctx.cluster.network_maintenance) return Decision::pass();
   if (!has_lost_uplink(ctx, s) || !evacuation_reason(ctx, s, *s.vm).empty())
     return Decision::pass();
-  const LiveMigration::Attempt live =
-      migrations.migrate(s, "host " + ctx.index.host_name(s.vm->host) + " has a network fault");
-  if (live.decision) return *live.decision;
-  ctx.plan.leaving.push_back(
-      {s.name, s.vm->host, Leaving::State::blocked, false,
-       "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle)});
-  if (live.lacks_capacity) ctx.plan.leaving.back().code = ReasonCode::insufficient_capacity;
-  return Decision::pass();
+  return migrations.migrate_or_stay(
+      s, "host " + ctx.index.host_name(s.vm->host) + " has a network fault");
 }
 
 Decision await_network(Context& ctx, const Subject& s, const std::string& failure,

@@ -158,7 +158,8 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
   if (!has_local_data(s.instance) || !s.copies.disks.empty() || request.towards == chosen.id)
     return Decision::pass();
   const HostView* to = place_copy(request, ctx_.ledger());
-  if (!to || value_or(*request.siblings, to->id) >= value_or(*request.siblings, chosen.id))
+  if (!to || to->degraded ||
+      value_or(*request.siblings, to->id) >= value_or(*request.siblings, chosen.id))
     return Decision::pass();
   const std::string image = next_image_to_copy(*to, s.instance);
   if (has_transfer_failed(ctx_, s, image, *to)) return Decision::pass();
@@ -240,7 +241,7 @@ Decision ImageDistribution::spread(const Subject& s, const std::string& image) {
   int best_failures = 0;
   for (const HostView& host : ctx_.cluster.hosts) {
     if (is_receiving(host.id, image)) return Decision::pass();
-    const bool open = host.drain == HostDrain::no && !host.maintenance;
+    const bool open = host.drain == HostDrain::no && !host.maintenance && !host.degraded;
     const bool useful = open && pool_rank(s.instance, host) && could_ever_take(host, s.instance);
     if (!useful || host.images.contains(image) || transfers().receiving.contains(host.id)) continue;
     if (!unusable_image(host, image).empty()) continue;  // A copy never replaces a file.

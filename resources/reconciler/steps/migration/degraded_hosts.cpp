@@ -1,0 +1,57 @@
+#include "resources/reconciler/steps/migration/degraded_hosts.hpp"
+
+#include "resources/reconciler/snapshots/copies.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// This leaves one attempt to a later drain, which restarts the VM after the third failure.
+constexpr int automatic_migrations_max = 2;
+
+bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
+  if (!ctx.cluster.snapshots || ctx.cluster.snapshots->names.empty()) return false;
+  const SnapshotCopies copies =
+      find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.record(s));
+  return !find_snapshots_on(ctx.cluster, copies, host, std::nullopt).only_there.empty();
+}
+
+bool is_among_degraded_moves(const Context& ctx, const Subject& s) {
+  const HostView* host = s.vm ? ctx.index.host(s.vm->host) : nullptr;
+  return host && host->moves == DegradedMoves::all;
+}
+
+// Returns why no live migration is attempted; empty if one is.
+std::string why_vm_stays_degraded(const Context& ctx, const Subject& s) {
+  if (stalls_transfers(*ctx.index.host(s.vm->host)))
+    return "the fault of its host would stall a live migration";
+  if (const Failure& failure = s.vm->leave.failure; failure.count >= automatic_migrations_max)
+    return "live migration failed " + counted(failure.count, "time") + ": " + brief(failure.error);
+  return has_sole_snapshots(ctx, s, s.vm->host) ? "it would leave snapshots behind" : "";
+}
+
+}  // namespace
+
+bool replica_leaves_degraded_host(const Context& ctx, const Subject& s, const HostView& host) {
+  return host.moves != DegradedMoves::none && !has_sole_snapshots(ctx, s, host.id);
+}
+
+bool vm_leaves_degraded_host(const Context& ctx, const Subject& s) {
+  return is_among_degraded_moves(ctx, s) && why_vm_stays_degraded(ctx, s).empty();
+}
+
+Decision leave_degraded_host(Context& ctx, LiveMigration& migrations, const Subject& s) {
+  if (!is_among_degraded_moves(ctx, s) || has_lost_uplink(ctx, s) ||
+      !evacuation_reason(ctx, s, *s.vm).empty()) {
+    return Decision::pass();
+  }
+  const std::string why = why_vm_stays_degraded(ctx, s);
+  if (why.empty())
+    return migrations.migrate_or_stay(s,
+                                      "host " + ctx.index.host_name(s.vm->host) + " is degraded");
+  ctx.plan.leaving.push_back({s.name, s.vm->host, Leaving::State::blocked, false, why});
+  return Decision::pass();
+}
+
+}  // namespace cierzo::reconciler
