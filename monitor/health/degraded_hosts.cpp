@@ -1,0 +1,123 @@
+#include "monitor/health/degraded_hosts.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/common/backoff.hpp"
+#include "resources/common/lookup.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr Backoff quiet_periods{std::chrono::minutes(10), std::chrono::hours(24)};
+constexpr Duration relapses_kept = std::chrono::hours(24);
+// After this part of its quiet period, a host makes way for one that has a fault now.
+constexpr int early_return_divisor = 10;
+constexpr Duration measurement_lag_max = std::chrono::minutes(2);
+constexpr Duration fault_rewrite_gap = std::chrono::seconds(5);
+// Large replicas take hours, for which the VMs must not suffer.
+constexpr Duration replicas_head_start = std::chrono::minutes(2);
+
+}  // namespace
+
+Duration quiet_period(const DegradedRecord& record) {
+  return quiet_periods.after(record.relapses + 1);
+}
+
+void DegradationPolicy::take_records(DegradedRecords degraded, DegradedRecords returned, Time now) {
+  for (const auto& [host, record] : degraded_) {
+    if (!degraded.contains(host) && !returned.contains(host)) repairs_[host] = {record.kind, now};
+  }
+  for (const auto& [host, record] : degraded) {
+    const DegradedRecord* before = find_value(degraded_, host);
+    if (!before) times_[host].fault = now;
+    if (!before || *before != record) times_[host].stored = now;
+    if (!before || before->moves != record.moves) times_[host].moves = now;
+  }
+  for (const auto& [host, record] : returned) {
+    if (!returned_.contains(host)) times_[host].stored = now;
+  }
+  degraded_ = std::move(degraded);
+  returned_ = std::move(returned);
+}
+
+std::optional<DegradationChange> DegradationPolicy::decide(const DegradationEvidence& seen,
+                                                           Time now) {
+  using Kind = DegradationChange::Kind;
+  std::erase_if(repairs_, [&](const auto& entry) {
+    const HostFault* fault = find_value(seen.faults, entry.first);
+    return !fault || fault->kind != entry.second.kind ||
+           now >= entry.second.at + measurement_lag_max;
+  });
+  for (const auto& [host, fault] : seen.faults) times_[host].fault = now;
+  for (const auto& [host, record] : degraded_) {
+    const Times& times = times_.at(host);
+    if (now >= times.fault + quiet_period(record)) return {{Kind::release, host, record}};
+    DegradedRecord next = record;
+    next.moves = next_moves(host, seen, now);
+    const HostFault* fault = find_value(seen.faults, host);
+    if (fault && fault->kind != record.kind && now >= times.stored + fault_rewrite_gap) {
+      next.kind = fault->kind;
+      next.measurement = fault->measurement;
+    }
+    if (next != record) return {{Kind::update, host, next}};
+  }
+  for (const auto& [host, record] : returned_) {
+    if (now >= times_.at(host).stored + relapses_kept) return {{Kind::forget, host, record}};
+  }
+  return mark_next(seen, now);
+}
+
+std::optional<DegradationChange> DegradationPolicy::mark_next(const DegradationEvidence& seen,
+                                                              Time now) const {
+  // If most hosts have some fault, no host is a better place than another.
+  const std::size_t limit = seen.members.size() / 2;
+  const auto counts = [&](const auto& entry) {
+    return seen.members.contains(entry.first) && !seen.exempt.contains(entry.first) &&
+           !repairs_.contains(entry.first);
+  };
+  if (std::cmp_greater(std::ranges::count_if(seen.faults, counts), limit)) return std::nullopt;
+  const auto next = std::ranges::find_if(seen.faults, [&](const auto& entry) {
+    return counts(entry) && !degraded_.contains(entry.first);
+  });
+  if (next == seen.faults.end()) return std::nullopt;
+  if (degraded_.size() < limit) {
+    const auto& [host, fault] = *next;
+    const DegradedRecord* earlier = find_value(returned_, host);
+    return {{DegradationChange::Kind::mark,
+             host,
+             {fault.kind, fault.measurement, earlier ? earlier->relapses + 1 : 0}}};
+  }
+  for (const auto& [host, record] : degraded_) {
+    // The wait grows with the relapses, so that two hosts cannot pass their VMs back and forth.
+    if (now >= times_.at(host).fault + quiet_period(record) / early_return_divisor)
+      return {{DegradationChange::Kind::release, host, record}};
+  }
+  return std::nullopt;
+}
+
+DegradedMoves DegradationPolicy::next_moves(HostId host, const DegradationEvidence& seen,
+                                            Time now) const {
+  const DegradedMoves moves = degraded_.at(host).moves;
+  // A plan from before the last change says nothing about the progress of the moves.
+  const auto is_planned = [&](HostId id, DegradedMoves wanted) {
+    return value_or(seen.planned, id, wanted) == wanted;
+  };
+  if (moves == DegradedMoves::all || seen.exempt.contains(host) || !is_planned(host, moves))
+    return moves;
+  if (moves == DegradedMoves::replicas) {
+    const bool waits =
+        seen.moving_replicas.contains(host) && now < times_.at(host).moves + replicas_head_start;
+    return waits ? moves : DegradedMoves::all;
+  }
+  for (const auto& [other, record] : degraded_) {
+    if (record.moves == DegradedMoves::none || seen.exempt.contains(other)) continue;
+    if (!is_planned(other, DegradedMoves::all) || seen.moving_replicas.contains(other) ||
+        seen.moving_vms.contains(other)) {
+      return moves;
+    }
+  }
+  return DegradedMoves::replicas;
+}
+
+}  // namespace cierzo

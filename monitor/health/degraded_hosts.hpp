@@ -1,0 +1,64 @@
+// Decides which hosts are degraded, when their replicas and VMs move, and when they return. Pure.
+// (docs/design/DEGRADED_HOSTS.md)
+#pragma once
+#include <map>
+#include <optional>
+#include <set>
+
+#include "resources/model/host_fault.hpp"
+
+namespace cierzo {
+
+// Returns how long a host must show no fault before it is used again.
+[[nodiscard]] Duration quiet_period(const DegradedRecord& record);
+
+// What the leader's last plan knew.
+struct DegradationEvidence {
+  HostFaults faults{};
+  std::set<HostId> members{};
+  std::set<HostId> exempt{};  // Planned work explains their faults, and suspends their moves.
+  // The moves that the plan was to make, and the hosts for which it has some in progress.
+  std::map<HostId, DegradedMoves> planned{};
+  std::set<HostId> moving_replicas{}, moving_vms{};
+};
+
+struct DegradationChange {
+  enum class Kind { mark, update, release, forget };
+  Kind kind = Kind::mark;
+  HostId host;
+  DegradedRecord record{};
+};
+
+// An object lasts for one term. All periods begin anew with it, so they end late rather than early.
+class DegradationPolicy {
+ public:
+  // Takes the catalog's records: those of the degraded hosts, and of those that have returned.
+  void take_records(DegradedRecords degraded, DegradedRecords returned, Time now);
+  // Returns the next change to store, if any. It must be called about every second.
+  [[nodiscard]] std::optional<DegradationChange> decide(const DegradationEvidence& seen, Time now);
+
+  [[nodiscard]] const DegradedRecords& degraded() const { return degraded_; }
+
+ private:
+  struct Times {
+    Time fault{};   // The last sign of a fault.
+    Time stored{};  // The last change of the record.
+    Time moves{};   // The last change of its `moves`.
+  };
+  // An administrator has declared this fault repaired, but its measurement lags behind.
+  struct Repair {
+    HostFault::Kind kind{};
+    Time at{};
+  };
+
+  [[nodiscard]] std::optional<DegradationChange> mark_next(const DegradationEvidence& seen,
+                                                           Time now) const;
+  [[nodiscard]] DegradedMoves next_moves(HostId host, const DegradationEvidence& seen,
+                                         Time now) const;
+
+  DegradedRecords degraded_, returned_;
+  std::map<HostId, Times> times_;  // For every host that has a record.
+  std::map<HostId, Repair> repairs_;
+};
+
+}  // namespace cierzo
