@@ -73,7 +73,7 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       notifier_({deps_.executor, events_, config_.name, deps_.send_notification,
                  deps_.autoscale.wall_seconds, [this] { return deps_.process.random_id(); }},
                 deps_.store, [this] { return api_backend_.explain_no_leader(); }),
-      leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
+      leadership_({deps_.executor, hosts_, deps_.network, catalog_, leader_events_, telemetry_},
                   {deps_.executor,
                    config_,
                    node_,
@@ -199,6 +199,7 @@ void Agent::tick() {
     leader->want_report(config_.self, reports_.digest());
     leader->tick();
   }
+  leader_events_.tick();
   links_.tick();
   // A host that was removed has no leader for good.
   notifier_.tick(node_.members().is_member(config_.self) ? leaderless_since_ : std::nullopt);
@@ -366,6 +367,7 @@ void Agent::handle(const election::LeadershipReady& fact) {
 void Agent::handle(const election::LeaderLeaseEnded&) {
   if (leadership_.leader() != nullptr) telemetry_.demoted();
   leadership_.end();
+  leader_events_.forget_events();
 }
 
 void Agent::handle(const election::CatalogCommitted&) {
@@ -451,9 +453,10 @@ void Agent::host_changed(HostId host, HostState state, const std::string& text) 
   // The election reports every host to each new leader, even if its state has not changed.
   const bool repeated = std::exchange(host_events_[name], message) == message;
   if (state == HostState::lost) {
-    events_.add("host-lost", name, message);
+    leader_events_.add("host-lost", name, message);
   } else if (!repeated) {
-    events_.add("host", name, message);
+    if (state == HostState::unreachable) leader_events_.note_gap(name);
+    leader_events_.add("host", name, message);
   }
   if (Leader* leader = leadership_.leader()) leader->host_changed(host, state);
 }

@@ -37,6 +37,7 @@
 #include "agent/worker/worker.hpp"
 #include "election/node.hpp"
 #include "monitor/events/event_log.hpp"
+#include "monitor/events/flap_filter.hpp"
 
 namespace cierzo {
 
@@ -126,6 +127,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   const std::string process_;  // The ID of this run of the agent.
   const std::shared_ptr<SafeMode> safe_mode_ = std::make_shared<SafeMode>(deps_.crashes.safe_mode);
   EventLog events_, audit_;
+  FlapFilter leader_events_{events_, [this] { return now(); }};
   ElectionDriver election_;
   const election::Node& node_;
   ReplicatedCatalogWriter catalog_;

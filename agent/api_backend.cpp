@@ -122,6 +122,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       row.set_healthy(own.hypervisor_answers);
     }
   }
+  for (api::HostRow& row : rows) add_degradation(row, maintenance.degraded);
   add_links(rows, parts_.links.host_links(), node_.members());
   return rows;
 }

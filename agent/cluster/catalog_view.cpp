@@ -112,6 +112,19 @@ std::string shutdown_key(HostId host) { return shutdown_prefix + std::to_string(
 
 std::string degraded_key(HostId host) { return degraded_prefix + std::to_string(host.value); }
 
+std::string was_degraded_key(HostId host) {
+  return was_degraded_prefix + std::to_string(host.value);
+}
+
+DegradedRecords degraded_records(const election::Catalog& catalog, const char* prefix) {
+  DegradedRecords records;
+  std::string error;
+  for_hosts(catalog, prefix, [&](HostId host, const std::string& bytes) {
+    records[host] = decode_record<DegradedRecord>(bytes, error).value_or(DegradedRecord{});
+  });
+  return records;
+}
+
 bool is_degraded(const election::Catalog& catalog, HostId host) {
   return catalog.entries.contains(degraded_key(host));
 }
@@ -134,6 +147,7 @@ HostMaintenance maintenance_of(const election::Catalog& catalog) {
   });
   if (const auto all = catalog.entries.find(cluster_shutdown_key); all != catalog.entries.end())
     maintenance.cluster_shutdown = decode_record<ClusterShutdownRecord>(all->second, error);
+  maintenance.degraded = degraded_records(catalog, degraded_prefix);
   return maintenance;
 }
 

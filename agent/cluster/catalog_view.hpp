@@ -8,7 +8,8 @@
 //   stopped/ID             the host is stopped (rule 14)
 //   stopped-instances/ID   the instances that the stopped host had
 //   drained/ID             HostDrain
-//   degraded/ID            the measurement of a degraded host (DEGRADED_HOSTS.md)
+//   degraded/ID            DegradedRecord
+//   was-degraded/ID        the same after the host's return, to count its relapses
 //   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
 //   shutdown/ID            HostShutdownRecord (rule 28)
 //   cluster-shutdown       ClusterShutdownRecord
@@ -76,6 +77,11 @@ inline constexpr const char* cluster_shutdown_key = "cluster-shutdown";
 
 inline constexpr const char* degraded_prefix = "degraded/";
 [[nodiscard]] std::string degraded_key(HostId host);
+inline constexpr const char* was_degraded_prefix = "was-degraded/";
+[[nodiscard]] std::string was_degraded_key(HostId host);
+// Returns the records under one of these two prefixes.
+[[nodiscard]] DegradedRecords degraded_records(const election::Catalog& catalog,
+                                               const char* prefix);
 // True while the host is recorded as degraded, which includes its quiet period.
 [[nodiscard]] bool is_degraded(const election::Catalog& catalog, HostId host);
 
@@ -87,6 +93,7 @@ struct HostMaintenance {
   std::optional<Move> move;                         // From `agentctl rebalance`.
   std::map<HostId, HostShutdownRecord> shutdowns;
   std::optional<ClusterShutdownRecord> cluster_shutdown;
+  DegradedRecords degraded{};  // The leader orders these itself.
   bool operator==(const HostMaintenance&) const = default;
 };
 [[nodiscard]] HostMaintenance maintenance_of(const election::Catalog& catalog);

@@ -126,7 +126,8 @@ void ReplicatedCatalogWriter::emit_members() {
 // The next host with this ID must not inherit the drain or the maintenance of the removed one.
 void ReplicatedCatalogWriter::delete_maintenance(HostId host) {
   std::vector<election::CatalogChange> changes;
-  for (const std::string& key : {drain_key(host), maintenance_key(host), shutdown_key(host)}) {
+  for (const std::string& key : {drain_key(host), maintenance_key(host), shutdown_key(host),
+                                 degraded_key(host), was_degraded_key(host)}) {
     const bool known = host != HostId{} && node_.committed().entries.contains(key);
     if (known) changes.push_back({key, std::nullopt});
   }

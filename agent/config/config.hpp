@@ -74,8 +74,9 @@ struct Config {
   election::Timing timing;
   double mass_failure_share = 0.5;  // recovery.mass_failure_threshold (rule 19)
   Duration hung_disk_timeout = default_hung_disk_timeout;  // 0 means never.
-  int starts_max = 0;          // recovery.max_concurrent_starts; 0 means no limit.
-  std::optional<int> reserve;  // recovery.failover_capacity; empty for the default.
+  int starts_max = 0;                    // recovery.max_concurrent_starts; 0 means no limit.
+  std::optional<int> reserve;            // recovery.failover_capacity; empty for the default.
+  bool evacuates_degraded_hosts = true;  // recovery.evacuate_degraded_hosts
   // How long VMs wait for a missing host after a full-cluster outage.
   Duration boot_grace_period = std::chrono::minutes(1);
   // How long this host live-migrates its VMs when it is shut down.

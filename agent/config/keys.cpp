@@ -307,6 +307,10 @@ const std::vector<Key>& keys() {
        "The largest number of VMs in the cluster that may be starting or booting at once. 0 means "
        "no limit.",
        [](Draft& d, const Field& f) { keep(f.number(0, starts_limit), d.config.starts_max); }},
+      {"recovery.evacuate_degraded_hosts", "true",
+       "Whether replicas and VMs move off a degraded host automatically. Set the same value on "
+       "every host.",
+       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.evacuates_degraded_hosts); }},
       {"recovery.failover_capacity", "1 with three or more hosts, otherwise 0",
        "The number of host failures for which the other hosts should have free capacity (N+1). "
        "`agentctl status`, `plan` and `apply` warn if they do not.",

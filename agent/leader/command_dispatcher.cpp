@@ -6,6 +6,7 @@
 
 #include "agent/leader/leader.hpp"
 #include "agent/proto/codec.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/backoff.hpp"
 
 namespace cierzo {
@@ -16,6 +17,8 @@ constexpr std::size_t issued_per_host_max = 256;
 // thus also causes fewer reports at once.
 constexpr std::size_t actions_per_plan_min = 16;
 constexpr Duration dispatch_time_max = std::chrono::milliseconds(10);
+// A host misses its commands if no report has shown one for this long, although it was resent.
+constexpr Duration command_missed_after = std::chrono::seconds(15);
 
 }  // namespace
 
@@ -90,7 +93,7 @@ void CommandDispatcher::issue(const Action& action) {
   command.boot = header.boot;
   command.state_id = header.state_id;
   command.lease_epoch = header.lease_epoch;
-  pending_[action.on][header.number] = {command, deps_.executor.now()};
+  pending_[action.on][header.number] = {command, deps_.executor.now(), deps_.executor.now()};
   const bool sets_checks = std::holds_alternative<SetHealthChecks>(action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
   // A drain script is polled every few seconds, and "not drained yet" is no failure.
@@ -173,11 +176,18 @@ void CommandDispatcher::resend() {
 void CommandDispatcher::observe(ClusterState& cluster) const {
   cluster.action_failures = failures_;
   cluster.in_flight.clear();
-  for (const HostView& host : cluster.hosts) {  // A removed host will never answer.
+  for (HostView& host : cluster.hosts) {  // A removed host will never answer.
     const auto commands = pending_.find(host.id);
     if (commands == pending_.end()) continue;
     for (const auto& [number, pending] : commands->second) {
       cluster.in_flight.push_back({pending.command.action, pending.command.id});
+      if (cluster.now - pending.issued_at < command_missed_after || !StateIndex::answers(host))
+        continue;
+      const Report* report = leader_.report_of(host.id);
+      if (report != nullptr && report->executed < pending.command.id &&
+          !find_by(report->unfinished, &Unfinished::id, pending.command.id)) {
+        host.misses_commands = true;
+      }
     }
   }
   // An earlier leader's commands are in flight too, until their host reports otherwise. (rule 17)

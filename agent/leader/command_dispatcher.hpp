@@ -59,6 +59,7 @@ class CommandDispatcher {
   struct PendingCommand {
     Command command;
     Time sent_at{};
+    Time issued_at{};
   };
   // The data for reporting a command's result, which may arrive after the command is dropped.
   struct IssuedCommand {

@@ -95,9 +95,9 @@ void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {
 void EventRecorder::record_maintenance() {
   const HostMaintenance& before = maintenance_;
   const HostMaintenance& now = leader_.desired().maintenance();
-  const auto emit = [&](HostId host, const std::string& what) {
+  const auto emit = [&](HostId host, const std::string& what, const char* kind = "host") {
     const std::string name = host == HostId{} ? "" : leader_.host_name(host);
-    deps_.events.add("host", name, (name.empty() ? "the cluster" : name) + " " + what);
+    deps_.events.add(kind, name, (name.empty() ? "the cluster" : name) + " " + what);
   };
   for (const auto& [host, drain] : now.drained) {
     const auto known = before.drained.find(host);
@@ -107,6 +107,13 @@ void EventRecorder::record_maintenance() {
   }
   for (const auto& [host, drain] : before.drained) {
     if (!now.drained.contains(host)) emit(host, "is no longer drained");
+  }
+  for (const auto& [host, record] : now.degraded) {
+    if (!before.degraded.contains(host))
+      emit(host, "is degraded: " + record.measurement, "degraded");
+  }
+  for (const auto& [host, record] : before.degraded) {
+    if (!now.degraded.contains(host)) emit(host, "is no longer degraded", "degraded");
   }
   if (now.move && now.move != before.move) {
     deps_.events.add("instance", now.move->instance.value,

@@ -59,7 +59,7 @@ std::vector<notify::Subject> host_subjects(const api::HostRow& host) {
   for (const int value : host.reason_codes()) {
     const auto code = static_cast<Code::Value>(value);
     if (code == Code::maintenance || code == Code::drained || code == Code::shutdown ||
-        code == Code::image_copy || code == Code::link_missing) {
+        code == Code::image_copy || code == Code::link_missing || code == Code::unreachable) {
       continue;
     }
     std::string words = api::word(code);
@@ -81,7 +81,9 @@ std::string instance_key(const api::InstanceRow& instance) {
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   std::map<std::string, std::vector<const api::HostRow*>> offline;
   for (const api::HostRow& host : view.hosts()) {
-    if (host.state() != api::HostState::online) {
+    // A host that flaps is one problem, and not a new one with each gap.
+    const bool flaps = host.state() == api::HostState::unreachable && !host.degraded().empty();
+    if (host.state() != api::HostState::online && !flaps) {
       offline[api::word(host.state())].push_back(&host);
     } else if (!host.reason().empty() && !host.healthy()) {
       found.push_back({host.name() + ": " + host.reason(), {}, host_subjects(host)});

@@ -69,7 +69,8 @@ Remedies host_remedies(const api::HostRow& host) {
   Remedies made;
   if (may_be_confirmed(host)) made.push_back({"confirm_lost", {host.name()}});
   if (is_known_off(host)) made.push_back({"remove_host", {host.name()}});
-  if (has(api::HostReason::drained) || has(api::HostReason::shutdown))
+  if (has(api::HostReason::drained) || has(api::HostReason::shutdown) ||
+      has(api::HostReason::degraded))
     made.push_back({"undrain", {host.name()}});
   if (has(api::HostReason::maintenance)) made.push_back({"end_maintenance", {host.name()}});
   made.push_back({"show_host", {host.name()}});

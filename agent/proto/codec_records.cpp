@@ -15,6 +15,8 @@ struct DrainRecord {
 
 static_assert(has_same_order(ReplicationState::promoting, wire::ReplicationState_MAX));
 static_assert(has_same_order(LaunchPhase::terminated, wire::LaunchPhase_MAX));
+static_assert(has_same_order(HostFault::Kind::hung_disk, wire::DegradedRecord::Kind_MAX, 0));
+static_assert(has_same_order(DegradedMoves::all, wire::DegradedRecord::Moves_MAX, 0));
 
 void describe(Table<TypeRecord>& table) { table.add("files", &TypeRecord::files, required); }
 
@@ -57,6 +59,13 @@ void describe(Table<Move>& table) {
 void describe(Table<MaintenanceRecord>& table) {
   table.add("instances", &MaintenanceRecord::instances);
   table.add("left", &MaintenanceRecord::left, not_negative);
+}
+
+void describe(Table<DegradedRecord>& table) {
+  table.add("kind", &DegradedRecord::kind);
+  table.add("measurement", &DegradedRecord::measurement);
+  table.add("relapses", &DegradedRecord::relapses);
+  table.add("moves", &DegradedRecord::moves);
 }
 
 void describe(Table<BootRecord>& table) {
@@ -219,6 +228,7 @@ wire::RevisionRecord stored_as(const Revision&);
 wire::StoppedHostRecord stored_as(const StoppedHostRecord&);
 wire::HostShutdownRecord stored_as(const HostShutdownRecord&);
 wire::ClusterShutdownRecord stored_as(const ClusterShutdownRecord&);
+wire::DegradedRecord stored_as(const DegradedRecord&);
 wire::MoveRecord stored_as(const Move&);
 wire::MaintenanceRecord stored_as(const MaintenanceRecord&);
 wire::BootRecord stored_as(const BootRecord&);
@@ -251,6 +261,7 @@ template struct RecordCodec<Revision>;
 template struct RecordCodec<StoppedHostRecord>;
 template struct RecordCodec<HostShutdownRecord>;
 template struct RecordCodec<ClusterShutdownRecord>;
+template struct RecordCodec<DegradedRecord>;
 template struct RecordCodec<Move>;
 template struct RecordCodec<MaintenanceRecord>;
 template struct RecordCodec<BootRecord>;

@@ -33,6 +33,7 @@ void describe(Table<Failure>& table) {
   table.add("count", &Failure::count, not_negative);
   table.add("last", &Failure::last, age);
   table.add("error", &Failure::error);
+  table.add("timed_out", &Failure::timed_out);
 }
 
 void describe(Table<RoleObserved>& table) {

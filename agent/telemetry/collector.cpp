@@ -125,6 +125,14 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
     out.sample(static_cast<double>(std::ranges::count(hosts, state, &HostFacts::state)),
                {{"state", to_string(state)}});
   }
+  const DegradedRecords& degraded = leader->desired().maintenance().degraded;
+  out.family("host_degraded", "gauge",
+             "1 for each degraded host, with its fault and the measurement.");
+  for (const auto& [host, record] : degraded) {
+    out.sample(1, {{"host", leader->host_name(host)},
+                   {"fault", to_string(record.kind)},
+                   {"measurement", record.measurement}});
+  }
   out.gauge("mass_failure_protection",
             "1 if failover is suspended because too many hosts are unreachable.",
             leader->mass_failure().on ? 1 : 0);

@@ -51,6 +51,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     crashed = false;
     // Success clears the count only once the VM has lived for a while: see note_end().
     if (!outcome.ok() || early_ends == 0) note(start);
+    start.timed_out = outcome.kind == FailureKind::timeout;
     if (outcome.ok()) {
       started = now;
       forced_off = expects_end = false;

@@ -41,6 +41,13 @@ groups:
         annotations:
           summary: "Cluster link {{ $labels.link }} is down between some hosts"
           description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl hosts"
+      - alert: CierzoHostDegraded
+        expr: max by (host) (cierzo_host_degraded) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Host {{ $labels.host }} is degraded"
+          description: "For the part and its measurement, run: agentctl status"
       - alert: CierzoMassFailure
         expr: max(cierzo_mass_failure_protection) > 0
         for: 10s

@@ -16,6 +16,18 @@ tests:
       - {eval_time: 5m, alertname: CierzoNoLeader}
       - {eval_time: 5m, alertname: CierzoHostLost}
       - {eval_time: 5m, alertname: CierzoHostLeaseLow}
+  - name: a degraded host
+    interval: 10s
+    input_series:
+      - {series: 'cierzo_host_degraded{instance="node1", host="node2", fault="mtu"}', values: '1x60'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CierzoHostDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, host: node2}
+            exp_annotations:
+              summary: "Host node2 is degraded"
+              description: "For the part and its measurement, run: agentctl status"
   - name: a failed link, and a host that is down on both links
     interval: 10s
     input_series:

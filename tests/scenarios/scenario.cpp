@@ -458,7 +458,8 @@ std::string Scenario::inject_fault(const test::Command& command) {
       {"start-libvirtd", [&] { return fault::StartHypervisor{on()}; }},
       {"fail-starts",
        [&] {
-         return fault::FailStarts{on(), static_cast<int>(number(command, "times", "1"))};
+         return fault::FailStarts{on(), static_cast<int>(number(command, "times", "1")),
+                                  command.option("timeout") == "yes"};
        }},
       {"fail-migrations",
        [&] {

@@ -19,12 +19,13 @@ ApiResponse no_host(const std::vector<HostFacts>& hosts, const std::string& name
   return not_found("there is no host " + name, suggest_host(name, hosts));
 }
 
-// Returns the first online voter, preferring one that is neither drained nor in maintenance.
+// Returns the first online voter, preferring one that is not drained, degraded or in maintenance.
 const HostFacts* successor_of(const std::vector<HostFacts>& hosts, const election::Members& members,
                               const HostMaintenance& maintenance, HostId self) {
   const HostFacts* best = nullptr;
   const auto busy = [&](const HostFacts& host) {
-    return maintenance.drained.contains(host.id) || maintenance.maintenance.contains(host.id);
+    return maintenance.drained.contains(host.id) || maintenance.maintenance.contains(host.id) ||
+           maintenance.degraded.contains(host.id);
   };
   for (const HostFacts& host : hosts) {
     const bool can =
@@ -68,7 +69,16 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   if (!host) return call.answer(no_host(hosts, request.host()));
   ClusterState cluster = leader.cluster();
   const auto there = std::ranges::find(cluster.hosts, host->id, &HostView::id);
+  std::vector<election::CatalogChange> changes;
+  for (const std::string& key : {degraded_key(host->id), was_degraded_key(host->id)}) {
+    if (request.undo() && !request.dry_run() && call.cluster.committed().entries.contains(key))
+      changes.push_back({key, std::nullopt});
+  }
+  DrainView unknown;
+  unknown.set_host(host->name);
+  unknown.set_unreported(true);
   if (there == cluster.hosts.end()) {
+    if (!changes.empty()) return store_changes(call, std::move(changes), to_json(unknown));
     return call.answer(refused(request.host() + " is a witness and has no VMs to drain", {}));
   }
   if (const std::string job = find_upgrade_of(leader.jobs().records(), host->id);
@@ -83,7 +93,7 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   there->drain = request.undo()         ? HostDrain::no
                  : request.keep_disks() ? HostDrain::keep_disks
                                         : HostDrain::all;
-  const bool is_same = there->drain == before && !ends_shutdown;
+  const bool is_same = there->drain == before && !ends_shutdown && changes.empty();
   std::optional<std::string> mark;
   if (!request.undo()) mark = encode_drain(there->drain);
   auto make_view = [then = std::move(cluster), id = host->id,
@@ -97,12 +107,9 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   if (request.dry_run() || (is_same && !takes_over))
     return reply_aside(call, leader, Lane::change, call.executor.now() + planning_limit,
                        std::move(make_view));
-  std::vector<election::CatalogChange> changes{{drain_key(host->id), std::move(mark)}};
+  changes.push_back({drain_key(host->id), std::move(mark)});
   if (takes_over) changes.push_back({upgrade_mark_key(host->id), std::nullopt});
   if (ends_shutdown) changes.push_back({shutdown_key(host->id), std::nullopt});
-  DrainView unknown;
-  unknown.set_host(host->name);
-  unknown.set_unreported(true);
   store_changes(with_planned_view(call, std::move(make_view)), std::move(changes),
                 to_json(unknown));
 }

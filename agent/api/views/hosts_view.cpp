@@ -6,6 +6,7 @@
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
+#include "monitor/health/degraded_hosts.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/snapshots/copies.hpp"
@@ -76,6 +77,17 @@ std::string describe_network_maintenance(const election::NetworkMaintenanceStatu
             until(lease);
   }
   return text;
+}
+
+void add_degradation(api::HostRow& row, const DegradedRecords& degraded) {
+  const DegradedRecord* record = find_value(degraded, HostId{row.id()});
+  if (record == nullptr) return;
+  row.set_degraded(to_string(record->kind));
+  row.set_healthy(false);
+  add_reason(row, api::HostReason::degraded,
+             "degraded: " + record->measurement + ". It is used again after " +
+                 format_duration(quiet_period(*record)) +
+                 " without a fault; after a repair, run: agentctl undrain " + row.name());
 }
 
 std::string cluster_in_maintenance(Duration left) {

@@ -24,6 +24,8 @@ namespace cierzo {
 // `upgrade` is the ID of the job that is upgrading the host, or empty.
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
                      const std::string& upgrade = {});
+// Adds the fault of a degraded host to its row.
+void add_degradation(api::HostRow& row, const DegradedRecords& degraded);
 
 // Returns the status line for maintenance of the whole cluster. Zero `left` means no end.
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);

@@ -215,6 +215,8 @@ const Registration undrain_subcommand({.name = "undrain",
                                        .summary = "Let a drained host run VMs again",
                                        .description = R"(
 Evacuated VMs do not return until `agentctl rebalance`.
+
+It also ends the quiet period of a degraded host, and forgets its relapses.
 )",
                                        .examples = {"agentctl undrain node2"}},
                                       declare_undrain, run_undrain);

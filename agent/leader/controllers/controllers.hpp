@@ -88,6 +88,9 @@ struct ControllerContext {
 // Adds the faults of the network, which outlive the controller, to ClusterState::host_faults.
 [[nodiscard]] std::unique_ptr<Controller> make_path_faults_controller(const HostFaults& faults,
                                                                       Leader& leader);
+// Records the hosts that half work. It must follow the shutdown controller.
+[[nodiscard]] std::unique_ptr<Controller> make_degraded_hosts_controller(
+    const ControllerContext& context);
 // Makes voters of the hosts that joined with a token and asked for a vote. (rule 23)
 // `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
 [[nodiscard]] std::unique_ptr<Controller> make_voter_promotion_controller(

@@ -39,6 +39,7 @@ export function describe_disk(disk) {
 export function classify_host(host) {
   if (seen.status.local_view && host.name !== seen.agent?.host) return ["unseen", "unknown"];
   if (host.state === "online") {
+    if (host.degraded) return ["warn", "degraded"];
     if (host.reason && !host.healthy) return ["warn", "needs attention"];
     if (host.drain !== "no") return ["busy", count_vms_on(host.name) || hands_over_replica(host.name) ? "draining" : "drained"];
     return host.maintenance ? ["busy", "maintenance"] : ["ok", "online"];

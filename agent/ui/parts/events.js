@@ -5,7 +5,7 @@ import {seen} from "../live/store.js";
 
 const events_shown = 150;
 const steps = ["action", "start", "outputs"];  // Event kinds that are hidden by default.
-const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", link: "warn", leader: "leader"};
+const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", degraded: "warn", link: "warn", leader: "leader"};
 
 const names = (event, word) => `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
 

@@ -88,7 +88,8 @@ struct Describe {
     return "libvirtd of " + who(it.host) + " is back";
   }
   std::string operator()(const fault::FailStarts& it) const {
-    return "the next " + std::to_string(it.times) + " starts on " + who(it.host) + " fail";
+    return "the next " + std::to_string(it.times) + " starts on " + who(it.host) +
+           (it.time_out ? " time out" : " fail");
   }
   std::string operator()(const fault::FailMigrations& it) const {
     return "the next " + std::to_string(it.times) + " migrations from " + who(it.host) +

@@ -107,6 +107,7 @@ struct StartHypervisor {
 struct FailStarts {  // The next `times` VMs cannot be created on the host.
   HostId host;
   int times = 0;
+  bool time_out = false;
 };
 struct FailMigrations {  // The next `times` migrations from the host fail.
   HostId host;           // With `unacknowledged`, the VM arrives but also keeps running here.

@@ -409,7 +409,10 @@ void Simulator::inject(const Fault& ordered) {
     }
     void operator()(const fault::FailStarts& it) const {
       cluster.host_of(it.host).hypervisor->fail_next(
-          "create", {FailureKind::other, "cannot set up its cgroup"}, it.times);
+          "create",
+          it.time_out ? Outcome{FailureKind::timeout, "creating the VM timed out"}
+                      : Outcome{FailureKind::other, "cannot set up its cgroup"},
+          it.times);
     }
     void operator()(const fault::FailMigrations& it) const {
       cluster.host_of(it.host).hypervisor->fail_next(

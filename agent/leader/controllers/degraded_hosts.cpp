@@ -1,0 +1,86 @@
+// Stores the decisions of DegradationPolicy, and passes the degraded hosts to the planner.
+// (docs/design/DEGRADED_HOSTS.md)
+#include "monitor/health/degraded_hosts.hpp"
+
+#include "agent/leader/controllers/controllers.hpp"
+#include "monitor/health/hung_starts.hpp"
+
+namespace cierzo {
+namespace {
+
+bool is_in_planned_work(const ClusterState& cluster, const HostView* host) {
+  return cluster.maintenance || cluster.network_maintenance || cluster.shutting_down ||
+         (host && (host->maintenance || host->shutdown_at));
+}
+
+class DegradedHostsController final : public Controller {
+ public:
+  explicit DegradedHostsController(const ControllerContext& context) : context_(context) {}
+
+  void catalog_changed(const election::Catalog& catalog) override {
+    policy_.take_records(degraded_records(catalog, degraded_prefix),
+                         degraded_records(catalog, was_degraded_prefix), context_.now());
+  }
+
+  void observe(ClusterState& cluster) const override {
+    for (HostView& host : cluster.hosts) {
+      const DegradedRecord* record = find_value(policy_.degraded(), host.id);
+      if (record == nullptr) continue;
+      host.degraded = record->kind;
+      if (context_.config.evacuates_degraded_hosts && !is_in_planned_work(cluster, &host))
+        host.moves = record->moves;
+    }
+  }
+
+  void after_plan(const ClusterState& cluster, const Plan& plan) override {
+    DegradationEvidence& seen = seen_.emplace();
+    seen.faults = cluster.host_faults;
+    seen.faults.merge(find_hung_starts(cluster));
+    if (seen.faults.empty() && policy_.degraded().empty()) return;
+    for (const election::Member& member : context_.node.members().all()) {
+      const HostView* host = find_by(cluster.hosts, &HostView::id, member.id);
+      seen.members.insert(member.id);
+      if (host != nullptr) seen.planned[member.id] = host->moves;
+      if (is_in_planned_work(cluster, host)) seen.exempt.insert(member.id);
+    }
+    for (const DiskRedundancy& disk : plan.redundancy) {
+      if (disk.target != HostId{})
+        seen.moving_replicas.insert(disk.in_sync.begin(), disk.in_sync.end());
+    }
+    for (const Leaving& vm : plan.leaving) {
+      if (vm.state != Leaving::State::blocked) seen.moving_vms.insert(vm.host);
+    }
+  }
+
+  void tick() override {
+    if (!seen_) return;
+    const auto change = policy_.decide(*seen_, context_.now());
+    if (change && !context_.catalog.is_writing_key(last_key_) &&
+        !context_.catalog.is_writing_key(degraded_key(change->host))) {
+      store(*change);
+    }
+  }
+
+ private:
+  void store(const DegradationChange& change) {
+    using Kind = DegradationChange::Kind;
+    std::optional<std::string> current, former;
+    if (change.kind != Kind::forget)
+      (change.kind == Kind::release ? former : current) = encode_record(change.record);
+    last_key_ = degraded_key(change.host);
+    context_.catalog.write({{last_key_, current}, {was_degraded_key(change.host), former}}, {});
+  }
+
+  const ControllerContext& context_;
+  DegradationPolicy policy_;
+  std::optional<DegradationEvidence> seen_;  // None before the first plan.
+  std::string last_key_;                     // Each decision must see the one before it.
+};
+
+}  // namespace
+
+std::unique_ptr<Controller> make_degraded_hosts_controller(const ControllerContext& context) {
+  return std::make_unique<DegradedHostsController>(context);
+}
+
+}  // namespace cierzo
