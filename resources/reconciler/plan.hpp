@@ -43,6 +43,7 @@ struct Leaving {
   std::string reason;       // Why it waits or stays. If it goes, this is at most a remark.
   bool live = false;        // It is live-migrated.
   ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
+  bool has_turn = false;  // Its live migration begins once the VM is guarded. (rule 35.5)
 };
 
 // The redundancy of an instance with `disk: replicated`, once it has a disk.

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "resources/desired/quarantine.hpp"
+
 namespace cierzo::reconciler {
 namespace {
 
@@ -36,13 +38,14 @@ class ReleasePlanner {
     }
     for (const Action& action : ctx.plan.actions) busy_.insert(action.instance.value);
     for (const Leaving& one : ctx.plan.leaving) {
-      if (one.live && one.state != Leaving::State::blocked) migrating_.insert(one.instance.value);
+      if (one.has_turn) migrating_.insert(one.instance.value);
     }
   }
 
   void run() {
     const ClusterState& cluster = ctx_.cluster;
     for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
+      const WorkScope scope = planning_scope(cluster.desired[resource]);
       const auto& instances = cluster.desired[resource].instances;
       for (std::size_t which = 0; which < instances.size(); ++which) {
         if (can_never_fail_over(instances[which])) release(ctx_.subject(resource, which));
@@ -96,7 +99,8 @@ class ReleasePlanner {
     return std::ranges::all_of(ctx_.index.observed(record.instance), [&](const Observed* vm) {
       // An agent that cannot read its guard's memory does not see a release.
       return vm->host != record.host || vm->presence == Presence::absent ||
-             (vm->presence == Presence::present && vm->guarding != Guarding::released &&
+             vm->guarding == Guarding::guarded ||
+             (vm->presence == Presence::present && vm->guarding == Guarding::none &&
               host->guard_error.empty());
     });
   }

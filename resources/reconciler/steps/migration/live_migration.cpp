@@ -286,9 +286,6 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
     const auto busy = migrating().find(host);
     if (busy != migrating().end()) return "waiting for the live migration of " + busy->second.value;
   }
-  // plan_releases() finds the instance in Plan::leaving. (rule 35.5)
-  if (may_be_released(ctx_, *s.vm) && !ignores_clause(ctx_.cluster, 5, 35))
-    return progress_of(SetGuarding{}, ctx_.index.host_name(s.vm->host));
   return {};
 }
 
@@ -319,12 +316,18 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     }
   } else if (leaving.reason = await_turn(s, *there.host); leaving.reason.empty()) {
     const HostView& to = *there.host;
-    leaving.state = Leaving::State::in_progress;
-    leaving.reason = "live migration to " + to.name;
     ctx_.ledger().take(to.id, s.instance);
     ctx_.ledger().take_disk_space(to.id, ctx_.ledger().data_to_migrate(s.instance, to.id));
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
+    leaving.has_turn = true;
+    if (may_be_released(ctx_, vm) && !ignores_clause(ctx_.cluster, 5, 35)) {
+      leaving.reason = progress_of(SetGuarding{}, request.live_from->name);
+      ctx_.plan.leaving.push_back(std::move(leaving));
+      return {decision};
+    }
+    leaving.state = Leaving::State::in_progress;
+    leaving.reason = "live migration to " + to.name;
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
     if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
       work.replica = replica->generation;
