@@ -117,7 +117,7 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
         continue;
       }
       // The scale-in delay gives the work of a lost instance time to reach the others' metrics.
-      if (name == role && !vm && copies.unknown.empty()) continue;
+      if (name == role && !vm && !copies.is_awaited()) continue;
       roles[name].add(vm ? role_of(*vm, name).metrics : MetricValues{});
     }
   }

@@ -202,7 +202,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
     on = copy->host;
   } else if (copies.unknown.empty() && (!copies.lost || fails_over(*placed.instance))) {
     missing.push_back(placed);
-  } else if (!copies.unknown.empty() && !copies.released_on) {
+  } else if (copies.is_awaited()) {
     ++shortage_.unplaced;
     shortage_.why_unplaced = {ReasonCode::host_unreachable, copies.unknown};
   }

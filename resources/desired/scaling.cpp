@@ -141,7 +141,7 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         const Copies copies = index.copies(i, which);
         const Observed* vm = copies.right();
         if (!role.metrics) known[instance.name] = 0;
-        if (!vm && copies.unknown.empty()) known[instance.name] = load_of_absent;
+        if (!vm && !copies.is_awaited()) known[instance.name] = load_of_absent;
         if (!vm) continue;
         const RoleObserved* seen = find_value(vm->roles, role.name);
         if (seen && seen->load) known[instance.name] = *seen->load;

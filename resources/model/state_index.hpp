@@ -42,6 +42,9 @@ struct Copies {
   std::vector<const Observed*> predecessors;
 
   [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
+  // True when other instances should wait to learn its state. A released VM on a lost host is no
+  // such case, because it stays unknown until an administrator acts.
+  [[nodiscard]] bool is_awaited() const { return !unknown.empty() && !released_on; }
 };
 
 // A replica and the host that has reported it, which may have gone offline since.

@@ -37,7 +37,8 @@ Assignment locate_stopped_disk(const ClusterState& cluster, const StateIndex& in
                                const DiskRecord& record) {
   const std::string& name = instance.name.value;
   const Copies copies = index.copies(instance);
-  if (!copies.unknown.empty()) return {.wait_reason = name + ": " + copies.unknown};
+  if (!copies.unknown.empty())
+    return {.wait_reason = name + ": " + copies.unknown, .permanent = !copies.is_awaited()};
   if (!copies.live.empty() || index.in_flight(instance.name) || !record.restore.empty() ||
       record.replication.state == ReplicationState::promoting) {
     return {.wait_reason = name + " has not stopped yet"};

@@ -163,7 +163,7 @@ const Instance* Shutdown::find_running_dependent(const Subject& s, const RoleNam
       const RoleType& dependent = *s.desired.type->role(name);
       if (!dependent.after.contains(role)) continue;
       const Subject other = ctx_.subject(s.resource, which);
-      if (!other.vm && other.copies.unknown.empty()) continue;
+      if (!other.vm && !other.copies.is_awaited()) continue;
       const RoleObserved* seen = other.vm ? &role_of(*other.vm, name) : nullptr;
       const bool script_runs = dependent.stop && seen && other.vm->takes_commands() &&
                                !seen->configured_digest.empty() && seen->stop.count < stops_max;
@@ -182,7 +182,7 @@ int Shutdown::deepest_vm(const Subject& s) {
   for (std::size_t which = 0; added && which < s.desired.instances.size(); ++which) {
     if (s.desired.instances[which].seat != s.instance.seat) continue;
     const Subject other = ctx_.subject(s.resource, which);
-    if (!other.vm && other.copies.unknown.empty()) continue;
+    if (!other.vm && !other.copies.is_awaited()) continue;
     deepest = std::max(deepest, dependencies_.depth(s.desired, other.instance));
   }
   return deepest;
