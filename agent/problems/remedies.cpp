@@ -41,6 +41,8 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::image_unusable:
       return {{"import_image"}};
     case ReasonCode::disk_unavailable:
+      // The host of a released VM must be confirmed lost first, which its own problem offers.
+      if (instance.state() == api::InstanceState::unknown) return {};
       if (instance.has_replication()) return {{"promote_disk", {name}}, {"abandon_disk", {name}}};
       [[fallthrough]];
     case ReasonCode::storage_mismatch:

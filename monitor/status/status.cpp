@@ -509,7 +509,9 @@ class Reporter {
       if (lacks_replica(instance) || cannot_grow(instance)) ++impaired;
       const bool is_unchecked =
           instance.reason.code == ReasonCode::health_check_unknown && !is_faulty(instance);
-      if (instance.state == InstanceState::unknown || is_unchecked) {
+      // A released VM on a lost host is probably down, and must raise that alert. (rule 35)
+      const bool lacks_disk = instance.reason.code == ReasonCode::disk_unavailable;
+      if ((instance.state == InstanceState::unknown && !lacks_disk) || is_unchecked) {
         ++unknown;
       } else if (is_faulty(instance)) {
         ++wrong;

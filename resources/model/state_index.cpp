@@ -354,8 +354,7 @@ void StateIndex::add_release(const HostView* on, Copies& copies) const {
     copies.released_on = on;
     copies.unknown = "its disk is on " + on->name +
                      ", which is lost, and the VM may still run there. Bring the host back, or "
-                     "power it off and run: "
-                     "agentctl confirm-lost " +
+                     "power it off and run: agentctl confirm-lost " +
                      on->name;
   } else if (copies.unknown.empty()) {
     copies.unknown =

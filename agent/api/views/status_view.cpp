@@ -23,7 +23,7 @@ constexpr struct {
   api::Fencing::Value value;
   const char* explanation;
 } fencing_statuses[] = {
-    {api::Fencing::lease_expired, "its lease has expired, so its VMs on local disks are fenced"},
+    {api::Fencing::lease_expired, "its lease has expired, so its guarded VMs are paused"},
     {api::Fencing::disks_released,
      "its lease has expired, so its VMs are fenced and its shared disks are released"},
     {api::Fencing::fenced, "its fence agent has powered it off"}};

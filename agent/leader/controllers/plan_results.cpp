@@ -34,6 +34,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
       if (!cluster.disk_records.contains(replica.instance)) instances_left.insert(replica.instance);
     }
   }
+  for (const auto& [name, record] : cluster.releases) instances_left.insert(name);  // rule 35
   std::set<ResourceName> in_cloud;
   for (const auto& [name, launch] : cluster.cloud.launches) {
     instances_left.insert(name);
