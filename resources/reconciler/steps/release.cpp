@@ -93,7 +93,8 @@ class ReleasePlanner {
 
   [[nodiscard]] bool has_ended(const ReleaseRecord& record) const {
     const HostView* host = ctx_.index.host(record.host);
-    if (is_certainly_off(host) || ignores_clause(ctx_.cluster, 2, 35)) return true;
+    if (is_certainly_off(host)) return true;
+    if (host->state == HostState::lost && ignores_clause(ctx_.cluster, 2, 35)) return true;
     if (!StateIndex::answers(*host) || changing_.contains({record.instance, record.host}))
       return false;
     return std::ranges::all_of(ctx_.index.observed(record.instance), [&](const Observed* vm) {

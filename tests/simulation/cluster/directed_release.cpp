@@ -27,11 +27,12 @@ struct ReleasedLedger {
     made.checks_releases = checks_records;
     return made;
   }
-  void declare(const std::string& name) {
-    (void)cluster.apply(other,
-                        "generic:\n  " + name +
-                            ":\n    ensure: running\n    pool: [node1, node2]\n    data: "
-                            "{ip: 10.7.0.10, image: mini.qcow2, stateful: true, disk: local}\n");
+  void declare(const std::string& name,
+               const std::string& settings = "ip: 10.7.0.10, stateful: true") {
+    (void)cluster.apply(other, "generic:\n  " + name +
+                                   ":\n    ensure: running\n    pool: [node1, node2]\n    data: "
+                                   "{image: mini.qcow2, disk: local, " +
+                                   settings + "}\n");
   }
   void expect(bool holds, const std::string& violation) {
     if (!holds) cluster.checker().fail(cluster.now(), violation);
@@ -83,13 +84,25 @@ std::vector<std::string> released_vm_loses_its_disk(const RulesOff& off) {
   return it.cluster.checker().failures();
 }
 
-std::vector<std::string> released_vm_is_succeeded(const RulesOff& off, const std::string& name) {
+std::vector<std::string> released_vm_becomes_stateless(const RulesOff& off) {
   ReleasedLedger it(off);
   it.isolate();
-  it.ask("DELETE", "/v1/resources/ledger");
-  it.declare(name);
+  it.cluster.data().excuse(it.vm);
+  it.declare("ledger", "ip: 10.7.0.10, stateful: false");
   it.cluster.run_for(15s);
-  const InstanceName successor{name + "-data-1"};
+  it.follow_advice();
+  it.await([&] { return it.runs(it.other, it.vm); }, "the new VM");
+  return it.cluster.checker().failures();
+}
+
+std::vector<std::string> released_vm_loses_its_address(const RulesOff& off) {
+  ReleasedLedger it(off);
+  it.isolate();
+  it.declare("ledger", "ip: 10.7.0.11, stateful: true");
+  it.cluster.run_for(1s);
+  it.declare("journal");
+  it.cluster.run_for(15s);
+  const InstanceName successor{"journal-data-1"};
   it.expect(!it.runs(it.other, successor), "S2: two VMs have the address 10.7.0.10");
   it.follow_advice();
   it.await([&] { return it.runs(it.other, successor); }, "the new VM");
@@ -112,10 +125,8 @@ std::vector<DirectedCluster> directed_release() {
   return {
       {"35-1", "the disk of an isolated VM is abandoned", "S2", released_vm_loses_its_disk},
       {"35-2", "the disk of an isolated VM is abandoned", "S2", released_vm_loses_its_disk},
-      {"35-3", "an isolated VM is deleted and declared again", "S2",
-       [](const RulesOff& off) { return released_vm_is_succeeded(off, "ledger"); }},
-      {"35-4", "another resource takes its address", "S2",
-       [](const RulesOff& off) { return released_vm_is_succeeded(off, "journal"); }},
+      {"35-3", "an isolated VM is declared stateless", "S2", released_vm_becomes_stateless},
+      {"35-4", "another resource takes its address", "S2", released_vm_loses_its_address},
       {"35-5", "the host of a released VM is drained", "rule 35", released_vm_migrates},
   };
 }
