@@ -8,6 +8,7 @@ A cluster must run inside an enclosure, and writes to the enclosure's scratch di
 QEMU's capabilities and the result of the KVM probe are cached in build/.
 """
 
+import contextlib
 import json
 import os
 import shutil
@@ -258,6 +259,12 @@ types: [{", ".join(str(directory) for directory in types)}]
         host.stop("agentd", number)
         self.start_agent(host)
 
+    def restart_ended_agents(self):
+        """Restarts the agents that have exited, as systemd would. A guard kills a hung agent."""
+        for host in self.hosts:
+            if "agentd" in host.daemons and host.daemons["agentd"].ended():
+                self.start_agent(host)
+
     # Queries
 
     def agentctl_command(self, host, *arguments):
@@ -327,6 +334,15 @@ types: [{", ".join(str(directory) for directory in types)}]
     def log_tail(self):
         """The last lines of every log of every host."""
         return "\n".join(text for text in (host.log_tail() for host in self.hosts) if text)
+
+    def save_views(self, directory):
+        """Adds every host's status and events to a directory that `save_logs` has filled."""
+        for host in self.hosts:
+            for subcommand in ("status", "events") if host.powered else ():
+                with open(directory / host.name / f"{subcommand}.txt", "wb") as file, \
+                        contextlib.suppress(subprocess.TimeoutExpired):
+                    subprocess.run(self.agentctl_command(host, subcommand), stdout=file,
+                                   stderr=file, timeout=5, check=False)
 
     def save_logs(self, directory):
         """Copies every host's logs, consoles and configuration to `directory`."""

@@ -140,7 +140,7 @@ class Scene:
 
     def _supervise(self):
         """Stands in for systemd, updates the outages, and ends the round if one is too long."""
-        self.workload.restart_ended_agents()
+        self.cluster.restart_ended_agents()
         now, outages = time.monotonic(), self.result.outages
         for name, since in self._since.items():
             outages[name] = round(

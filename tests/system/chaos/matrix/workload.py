@@ -184,12 +184,6 @@ class Workload(contextlib.ExitStack):
         self.cluster.boot(host)
         self._note_boot(host)
 
-    def restart_ended_agents(self):
-        """Restarts the agents that have exited, as systemd would. A guard kills a hung agent."""
-        for host in self.cluster.hosts:
-            if "agentd" in host.daemons and host.daemons["agentd"].ended():
-                self.cluster.start_agent(host)
-
     # Observations
 
     def rows(self, host):
@@ -238,9 +232,4 @@ class Workload(contextlib.ExitStack):
         shutil.rmtree(directory, ignore_errors=True)
         self.cluster.save_logs(directory)
         shutil.copy(self.watch_file, directory)
-        for host in self.cluster.hosts:
-            for subcommand in ("status", "events") if host.powered else ():
-                with open(directory / host.name / f"{subcommand}.txt", "wb") as file, \
-                        contextlib.suppress(subprocess.TimeoutExpired):
-                    subprocess.run(self.cluster.agentctl_command(host, subcommand), stdout=file,
-                                   stderr=file, timeout=5, check=False)
+        self.cluster.save_views(directory)
