@@ -1,4 +1,4 @@
-"""Plays five fixed rounds of the chaos matrix on one cluster.
+"""Plays six fixed rounds of the chaos matrix on one cluster.
 
 The first tests check the schedule, and that the judge detects violations.
 """
@@ -22,6 +22,7 @@ ROUNDS = [
     Round("restore", "replicated", "agent_kill", "own", leader=True, delay=3.0),
     Round("resync", "replicated", "guest_hang", "own", leader=False, delay=0.3),
     Round("stop_start", "shared", "shutdown", "own", leader=False, delay=2.0),
+    Round("resync", "replicated", "hung_disk", "third", leader=True, delay=0.3, duration=8),
 ]
 
 
@@ -34,7 +35,7 @@ def test_the_seed_determines_the_rounds():
 
 
 def test_every_operation_meets_every_fault_before_a_pair_is_repeated():
-    rounds = first(8 * 9, 1)
+    rounds = first(8 * 16, 1)
     assert len({(one.operation, one.fault) for one in rounds}) == len(rounds)
 
 

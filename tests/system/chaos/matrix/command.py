@@ -53,8 +53,8 @@ def _parser():
     group.add_argument("--delay", type=float, metavar="SECONDS",
                        help="time from the start of the operation to the fault")
     group.add_argument("--duration", type=float, metavar="SECONDS",
-                       help="length of a network cut or a freeze, or a shutdown's time for live "
-                       "migrations; 0: until the clients are served, or the shutdown's default")
+                       help="length of the fault, or a shutdown's time for live migrations; "
+                       "0: until the clients are served, or the fault's default")
     return parser
 
 

@@ -6,10 +6,12 @@ the function that brings the victim back. That is called when the clients are se
 
 import contextlib
 import dataclasses
+import functools
 import os
 import signal
 import time
 
+from harness import hardware
 from harness.cluster import CommandFailed
 from harness.replication import Instance
 from harness.vms import qemu_pids_on
@@ -21,6 +23,8 @@ from .workload import REPLICATED_VM, SHARED
 
 RESTART_SECONDS = 0.1  # RestartSec of agentd.service and libvirtd.service.
 LOCK_LEASE_SECONDS = 20
+SWITCH_OFF_SECONDS, LATE_PORT_SECONDS = 15, 5
+HALF_WORKING_SECONDS = 45  # Long enough for a hung disk to count as failed.
 TARGET_SECONDS = 60  # The operation may have to start a process before it can be killed.
 
 
@@ -52,6 +56,30 @@ def network_cut(scene):
     """All packets from and to the victim and its VMs are dropped for the duration."""
     scene.cluster.switch.cut_link(0, scene.victim.number)
     return _end_after_duration(scene, scene.cluster.switch.heal)
+
+
+def switch_restart(scene):
+    """The switch is off for the duration, and the victim's port returns after the others."""
+    with hardware.silence(scene.cluster, scene.victim):
+        with hardware.silence(scene.cluster):
+            time.sleep(scene.duration or SWITCH_OFF_SECONDS)
+        time.sleep(LATE_PORT_SECONDS)
+
+
+def half_working(fault, scene):
+    """A fault of hardware.LASTING hits the victim for the duration.
+
+    It cannot last until the clients are served: most of these faults let some writes pass, and a VM
+    may have to wait for a hung disk.
+    """
+    if fault is hardware.cut_path:  # The administrator's host must reach every leader.
+        fault = functools.partial(fault, peer=next(
+            host for host in scene.cluster.hosts if host not in (scene.victim, scene.admin.host)))
+    with fault(scene.cluster, scene.victim):
+        end = time.monotonic() + (scene.duration or HALF_WORKING_SECONDS)
+        while time.monotonic() < end:
+            scene.cluster.restart_ended_agents()
+            time.sleep(RESTART_SECONDS)
 
 
 def freeze(scene):
@@ -148,4 +176,7 @@ FAULTS = {
     "qemu_kill": Fault(qemu_kill),
     "replica_kill": Fault(replica_kill),
     "guest_hang": Fault(guest_hang),
+    "switch_restart": Fault(switch_restart, timed=True),
+    **{name: Fault(functools.partial(half_working, fault), timed=True)
+       for name, fault in hardware.LASTING.items()},
 }

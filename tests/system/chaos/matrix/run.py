@@ -8,6 +8,7 @@ import subprocess
 import time
 import traceback
 
+from harness import hardware
 from harness.cluster import BUILD
 from harness.waiting import Timeout, wait_until
 
@@ -66,6 +67,9 @@ class Scene:
     def play(self, executor):
         """Plays the round. Raises AssertionError at the first violation that ends it."""
         self.notes.append(", ".join(f"{key} is {host.name}" for key, host in self.hosts.items()))
+        for row in self.cluster.status()["hosts"]:
+            if row.get("degraded"):  # By an earlier round. It could neither lead nor get a VM.
+                self.admin.insist("undrain", row["name"])
         if self._round.leader:
             self.cluster.make_leader(self.victim)
         elif self._lost:
@@ -121,6 +125,8 @@ class Scene:
         self.result.in_operation = not operation.done()
         self._since = dict.fromkeys(self.workload.clients, time.monotonic())
         self.notes.append(f"the fault began at {report.time_of_day()}")
+        if self._lost and self._round.fault in hardware.LASTING:
+            self.duration = self.duration or SECOND_LOSS_SECONDS
         bring_back = fault.inject(self)
         if bring_back and self._lost:  # One of three hosts has no quorum, and can heal nothing.
             time.sleep(SECOND_LOSS_SECONDS)
@@ -230,7 +236,8 @@ class Matrix(contextlib.AbstractContextManager):
                 self._workload.save_logs(logs)
                 (logs / "round.txt").write_text("\n".join(report.details(result)) + "\n", "utf-8")
         self._played += 1
-        if result.failures or self._played == ROUNDS_PER_CLUSTER:
+        # The agents remember a host that half worked, which would be a second fault in later rounds.
+        if result.failures or self._played == ROUNDS_PER_CLUSTER or this.fault in hardware.LASTING:
             self.__exit__()
         result.seconds = round(time.monotonic() - began, 1)
         log(f"  {report.summary(result)}")
