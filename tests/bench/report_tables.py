@@ -66,6 +66,25 @@ def standby(result):
     return table(["", "Cierzo", "baseline", "ratio", "goal"], rows)
 
 
+def harm(result):
+    """Formats the outages of the database and of its twin, and the totals with their limits."""
+    def cells(row):
+        if "outage_s" not in row:
+            return [None, None, None, "not measured"]
+        remarks = {"rebooted": row["rebooted"], "a host was marked as degraded": row["degraded"],
+                   "the twin stayed slow": row.get("twin_recovered") is False,
+                   **{f"`{key}` is exceeded": True for key in row["exceeded"]}}
+        return [unit(row["outage_s"], "s", 1), unit(row["twin_outage_s"], "s", 1),
+                f"not in {row['seconds']:.0f} s" if row.get("recovered") is False
+                else unit(row.get("degraded_recovery_s"), "s", 1),
+                "; ".join(text for text, applies in remarks.items() if applies)]
+    return [*table(["fault and host", "outage with Cierzo", "outage of the twin",
+                    "back at 80 % of the writes", "remarks"],
+                   [[f"`{name}`", *cells(result.get(name, {}))] for name in result["rows"]]), "",
+            *table(["", "measured", "at most"],
+                   [[f"`{key}`", result[key], limit] for key, limit in result["limits"].items()])]
+
+
 def _failover_row(result, section, name):
     row = result.get(section) or {}
     if name + "_p50_ms" not in row:

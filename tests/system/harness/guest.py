@@ -71,13 +71,13 @@ class Vm:
 
 
 class UnmanagedVm(Vm):
-    """A VM that the test starts with virsh, on a new overlay of `image`."""
+    """A VM that the test starts with virsh, on a new overlay of `image` in `directory`."""
 
-    def __init__(self, cluster, host, name, image="mini.qcow2"):
+    def __init__(self, cluster, host, name, image="mini.qcow2", directory=None):
         super().__init__(host, name)
         base = cluster.images / image
         settings = virtualization.sidecar(base)
-        disk = host.directory / f"{name}.qcow2"
+        disk = (directory or host.directory) / f"{name}.qcow2"
         host.run("qemu-img", "create", "-q", "-f", "qcow2", "-b", base, "-F", "qcow2", disk)
         kvm = cluster.virtualization == "kvm"
         xml = DOMAIN.format(
