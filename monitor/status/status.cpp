@@ -510,7 +510,8 @@ class Reporter {
       const bool is_unchecked =
           instance.reason.code == ReasonCode::health_check_unknown && !is_faulty(instance);
       // A released VM on a lost host is probably down, and must raise that alert. (rule 35)
-      const bool lacks_disk = instance.reason.code == ReasonCode::disk_unavailable;
+      const bool lacks_disk =
+          instance.reason.code == ReasonCode::disk_unavailable && is_faulty(instance);
       if ((instance.state == InstanceState::unknown && !lacks_disk) || is_unchecked) {
         ++unknown;
       } else if (is_faulty(instance)) {

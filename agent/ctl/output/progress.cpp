@@ -69,6 +69,15 @@ bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
          (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
+// How long a stop waits for a lost host, which may only have a glitch.
+constexpr Duration lost_host_timeout = std::chrono::seconds(10);
+
+// True for a released VM on a lost host. (rule 35)
+bool needs_confirmed_loss(const api::InstanceRow& instance) {
+  return instance.state() == api::InstanceState::unknown &&
+         parse_reason_code(instance.reason_code()) == ReasonCode::disk_unavailable;
+}
+
 // Returns "myweb-server-1: booting on node2". For an instance without a VM, the reason replaces the
 // word "absent".
 std::string progress_line(const api::InstanceRow& instance, const std::string& reason) {
@@ -169,6 +178,16 @@ std::vector<std::string> Progress::update(const api::StatusView& status, Duratio
       open_[name] = {"not in the catalog"};
     }
   }
+  // A UPS script must not spend its battery on a host that is dead.
+  const auto is_stuck = [this](const auto& entry) {
+    const auto& all = entry.second.instances;
+    const auto stuck = std::ranges::count_if(all, needs_confirmed_loss);
+    return goals_.at(entry.first) != Ensure::running && stuck > 0 &&
+           stuck + std::ranges::count_if(all, [](const auto& one) { return is_down(one); }) ==
+               all.size();
+  };
+  if (elapsed >= lost_host_timeout && !open_.empty() && std::ranges::all_of(open_, is_stuck))
+    failure_ = "a VM may still run on a lost host, and all others are stopped";
   return lines;
 }
 

@@ -152,9 +152,7 @@ Decision stop_instance(Context& ctx, const Subject& s) {
     return power_off(ctx, s, "stopped by " + ctx.cluster.stopped.at(s.name),
                      request != nullptr && request->force);
   }
-  if (s.copies.unknown.empty()) return Decision::pass();
-  return ctx.wait(s.name, ReasonCode::host_unreachable,
-                  "cannot confirm the stop: " + s.copies.unknown);
+  return await_unseen_stop(ctx, s);
 }
 
 // This is the only command that is sent beside another one. Both destroy the same incarnation.

@@ -108,6 +108,13 @@ Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool 
   return ctx.emit(s.name, vm.host, StopVm{vm.incarnation}, why);
 }
 
+Decision await_unseen_stop(Context& ctx, const Subject& s) {
+  if (s.copies.unknown.empty()) return Decision::pass();
+  return ctx.wait(
+      s.name, s.copies.released_on ? ReasonCode::disk_unavailable : ReasonCode::host_unreachable,
+      "cannot confirm the stop: " + s.copies.unknown);
+}
+
 Decision Shutdown::stop(const Subject& s) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
   return stop(s, absent ? "its resource is being deleted" : "its resource is stopped");
@@ -120,10 +127,7 @@ Decision Shutdown::stop(const Subject& s, const std::string& why) {
       std::ranges::any_of(ctx_.index.replicas(s.name),
                           [](const HostedReplica& one) { return StateIndex::answers(*one.host); });
   if (!s.vm) {
-    if (!s.copies.unknown.empty()) {
-      return ctx_.wait(s.name, ReasonCode::host_unreachable,
-                       "cannot confirm the stop: " + s.copies.unknown);
-    }
+    if (const Decision decision = await_unseen_stop(ctx_, s)) return decision;
     if (!absent || s.copies.disks.empty()) return Decision::pass();
     if (has_replica_left) {
       return ctx_.wait(s.name, ReasonCode::action_in_progress, "removing its replica");

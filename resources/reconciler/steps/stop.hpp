@@ -33,6 +33,9 @@ Decision take_down(Context& ctx, const Subject& s, const std::string& why);
 // guest does not get to shut down. Never passes.
 Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool force);
 
+// Waits while an instance that is to be stopped may run where the leader cannot see it.
+Decision await_unseen_stop(Context& ctx, const Subject& s);
+
 // Stops one resource, dependent roles first, and removes its disks if it is to be absent.
 //
 // There are two orders. A `stop` script waits for the scripts of deeper roles, and for VMs that

@@ -232,6 +232,16 @@ TEST(ProgressTest, ASyncIsShownInQuartersAndAMissingReplicaEndsTheWait) {
   EXPECT_TRUE(progress.failed());
 }
 
+TEST_F(Ctl, StopFailsOnceOnlyAReleasedVmOnALostHostIsLeft) {
+  Progress progress({{"mine", Ensure::stopped}});
+  for (const std::string sibling : {"running", "stopped"}) {
+    api::StatusView view = cluster("converging", sibling, "unknown");
+    view.mutable_resources(0)->mutable_instances(1)->set_reason_code("disk_unavailable");
+    (void)progress.update(view, failure_timeout);
+    EXPECT_EQ(progress.failed(), sibling == "stopped");
+  }
+}
+
 TEST_F(Ctl, NoWaitReportsWhetherAnythingChanged) {
   script("POST /v1/resources/mine/stop",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
