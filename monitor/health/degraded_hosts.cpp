@@ -11,12 +11,19 @@ namespace {
 
 constexpr Backoff quiet_periods{std::chrono::minutes(10), std::chrono::hours(24)};
 constexpr Duration relapses_kept = std::chrono::hours(24);
-// After this part of its quiet period, a host makes way for one that has a fault now.
+// After this part of its quiet period, a host makes way for one that has a fault now. That grows
+// with the relapses too, so that two hosts cannot pass their VMs back and forth.
 constexpr int early_return_divisor = 10;
 constexpr Duration measurement_lag_max = std::chrono::minutes(2);
 constexpr Duration fault_rewrite_gap = std::chrono::seconds(5);
 // Large replicas take hours, for which the VMs must not suffer.
 constexpr Duration replicas_head_start = std::chrono::minutes(2);
+
+// True when the healthy hosts are too few to take the work of the others. A witness has no work.
+bool are_most_degraded(const DegradedRecords& degraded, const DegradationEvidence& seen) {
+  const auto has_work = [&](const auto& entry) { return seen.planned.contains(entry.first); };
+  return std::cmp_greater(std::ranges::count_if(degraded, has_work), seen.members.size() / 2);
+}
 
 }  // namespace
 
@@ -50,9 +57,10 @@ std::optional<DegradationChange> DegradationPolicy::decide(const DegradationEvid
            now >= entry.second.at + measurement_lag_max;
   });
   for (const auto& [host, fault] : seen.faults) times_[host].fault = now;
+  const int divisor = are_most_degraded(degraded_, seen) ? early_return_divisor : 1;
   for (const auto& [host, record] : degraded_) {
     const Times& times = times_.at(host);
-    if (now >= times.fault + quiet_period(record)) return {{Kind::release, host, record}};
+    if (now >= times.fault + quiet_period(record) / divisor) return {{Kind::release, host, record}};
     DegradedRecord next = record;
     next.moves = next_moves(host, seen, now);
     const HostFault* fault = find_value(seen.faults, host);
@@ -65,33 +73,22 @@ std::optional<DegradationChange> DegradationPolicy::decide(const DegradationEvid
   for (const auto& [host, record] : returned_) {
     if (now >= times_.at(host).stored + relapses_kept) return {{Kind::forget, host, record}};
   }
-  return mark_next(seen, now);
+  return mark_next(seen);
 }
 
-std::optional<DegradationChange> DegradationPolicy::mark_next(const DegradationEvidence& seen,
-                                                              Time now) const {
-  // If most hosts have some fault, no host is a better place than another.
-  const std::size_t limit = seen.members.size() / 2;
-  const auto counts = [&](const auto& entry) {
-    return seen.members.contains(entry.first) && !seen.exempt.contains(entry.first) &&
-           !repairs_.contains(entry.first);
-  };
-  if (std::cmp_greater(std::ranges::count_if(seen.faults, counts), limit)) return std::nullopt;
-  const auto next = std::ranges::find_if(seen.faults, [&](const auto& entry) {
-    return counts(entry) && !degraded_.contains(entry.first);
-  });
-  if (next == seen.faults.end()) return std::nullopt;
-  if (degraded_.size() < limit) {
-    const auto& [host, fault] = *next;
+std::optional<DegradationChange> DegradationPolicy::mark_next(
+    const DegradationEvidence& seen) const {
+  std::map<HostFault::Kind, std::size_t> alike;
+  for (const auto& [host, fault] : seen.faults) ++alike[fault.kind];
+  for (const auto& [host, fault] : seen.faults) {
+    if (!seen.members.contains(host) || seen.exempt.contains(host) || repairs_.contains(host) ||
+        degraded_.contains(host) || alike[fault.kind] > seen.members.size() / 2) {
+      continue;
+    }
     const DegradedRecord* earlier = find_value(returned_, host);
     return {{DegradationChange::Kind::mark,
              host,
              {fault.kind, fault.measurement, earlier ? earlier->relapses + 1 : 0}}};
-  }
-  for (const auto& [host, record] : degraded_) {
-    // The wait grows with the relapses, so that two hosts cannot pass their VMs back and forth.
-    if (now >= times_.at(host).fault + quiet_period(record) / early_return_divisor)
-      return {{DegradationChange::Kind::release, host, record}};
   }
   return std::nullopt;
 }
@@ -110,6 +107,7 @@ DegradedMoves DegradationPolicy::next_moves(HostId host, const DegradationEviden
         seen.moving_replicas.contains(host) && now < times_.at(host).moves + replicas_head_start;
     return waits ? moves : DegradedMoves::all;
   }
+  if (are_most_degraded(degraded_, seen)) return moves;
   for (const auto& [other, record] : degraded_) {
     if (record.moves == DegradedMoves::none || seen.exempt.contains(other)) continue;
     if (!is_planned(other, DegradedMoves::all) || seen.moving_replicas.contains(other) ||

@@ -51,8 +51,7 @@ class DegradationPolicy {
     Time at{};
   };
 
-  [[nodiscard]] std::optional<DegradationChange> mark_next(const DegradationEvidence& seen,
-                                                           Time now) const;
+  [[nodiscard]] std::optional<DegradationChange> mark_next(const DegradationEvidence& seen) const;
   [[nodiscard]] DegradedMoves next_moves(HostId host, const DegradationEvidence& seen,
                                          Time now) const;
 

@@ -65,10 +65,19 @@ TEST_F(DegradedHosts, quiet_host_makes_way_for_a_faulty_one) {
   fail_briefly(first);
   seen_.faults[second] = {};
   run(50s);
-  EXPECT_FALSE(degraded_.contains(second));
+  EXPECT_EQ(degraded_.at(second).moves, DegradedMoves::none);
   run(20s);
-  EXPECT_TRUE(degraded_.contains(second));
+  EXPECT_EQ(degraded_.at(second).moves, DegradedMoves::all);
   EXPECT_FALSE(degraded_.contains(first));
+}
+
+TEST_F(DegradedHosts, lasting_fault_does_not_hide_another_one) {
+  seen_.faults[first] = {};
+  run(5s);
+  seen_.faults[second].kind = HostFault::Kind::slow_disk;
+  run(1h);
+  EXPECT_TRUE(degraded_.contains(first));
+  EXPECT_EQ(degraded_.at(second).moves, DegradedMoves::none);
 }
 
 TEST_F(DegradedHosts, replicas_move_before_vms_and_hosts_take_turns) {
