@@ -1,43 +1,13 @@
 """Notifications across a restart without quorum, and in a rebuilt cluster. No guest runs."""
 
-import contextlib
-import http.server
 import json
 import signal
-import threading
 
 from harness import enclosure, samples
-from harness.cluster import SOCKET, Cluster
+from harness.cluster import SOCKET
+from harness.webhook import cluster_with_webhook
 
 SHOP = "# The shop.\n" + samples.manifest("bare", "shop", {"node": "10.77.9.1"}, ensure="stopped")
-
-
-class Webhook(http.server.BaseHTTPRequestHandler):
-    """Keeps the title of each message."""
-
-    def do_POST(self):  # pylint: disable=invalid-name
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.server.titles.append(body["title"])
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-@contextlib.contextmanager
-def cluster_with_webhook(**options):
-    """Yields a running cluster, the URL of a webhook, and the titles that it has received."""
-    with Cluster(types=[samples.TYPES], **options) as cluster, \
-            http.server.ThreadingHTTPServer((cluster.network.control, 8080), Webhook) as web:
-        cluster.start_agents()
-        cluster.wait_until_online()
-        web.titles = []
-        threading.Thread(target=web.serve_forever, daemon=True).start()
-        try:
-            yield cluster, f"http://{cluster.network.control}:8080/hook", web.titles
-        finally:
-            web.shutdown()
 
 
 def test_a_host_without_a_vote_reports_its_quorum_across_restarts():

@@ -1,0 +1,35 @@
+"""A host with a slow disk is reported, and loses the leadership and its replica."""
+
+from harness import hardware, samples
+from harness.cluster import SOCKET
+from harness.replication import Instance
+from harness.webhook import cluster_with_webhook
+from harness.writers import RecordWriter, recorder_images, recorder_manifest
+
+ADDRESS = "10.77.9.1"
+
+
+def test_a_leader_with_a_slow_disk_is_named_and_relieved():
+    with cluster_with_webhook(images=recorder_images(), loop_disks=True) as (cluster, url, titles):
+        samples.apply(cluster, cluster.leader(), recorder_manifest("safe", ADDRESS, stateful=True))
+        safe = Instance(cluster, "safe-vm-1")
+        with RecordWriter(cluster, ADDRESS) as writer:
+            writer.wait_for_writes()
+            slow, pid = safe.wait_until_in_sync().host, safe.pid()
+            cluster.make_leader(slow)
+            cluster.agentctl(slow, "notify", "add", "hook", url, "--after", "5s")
+            with hardware.slow_disk(cluster, slow):
+                cluster.wait_until(lambda: titles, 60, "the fault is notified")
+                cluster.wait_until(lambda: safe.wait_until_in_sync().host is not slow, 40,
+                                   "the replica has moved", poll=1)
+                leader = cluster.leader()
+                assert leader is not slow
+                problem, = cluster.status()["problems"]
+                assert f"{slow.name}: degraded: its disk needs" in problem["title"]
+                metrics = leader.run("curl", "-fsS", "--unix-socket", SOCKET, "http://agent/metrics")
+                assert f'cierzo_host_degraded{{host="{slow.name}",fault="slow_disk"' in metrics
+                assert titles == [f"{slow.name}: degraded"]
+            cluster.agentctl(leader, "undrain", slow.name)
+            assert cluster.status()["problems"] == []
+            assert safe.pid() == pid
+            assert writer.missing() == []
