@@ -17,7 +17,7 @@
 namespace cierzo {
 namespace {
 
-constexpr int schema_version = 7;
+constexpr int schema_version = 8;
 
 // Other users may traverse the directory, but not list it.
 constexpr mode_t directory_mode = S_IRWXU | S_IXGRP | S_IXOTH;

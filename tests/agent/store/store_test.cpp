@@ -339,7 +339,7 @@ TEST_F(CorruptStore, a_state_of_a_newer_version_is_refused_and_left_as_it_is) {
   bytes[at + 6] = '9';
   std::ofstream(file(), std::ios::binary) << bytes;
   const std::string why = refusal();
-  EXPECT_NE(why.find("has format version '9', but this agent supports version 7; use the "
+  EXPECT_NE(why.find("has format version '9', but this agent supports version 8; use the "
                      "version of the agent that wrote it"),
             std::string::npos)
       << why;
