@@ -27,10 +27,13 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
         state_of_network(states, local.current_address(), vm.metadata.interfaces.all);
     signs.is_excused = state.suspect || !state.fault.empty();
   }
-  if (local.hang.observe(signs)) inspect(vm);
+  if (!local.hang.observe(signs)) return;
+  // A guest that has suspended to idle looks hung. A key could stop a boot loader's countdown.
+  const bool has_booted = local.hang.agent_has_answered() || local.hang.address_has_answered();
+  inspect(vm, has_booted && local.hang.silence().phase != Silence::Phase::none);
 }
 
-void HangMonitor::inspect(const PolledVm& vm) {
+void HangMonitor::inspect(const PolledVm& vm, bool wakes) {
   const InstanceName& name = vm.metadata.instance;
   if (!inspected_.insert(name).second) return;
   activity_.read(name, vm.metadata.resource,
@@ -43,7 +46,8 @@ void HangMonitor::inspect(const PolledVm& vm) {
                    const Silence before = local->hang.silence();
                    local->hang.take(result, executor_.now());
                    if (local->hang.silence() != before) trigger_.report_soon();
-                 }));
+                 }),
+                 wakes);
 }
 
 }  // namespace cierzo

@@ -176,6 +176,8 @@ class ComputeDriver {
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.
   [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& name) = 0;
+  // Presses the keyboard's wake key, unless the hypervisor is busy. It may run beside other calls.
+  virtual void press_wake_key(const InstanceName& name) = 0;
 
   // Returns the addresses that the guest agent lists, by MAC address, or none if it does not
   // answer. It may run beside other calls for the instance.

@@ -10,7 +10,8 @@ constexpr Duration activity_deadline = std::chrono::seconds(5);
 
 }  // namespace
 
-void ActivityReader::read(const InstanceName& name, const ResourceName& resource, Done done) {
+void ActivityReader::read(const InstanceName& name, const ResourceName& resource, Done done,
+                          bool wakes) {
   std::vector<Done>& callers = waiting_[name];
   callers.push_back(std::move(done));
   if (callers.size() > 1) return;
@@ -20,7 +21,11 @@ void ActivityReader::read(const InstanceName& name, const ResourceName& resource
       "guest activity " + name.value + (switched_.contains(name) ? " 2" : "");
   offload<Activity>(
       executor_, {Pool::guest, strand, resource.value}, activity_deadline,
-      [&compute = compute_, name] { return compute.read_activity(name); },
+      [&compute = compute_, name, wakes] {
+        const Activity activity = compute.read_activity(name);
+        if (wakes && activity && !activity->waits_for_storage) compute.press_wake_key(name);
+        return activity;
+      },
       lifetime_.bind([this, name](const std::optional<Activity>& result) {
         if (!result && switched_.erase(name) == 0) switched_.insert(name);
         const auto served = waiting_.extract(name);

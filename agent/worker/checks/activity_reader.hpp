@@ -20,7 +20,8 @@ class ActivityReader {
       : executor_(executor), compute_(compute) {}
 
   // Calls `done` within 5 s, with the result of ComputeDriver::read_activity() or with none.
-  void read(const InstanceName& name, const ResourceName& resource, Done done);
+  // `wakes` also presses the wake key, unless a call is in progress.
+  void read(const InstanceName& name, const ResourceName& resource, Done done, bool wakes = false);
 
  private:
   Executor& executor_;

@@ -586,6 +586,15 @@ std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& n
   return read_guest_activity(hypervisor_, name);
 }
 
+void LibvirtCompute::press_wake_key(const InstanceName& name) {
+  (void)guarded([&] {
+    const auto domain = hypervisor_.find_guest(name);
+    if (!domain || is_occupied(domain->handle)) return;
+    unsigned key = 143;  // KEY_WAKEUP of linux/input-event-codes.h
+    virDomainSendKey(domain->handle.get(), VIR_KEYCODE_SET_LINUX, 0, &key, 1, 0);
+  });
+}
+
 std::optional<ClaimedAddresses> LibvirtCompute::read_guest_addresses(const InstanceName& name) {
   std::optional<ClaimedAddresses> found;
   (void)guarded([&] {

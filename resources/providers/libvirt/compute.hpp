@@ -50,6 +50,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
   Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  void press_wake_key(const InstanceName& name) override;
   std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName& name) override;
   void protect_hosts(const ProtectedHosts& cluster) override { firewall_.set_hosts(cluster); }
   Outcome pin_address(const InstanceName& name, const Incarnation& incarnation,
