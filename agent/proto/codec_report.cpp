@@ -153,6 +153,7 @@ void describe(Table<Observed>& table) {
   table.add("guarding", &Observed::guarding);
   table.add("last_reset", &Observed::last_reset);
   table.add("crashed", &Observed::crashed);
+  table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);
 }

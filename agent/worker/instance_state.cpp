@@ -17,6 +17,8 @@ constexpr Duration failure_kept = std::chrono::hours(24);
 // How long a VM must stay attached to a replica before earlier failures are forgotten.
 constexpr Duration link_settled = std::chrono::seconds(30);
 
+constexpr Duration watchdog_reset_reported = std::chrono::minutes(10);
+
 bool closes_link(const ActionSpec& work, const ReplicaLink& link) {
   const auto* step = std::get_if<Replicate>(&work);
   return std::holds_alternative<StopVm>(work) ||
@@ -253,6 +255,8 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     if (watch) watch->describe(seen);
     seen.network_digest = digest_to_report(seen.network_digest, metadata.resizes);
     seen.last_reset = metadata.last_reset;
+    if (watchdog_reset && now - *watchdog_reset < watchdog_reset_reported)
+      seen.watchdog_reset = std::to_string(watchdog_reset->count());
     for (const auto& [role, failure] : scripts) seen.roles[role].start = aged(failure);
     for (const auto& [role, failure] : stops) seen.roles[role].stop = aged(failure);
     for (const auto& [role, failure] : drains) seen.roles[role].drain = aged(failure);

@@ -84,7 +84,7 @@ struct LocalInstance {
   std::map<RoleName, int> restarts;  // Steps of the restart policy. They outlast the VM.
   int resets = 0;
   int early_ends = 0;  // Consecutive VMs that ended soon after their start.
-  std::optional<Time> started;
+  std::optional<Time> started, watchdog_reset;
   Time since{};
 };
 

@@ -365,6 +365,8 @@ void Worker::event(const VmEvent& event) {
   if (event.what == VmEvent::What::died) process_died(event.instance, event.incarnation);
   standbys_.event(event);
   LocalInstance* const local = find_local(event.instance);
+  if (local != nullptr && event.what == VmEvent::What::watchdog_reset)
+    local->watchdog_reset = deps_.executor.now();
   if (local == nullptr || !local->watch) return poll_soon();
   if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone)
     local->watch->note_agent_connection(event.what == VmEvent::What::guest_connected);

@@ -65,6 +65,11 @@ std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& pl
     if (const auto one = incident_behind(action, *vm, host ? "on " + host->name : "in a cloud"))
       found.push_back(*one);
   }
+  for (const Observed& seen : cluster.observed) {
+    if (seen.watchdog_reset.empty()) continue;
+    found.push_back({"watchdog/" + seen.name.value, seen.name.value + " was reset by its watchdog",
+                     seen.watchdog_reset, true});
+  }
   for (const auto& [name, scrub] : cluster.scrubs) {
     if (scrub.repaired_blocks == 0 || now - scrub.finished_at >= series_ends_seconds) continue;
     found.push_back({"repair/" + name.value,

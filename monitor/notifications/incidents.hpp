@@ -21,7 +21,7 @@ struct Incident {
   auto operator<=>(const Incident&) const = default;
 };
 
-// Returns the incidents that the plan responds to, and the repairs of the last hour's scrubs.
+// Returns the incidents that the plan responds to, and the recent ones of watchdogs and scrubs.
 [[nodiscard]] std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& plan,
                                                    std::int64_t now);
 

@@ -158,7 +158,8 @@ struct Observed {
   std::vector<ObservedInterface> interfaces{};
   std::string last_reset{};            // VmMetadata::last_reset
   Guarding guarding = Guarding::none;  // Read from the guard for each report. (rule 35)
-  bool crashed = false;  // The last VM has ended, although no command was to end it.
+  bool crashed = false;                // The last VM has ended, although no command was to end it.
+  std::string watchdog_reset{};  // The ID of a reset by the VM's watchdog in the last minutes.
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

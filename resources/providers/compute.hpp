@@ -93,6 +93,7 @@ struct VmEvent {
     paused,
     resumed,
     rebooted,  // The guest has rebooted, or the VM was reset.
+    watchdog_reset,
     guest_connected,
     guest_gone,
     lease_changed,

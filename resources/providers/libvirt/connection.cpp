@@ -83,6 +83,11 @@ void on_reboot(virConnectPtr, virDomainPtr domain, void* opaque) {
   sink_of(opaque).emit(What::rebooted, virDomainGetName(domain));
 }
 
+void on_watchdog(virConnectPtr, virDomainPtr domain, int action, void* opaque) {
+  if (action == VIR_DOMAIN_EVENT_WATCHDOG_RESET)
+    sink_of(opaque).emit(What::watchdog_reset, virDomainGetName(domain));
+}
+
 using SharedErrors = std::shared_ptr<OwnDiskErrors>;
 void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
 
@@ -101,6 +106,7 @@ class Registrations {
       : connection_(connection) {
     add(VIR_DOMAIN_EVENT_ID_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_lifecycle), sink);
     add(VIR_DOMAIN_EVENT_ID_REBOOT, on_reboot, sink);
+    add(VIR_DOMAIN_EVENT_ID_WATCHDOG, VIR_DOMAIN_EVENT_CALLBACK(on_watchdog), sink);
     // This fails harmlessly on the test driver, which has no guest agents.
     add(VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_agent), sink);
     auto* opaque = new SharedErrors(errors);
