@@ -65,6 +65,13 @@ bool same_facts(const ProbeResult& one, const ProbeResult& other) {
   return facts(one) == facts(other);
 }
 
+// A check may have a shorter timeout of its own. curl then exits with 28, and BusyBox's `timeout`
+// with 143.
+bool has_timed_out(const GuestProgress& progress) {
+  return was_killed(progress) || progress.exit_code == 28 || progress.exit_code == 143 ||
+         progress.last_lines.find("timed out") != std::string::npos;
+}
+
 }  // namespace
 
 GuestMonitor::GuestMonitor(Executor& executor, GuestChannel& channel, SendCheck send_check, Vm vm,
@@ -248,10 +255,10 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
     if (was_killed(progress)) {
       result.text =
           "killed, probably by its timeout" + (result.text.empty() ? "" : ": " + result.text);
-      stalls_.excuse_timeout(result, sent);
     } else if (result.text.empty()) {
       result.text = "exit status " + std::to_string(progress.exit_code) + ", no output";
     }
+    if (has_timed_out(progress)) stalls_.excuse_timeout(result, sent);
   }
   finish_check(role, result);
 }
