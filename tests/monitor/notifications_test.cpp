@@ -1,6 +1,7 @@
 // What a target is told and when, and how the messages look.
 #include <gtest/gtest.h>
 
+#include "monitor/notifications/failovers.hpp"
 #include "monitor/notifications/journal.hpp"
 #include "monitor/notifications/tracker.hpp"
 #include "resources/common/base64.hpp"
@@ -75,6 +76,37 @@ TEST_F(Notifications, a_crash_is_sent_once_whichever_leaders_find_it) {
   change_leader();
   tracker_.add_incident(crash, moment());
   EXPECT_EQ(run(1h), Titles{});
+}
+
+TEST_F(Notifications, only_a_recent_scrub_that_has_repaired_is_sent) {
+  ClusterState cluster;
+  const std::int64_t now = moment().wall;
+  cluster.scrubs = {{{"a"}, {now, 2}}, {{"clean"}, {now, 0}}, {{"old"}, {now - 86400, 1}}};
+  for (const Incident& one : find_incidents(cluster, {}, now)) tracker_.add_incident(one, moment());
+  EXPECT_EQ(run(1min), Titles{"a scrub has repaired 2 blocks of the disk of a"});
+}
+
+TEST_F(Notifications, a_promotion_in_a_rollback_is_no_failover) {
+  const InstanceName name{"a"};
+  ClusterState cluster;
+  HostView& host = cluster.hosts.emplace_back();
+  host.id = HostId{1};
+  host.state = HostState::online;
+  Observed& vm = cluster.observed.emplace_back();
+  vm.name = name;
+  vm.host = host.id;
+  vm.presence = Presence::present;
+  std::vector<Instance> instances(1);
+  instances[0].name = name;
+  cluster.desired.emplace_back().resource = std::make_shared<Resource>();
+  cluster.desired[0].instances = instances;
+  Plan plan;
+  plan.redundancy.push_back({name, ReplicationState::promoting, host.id, HostId{2}, 0, 0, ""});
+  EXPECT_EQ(FailoverDetector().take(cluster, plan).size(), 1U);
+  const auto snapshots = std::make_shared<SnapshotCatalog>();
+  snapshots->rollbacks[{}] = {};
+  cluster.snapshots = snapshots;
+  EXPECT_EQ(FailoverDetector().take(cluster, plan).size(), 0U);
 }
 
 TEST_F(Notifications, repeated_crashes_are_counted_and_back_off) {
