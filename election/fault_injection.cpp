@@ -41,6 +41,7 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "34-expired",
     "34-inherited",
     "34-late",
+    "34-listed",
     "34-returned",
     "25-1",
     "25-2",

@@ -45,6 +45,7 @@ enum class Mutation {
   rule_34_expired,          // a longer timing is forgotten before its leases have expired
   rule_34_inherited,        // a new leader ignores the extensions of earlier leaders
   rule_34_late,             // a host accepts an extension from before the end that it acknowledged
+  rule_34_listed,           // a host gets an extension before the committed catalog lists it
   rule_34_returned,         // a maintenance is forgotten although a host still holds its extension
   rule_25_1,                // a replica counts as in sync while it is being copied
   rule_25_2,                // a new VM starts while the record is in sync

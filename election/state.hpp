@@ -82,6 +82,7 @@ struct Leadership {
   Time liveness_due{};
   Time former_leases_end{};  // When all leases of earlier terms and timings are over. (rule 34)
   Time extend_until{};       // The committed end of the network maintenance.
+  std::set<HostId> extended_hosts;       // Its committed hosts.
   std::uint64_t last_extending_seq = 0;  // All later heartbeats have ended the extensions.
 
   Phase phase = Phase::fetching;
@@ -214,6 +215,8 @@ struct Node::State {
   // long_leases.cpp
   void read_long_leases(Time now);
   void write_longest_leases(CatalogDelta& delta) const;
+  std::set<HostId> hosts_with_extensions(Time now) const;
+  void inherit_extension(HostId host);
   void write_maintenance(Time now, CatalogDelta& delta);
   void inherit_longest_leases(Time now, const Candidacy& won);
   void adopt_longest_leases(Time now, const Heartbeat& message);

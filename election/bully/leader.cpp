@@ -95,9 +95,11 @@ void Node::State::heartbeat(Time now) {
     // An echo grants a host lease. The caller has just checked the leader lease. (rule 12)
     Heartbeat beat{lead->term, lead->seq, lead->host_leases.echo(member.id, timing),
                    committed,  timing,    now};
-    if (extension &&
-        (*extension == Duration{0} ||
-         (beat.echo && lead->host_leases.grant_extension(member.id, *extension, now, timing))))
+    const bool is_listed =
+        lead->extended_hosts.contains(member.id) || is_disabled(Mutation::rule_34_listed);
+    if (extension && (*extension == Duration{0} ||
+                      (beat.echo && is_listed &&
+                       lead->host_leases.grant_extension(member.id, *extension, now, timing))))
       beat.extension = extension;
     send(member.id, std::move(beat));
     if (!members.is_voter(member.id)) continue;

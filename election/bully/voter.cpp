@@ -102,8 +102,11 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
                           config.mutations);
   if (message.extension == Duration{0}) {  // (rule 34.6)
     // An overtaken heartbeat must not end a maintenance that has begun since.
-    if (message.at == last_heartbeat.at)
-      host_lease.end_extension(now, now + record.longest.host_lease);
+    if (message.at == last_heartbeat.at) {
+      host_lease.end_extension(now,
+                               std::clamp(host_lease.ordinary_deadline(), now + timing.host_lease,
+                                          now + record.longest.host_lease));
+    }
   } else if (message.extension && message.echo) {
     host_lease.on_extension(*message.echo, *message.extension, now, config.mutations);
   }

@@ -36,10 +36,7 @@ void Node::State::on(Time now, HostId from, const FetchReply& message) {
 // leader's uncommitted write is then either committed or lost for good. (rule 5)
 void Node::State::restamp(Time now) {
   lead->phase = Phase::storing;
-  for (const Member& member : members.all()) {  // (rule 34.5)
-    if (member.id != config.self && !is_disabled(Mutation::rule_34_inherited))
-      lead->host_leases.assume_extension(member.id, maintenance.horizon);
-  }
+  for (const HostId host : maintenance.hosts) inherit_extension(host);
   CatalogDelta delta{false, catalog.stamp, {lead->term, 0}, {}};
   // The cluster's first leader stores the timing and the members of its configuration file.
   if (catalog.entries.count(timing_key) == 0) delta.changes.push_back({timing_key, encode(timing)});
@@ -92,6 +89,7 @@ void Node::State::commit(Time now) {
   Batch done = std::move(*lead->in_flight);
   lead->in_flight.reset();
   lead->extend_until = maintenance.end;
+  lead->extended_hosts = maintenance.hosts;
   const bool first = lead->phase == Phase::storing;
   CatalogCommitted committed{done.delta.stamp, {}, first};
   if (first) {

@@ -107,12 +107,6 @@ void HostLeaseLedger::limit_extension(HostId host, Time until) {
   known = std::min(known, until);
 }
 
-Time HostLeaseLedger::extensions_end() const {
-  Time end{};
-  for (const auto& [host, entry] : hosts_) end = std::max(end, entry.extended_until);
-  return end;
-}
-
 HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
                                    const std::optional<HostRecords>& host_records,
                                    const Mutations& mutations) const {

@@ -124,7 +124,7 @@ class HostLeaseLedger {
   // Raise and lower the time up to which a tracked host may hold an extension.
   void assume_extension(HostId host, Time until);
   void limit_extension(HostId host, Time until);
-  Time extensions_end() const;  // The latest of those times.
+  Time extended_until(HostId host) const { return hosts_.at(host).extended_until; }
 
   // `host_records` is empty until the catalog is recovered, and until then no host is lost.
   HostStatus status(HostId host, Time now, const Timing& timing,

@@ -75,8 +75,36 @@ void Node::State::read_long_leases(Time now) {
   maintenance = {};
   if (entry.empty()) return;
   const EntryNumbers stored = split_numbers(entry);
-  maintenance = {entry, now, now + Duration{stored[0]}, now + timing.at_most(Duration{stored[1]}),
-                 stored[2] != 0};
+  maintenance = {entry, now, now + Duration{stored[0]}, now + timing.at_most(Duration{stored[1]})};
+  std::istringstream hosts(entry.substr(entry.find('\n') + 1));
+  for (HostId host; hosts >> host.value;) maintenance.hosts.insert(host);
+}
+
+// Allows for the extension that an earlier leader may have given. (rule 34.5)
+void Node::State::inherit_extension(HostId host) {
+  if (maintenance.hosts.contains(host) && lead->host_leases.knows(host) &&
+      !is_disabled(Mutation::rule_34_inherited))
+    lead->host_leases.assume_extension(host, maintenance.horizon);
+}
+
+// Returns the hosts that may hold an extension, or are to get one. (rules 34.4, 34.7)
+std::set<HostId> Node::State::hosts_with_extensions(Time now) const {
+  std::set<HostId> hosts = maintenance.hosts;
+  if (lead->phase == Phase::ready && now >= lead->extend_until) {
+    std::erase_if(hosts, [&](HostId host) {
+      if (host == config.self) return now >= host_lease.extended_until();
+      return is_disabled(Mutation::rule_34_returned) ||
+             (lead->host_leases.knows(host) && now >= lead->host_leases.extended_until(host));
+    });
+  }
+  if (now >= maintenance.end) return hosts;
+  hosts.insert(config.self);
+  for (const Member& member : members.all()) {
+    if (!hosts.contains(member.id) &&
+        host_status(now, member.id, std::nullopt).liveness == Liveness::online)
+      hosts.insert(member.id);
+  }
+  return hosts;
 }
 
 // Makes a write of this leader account for every lease that may be valid. (rule 34.1)
@@ -98,15 +126,17 @@ void Node::State::write_maintenance(Time now, CatalogDelta& delta) {
   }
   const Duration left = std::max(maintenance.end - now, Duration{0});
   maintenance.horizon = std::max(maintenance.horizon, now + timing.at_most(left));
-  if (maintenance.horizon == now) {
+  maintenance.hosts = hosts_with_extensions(now);
+  if (maintenance.horizon == now || maintenance.hosts.empty()) {
     maintenance = {};
   } else {
-    if (!entry_text({}, members_key, delta.changes).empty()) maintenance.members_changed = true;
     maintenance.seen = now;
     // The stamp makes the entry differ from every earlier one with the same times.
     maintenance.entry = join_numbers({left.count(), (maintenance.horizon - now).count(),
-                                      maintenance.members_changed ? 1 : 0}) +
-                        " " + encode(delta.stamp.term) + " " + std::to_string(lead->sequence);
+                                      static_cast<std::int64_t>(lead->sequence)}) +
+                        " " + encode(delta.stamp.term) + "\n";
+    for (const HostId host : maintenance.hosts)
+      maintenance.entry += std::to_string(host.value) + " ";
   }
   set_entry(delta, catalog, network_maintenance_key, maintenance.entry);
 }
@@ -147,14 +177,12 @@ std::optional<Duration> Node::State::offer_extension(Time now) {
     return Duration{0};
   }
   lead->last_extending_seq = lead->seq;
-  // The next leader may never learn of a host whose addition is not committed.
-  if (lead->phase != Phase::ready || lead->members_version != members.version())
-    return std::nullopt;
+  if (lead->phase != Phase::ready) return std::nullopt;
   if (guarded) host_lease.extend(lead->extend_until);
   return lead->extend_until - now;
 }
 
-// Begins a write if long leases have expired, or the stored times are old. Called after each round
+// Begins a write if long leases have expired, or the entry is outdated. Called after each round
 // of heartbeats, when this host's own extension is up to date. (rules 34.2, 34.7)
 void Node::State::forget_long_leases(Time now) {
   if (lead->phase != Phase::ready || lead->in_flight || members.changing()) return;
@@ -165,11 +193,8 @@ void Node::State::forget_long_leases(Time now) {
     record_changed = due = true;
   }
   if (!maintenance.entry.empty()) {
-    const bool returned =
-        now >= maintenance.end && !maintenance.members_changed &&
-        (now >= lead->host_leases.extensions_end() || is_disabled(Mutation::rule_34_returned));
-    if (returned) maintenance.horizon = now;
-    due = due || now >= std::min(maintenance.horizon, maintenance.seen + store_maintenance_every);
+    due = due || hosts_with_extensions(now) != maintenance.hosts ||
+          now >= std::min(maintenance.horizon, maintenance.seen + store_maintenance_every);
   }
   if (due) begin_batch(now, {false, catalog.stamp, {lead->term, ++lead->sequence}, {}}, {});
 }

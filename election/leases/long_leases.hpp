@@ -1,6 +1,7 @@
 // The catalog's account of leases that are longer than the current timing allows: those of an
 // earlier timing, and the extensions of a network maintenance. Pure. (rule 34)
 #pragma once
+#include <set>
 #include <string>
 
 #include "election/catalog/catalog.hpp"
@@ -21,11 +22,11 @@ CatalogChange request_network_maintenance(Duration length);
 
 // The entry of a network maintenance, with its times on this host's clock.
 struct NetworkMaintenance {
-  std::string entry;             // Empty if the catalog has none.
-  Time seen{};                   // When this host wrote or first read the entry.
-  Time end{};                    // Leaders extend the host leases up to this time.
-  Time horizon{};                // No extension is valid after this time.
-  bool members_changed = false;  // A host that is no longer a member may hold an extension.
+  std::string entry;         // Empty if the catalog has none.
+  Time seen{};               // When this host wrote or first read the entry.
+  Time end{};                // Leaders extend the host leases up to this time.
+  Time horizon{};            // No extension is valid after this time.
+  std::set<HostId> hosts{};  // Only these may hold an extension. Some may no longer be members.
 };
 
 }  // namespace cierzo::election

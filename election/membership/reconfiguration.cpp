@@ -108,7 +108,7 @@ void Node::State::apply_members_to_leadership(const Members& former) {
     // Other leaders may have granted this host a lease.
     if (replaced || !lead->host_leases.knows(member.id)) {
       lead->host_leases.begin(member.id, last_now + timing.at_most(record.longest.host_lease));
-      lead->host_leases.assume_extension(member.id, maintenance.horizon);
+      inherit_extension(member.id);
     }
   }
   std::erase_if(lead->reported, [this](const auto& it) { return !members.is_member(it.first); });

@@ -263,6 +263,8 @@ const std::vector<Directed>& directed_schedules() {
       {M::rule_34_inherited, "the next leader missed the maintenance",
        next_leader_missed_the_maintenance},
       {M::rule_34_late, "an extension arrives after the end", extension_arrives_after_the_end},
+      {M::rule_34_listed, "a host returns during the maintenance",
+       host_returns_during_the_maintenance},
       {M::rule_34_returned, "a host misses the end", host_misses_the_end},
   };
   return all;

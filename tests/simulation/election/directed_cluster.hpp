@@ -89,6 +89,7 @@ Failures command_from_before_the_loss(const Mutations& mutations);
 Failures long_lease_outlives_its_timing(const Mutations& mutations);
 Failures next_leader_missed_the_maintenance(const Mutations& mutations);
 Failures extension_arrives_after_the_end(const Mutations& mutations);
+Failures host_returns_during_the_maintenance(const Mutations& mutations);
 Failures host_misses_the_end(const Mutations& mutations);
 
 // directed_members.cpp: rule 23.

@@ -48,6 +48,23 @@ Failures extension_arrives_after_the_end(const Mutations& mutations) {
   return cluster.done();
 }
 
+// Host 4 returns, and the leader dies before the write that lists the host reaches another voter.
+Failures host_returns_during_the_maintenance(const Mutations& mutations) {
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.sim.isolate(n4);
+  cluster.sim.run_for(3s);
+  cluster.maintain_network(20s);
+  cluster.sim.heal_all();
+  cluster.sim.intercept = [](HostId from, HostId, const Message& message) {
+    return from == n1 && is<Store>(message) ? Fate{true, {}} : Fate{};
+  };
+  cluster.sim.run_for(1s);
+  cluster.sim.isolate(n4);
+  cluster.sim.power_off(n1);
+  cluster.sim.run_for(25s);
+  return cluster.done();
+}
+
 // Host 4 misses the early end of the maintenance, and then the leader dies.
 Failures host_misses_the_end(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);

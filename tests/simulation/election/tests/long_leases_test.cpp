@@ -70,6 +70,30 @@ TEST_F(LongLeases, ALostHostStaysLost) {
   ASSERT_TRUE(becomes_lost(n4, 3s));
   maintain_network(1h);
   EXPECT_TRUE(becomes_lost(n4, 1s));
+  cut_all();
+  sim.run_for(5s);
+  sim.heal_all();
+  EXPECT_TRUE(becomes_lost(n4, 4s)) << "under the next leader";
+}
+
+TEST_F(LongLeases, AHostThatMissesTheEndDelaysNoOtherFailover) {
+  maintain_network(1h);
+  sim.isolate(n4);
+  maintain_network(0s);
+  sim.run_for(2s);
+  sim.isolate(n1);
+  EXPECT_TRUE(becomes_lost(n1, 3s));
+  EXPECT_FALSE(becomes_lost(n4, 10s));
+}
+
+TEST_F(LongLeases, AHostThatReturnsGetsAnExtension) {
+  sim.isolate(n4);
+  ASSERT_TRUE(becomes_lost(n4, 3s));
+  maintain_network(1h);
+  sim.heal_all();
+  sim.run_for(1s);
+  cut_all();
+  EXPECT_FALSE(pauses_a_vm(10s));
 }
 
 TEST_F(LongLeases, ALoweredLeaseIsForgottenAlthoughAVoterWasAway) {
