@@ -114,8 +114,6 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   if (found == hosts_.end()) return {};
   HostStatus status = found->second.last;
   status.seq = found->second.seq;
-  status.bound = std::max(status.bound, found->second.extended_until);
-  status.disks_released_at = status.bound + timing.disk_release_delay();
   if (host_records && host_records->lost) {
     status.has_fencing_record = true;
     const auto fencing_record = decode_fencing_record(*host_records->lost);
@@ -127,6 +125,9 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
          has(mutations, Mutation::rule_14_seen_since));
     if (stands) status.fencing_record = fencing_record;
   }
+  if (!status.fencing_record)  // (rule 34.8)
+    status.bound = std::max(status.bound, found->second.extended_until);
+  status.disks_released_at = status.bound + timing.disk_release_delay();
   if (status.seen && now < status.last_seen + timing.leader_lease) {
     status.liveness = Liveness::online;
     return status;
@@ -169,8 +170,9 @@ Time HostLeaseLedger::next_change(HostId host, Time now, const Timing& timing) c
     if (at > now) next = std::min(next, at);
   };
   if (last.seen) consider(last.last_seen + timing.leader_lease);
-  consider(std::max(last.bound, hosts_.at(host).extended_until) +
-           timing.at_most(timing.guard_delay));
+  consider(last.bound + timing.at_most(timing.guard_delay));
+  if (extended_until(host) > last.bound)
+    consider(extended_until(host) + timing.at_most(timing.guard_delay));
   return next;
 }
 

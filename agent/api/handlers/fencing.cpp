@@ -57,6 +57,19 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
 void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   Confirmed confirmed = to_confirm({request.hosts().begin(), request.hosts().end()}, hosts);
+  // No guard makes up for a wrong confirmation while a lease is extended. (rule 34.8)
+  const election::NetworkMaintenanceStatus network = call.cluster.network_maintenance();
+  for (const HostId host : confirmed.fresh) {
+    if (!network.unreachable.contains(host)) continue;
+    const std::string name = leader.host_name(host);
+    confirmed.view.add_warnings(name +
+                                " is not fenced: its lease was extended for the network "
+                                "maintenance, so the guard has not paused its VMs");
+    if (network.left == Duration::zero()) continue;
+    confirmed.errors.push_back(name +
+                               " may only be cut off by the work on the network; end that first: "
+                               "agentctl maintenance off --network");
+  }
   if (!confirmed.errors.empty()) {
     return call.answer(refused("nothing was changed", std::move(confirmed.errors)));
   }

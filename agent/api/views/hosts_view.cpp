@@ -74,7 +74,8 @@ std::string describe_network_maintenance(const election::NetworkMaintenanceStatu
   for (const auto& [host, lease] : status.unreachable) {
     text += (text.empty() ? "" : "; ") + members.name(host) +
             " has missed the end of the network maintenance, so its VMs cannot fail over" +
-            until(lease);
+            until(lease) + "; if it is powered off, run: agentctl confirm-lost " +
+            members.name(host);
   }
   return text;
 }
