@@ -8,7 +8,13 @@
 namespace cierzo {
 namespace {
 
+// The probes remember a cable that was pulled several times for this long.
+constexpr Duration planned_work_measured_for = std::chrono::minutes(1);
+
 bool is_in_planned_work(const ClusterState& cluster, const HostView* host) {
+  if (host && host->maintenance_ended != Time{} &&
+      cluster.now < host->maintenance_ended + planned_work_measured_for)
+    return true;
   return cluster.maintenance || cluster.network_maintenance || cluster.shutting_down ||
          (host && (host->maintenance || host->shutdown_at));
 }

@@ -11,13 +11,17 @@ namespace cierzo {
 namespace {
 
 constexpr Duration store_time_left_every = std::chrono::minutes(1);
+// The time for health checks and storage to recover from an outage that ends with the maintenance.
+constexpr Duration network_recovery_time = std::chrono::seconds(20);
 
 }  // namespace
 
 void MaintenanceController::observe(ClusterState& cluster) const {
   const HostMaintenance& declared = desired_.maintenance();
   cluster.maintenance = declared.maintenance.contains(HostId{});
-  cluster.network_maintenance = deps_.election.network_maintenance_left() > Duration::zero();
+  cluster.network_maintenance =
+      deps_.election.network_maintenance_left() > Duration::zero() ||
+      (network_end_ != Time{} && deps_.executor.now() < network_end_ + network_recovery_time);
   cluster.move = declared.move;
   for (HostView& host : cluster.hosts) {
     host.drain = value_or(declared.drained, host.id, host.drain);
@@ -87,7 +91,9 @@ Duration MaintenanceController::time_left(HostId host) const {
 }
 
 Time MaintenanceController::next_end() const {
-  Time next = network_is_on_ ? network_end_ : Time::max();
+  Time next = network_is_on_ ? network_end_ : network_end_ + network_recovery_time;
+  if (network_end_ == Time{} || (!network_is_on_ && next <= deps_.executor.now()))
+    next = Time::max();
   for (const auto& [host, limit] : limits_) next = std::min(next, limit.end);
   return next;
 }
