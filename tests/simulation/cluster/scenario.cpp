@@ -114,6 +114,12 @@ class ScenarioRun {
   }
 
   void run_operation() {
+    // The maintenance ends before, among or after the faults. (rule 34)
+    if (const auto leads = cluster_.leader(); leads && schedule_.seed % 5 == 4) {
+      cluster_.request(*leads, "POST", "/v1/maintenance",
+                       R"({"network": true, "on": true, "seconds": )" +
+                           std::to_string(3 + schedule_.seed % 23) + "}");
+    }
     for (const PlannedFault& fault : schedule_.faults) cluster_.plan_fault(fault);
     switch (schedule_.operation) {
       case Operation::starting:
