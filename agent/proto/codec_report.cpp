@@ -283,6 +283,7 @@ void describe(Table<DiskHealth>& table) {
   table.add("stalled", &DiskHealth::stalled);
   table.add("hung", &DiskHealth::hung);
   table.add("fenced", &DiskHealth::fenced);
+  table.add("recovering", &DiskHealth::recovering);
 }
 
 void describe(Table<HostInventory>& table) {

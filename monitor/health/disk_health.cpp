@@ -9,6 +9,7 @@ using namespace std::chrono_literals;
 
 // A stall must be known before the link to a replica times out, or that replica would be dropped.
 constexpr Duration disk_stalled_after = 4s;
+constexpr Duration disk_recovery_max = 30s;
 // The lasting latency is the one that all but a few of the recent readings reach.
 constexpr std::size_t disk_readings_kept = 15, disk_readings_ignored = 3;
 constexpr std::uint32_t disk_reported_ms = 50;  // An idle hard disk needs 10 to 40 ms.
@@ -27,14 +28,16 @@ bool is_disk_busy(const DiskReading& reading) {
 void DiskJudge::take(const DiskReading& reading, DiskHealth& health) {
   const bool is_busy = is_disk_busy(reading);
   // Reads go on in a frozen file system, so the load counts only if the writes are unknown.
-  knows_writes_ = knows_writes_ || reading.writes > 0;
-  const bool progresses = knows_writes_ ? reading.writes > 0 : is_busy;
+  const bool progresses = reading.writes ? *reading.writes > 0 : is_busy;
   const bool is_stuck = reading.pending >= disk_probe_interval && !progresses;
   // Readings are counted, so that the time for which the whole host was frozen is not.
   stuck_for_ = is_stuck ? stuck_for_ + disk_probe_interval : Duration{};
   health.stalled = stuck_for_ >= disk_stalled_after;
   health.hung = health.stalled && hung_timeout_ > Duration{} && stuck_for_ >= hung_timeout_;
   if (!health.stalled) health.fenced.clear();
+  recovery_left_ = std::max(recovery_left_ - disk_probe_interval,
+                            health.stalled ? std::min(stuck_for_, disk_recovery_max) : Duration{});
+  health.recovering = !health.stalled && recovery_left_ > Duration{};
 
   const Duration latency =
       std::clamp<Duration>(std::max(reading.latency, reading.pending), 0s, 1min);

@@ -17,8 +17,7 @@ class DiskJudge {
   void take(const DiskReading& reading, DiskHealth& health);
 
  private:
-  Duration hung_timeout_, stuck_for_{};
-  bool knows_writes_ = false;
+  Duration hung_timeout_, stuck_for_{}, recovery_left_{};
   std::vector<std::uint32_t> latencies_ms_;  // The oldest first.
 };
 

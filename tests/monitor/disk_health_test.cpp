@@ -10,11 +10,9 @@ using namespace std::chrono_literals;
 const DiskReading fast{1ms, {}, 1, 1, 4096, 1ms}, dying{900ms, {}, 3, 3, 12288, 1s},
     stuck{1ms, 1min};
 
-DiskHealth after(int seconds, const DiskReading& reading, const DiskReading& first = fast,
-                 Duration timeout = 30s) {
+DiskHealth after(int seconds, const DiskReading& reading, Duration timeout = 30s) {
   DiskJudge judge(timeout);
   DiskHealth health;
-  judge.take(first, health);
   while (seconds-- > 0) judge.take(reading, health);
   return health;
 }
@@ -55,13 +53,14 @@ TEST(DiskFaults, ADiskHangsAfterTheTimeout) {
   EXPECT_TRUE(after(29, stuck).stalled);
   EXPECT_FALSE(after(29, stuck).hung);
   EXPECT_TRUE(after(30, stuck).hung);
-  EXPECT_FALSE(after(100, stuck, fast, 0s).hung);
+  EXPECT_FALSE(after(100, stuck, 0s).hung);
 }
 
 TEST(DiskFaults, LoadExplainsAStallOnlyIfTheDeviceIsUnknown) {
-  const DiskReading loaded{1ms, 1min, 0, 500, 1 << 24, 1s};
+  DiskReading loaded{1ms, 1min, 0, 500, 1 << 24, 1s};
   EXPECT_TRUE(after(30, loaded).hung);
-  EXPECT_EQ(after(30, loaded, {}), DiskHealth{});
+  loaded.writes.reset();
+  EXPECT_EQ(after(30, loaded), DiskHealth{});
 }
 
 }  // namespace cierzo::disk_health_test

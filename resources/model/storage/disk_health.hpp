@@ -1,6 +1,7 @@
 // The state of the file system that has a host's disks. Pure. (rule 37)
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <set>
 
 #include "resources/common/ids.hpp"
@@ -14,8 +15,8 @@ inline constexpr Duration default_hung_disk_timeout = std::chrono::seconds(30);
 struct DiskReading {
   Duration latency{};  // Of the last test write that has ended.
   Duration pending{};  // The age of the test write in progress, or zero.
-  // The writes that the file system's own device has completed; 0 if that device is unknown.
-  std::uint64_t writes = 0;
+  // The writes that the file system's own device has completed; none if that device is unknown.
+  std::optional<std::uint64_t> writes{};
   // The completed reads and writes of the busiest drive below it, and how long that drive worked.
   std::uint64_t requests = 0, bytes = 0;
   Duration active{};
@@ -28,6 +29,7 @@ struct DiskHealth {
   bool hung = false;             // It has been stalled for recovery.hung_disk_timeout.
   // The instances that FenceVm has ended during this stall. None of them can run on the host.
   std::set<InstanceName> fenced{};
+  bool recovering = false;  // It holds after a stall, for as long as that lasted but at most 30 s.
   bool operator==(const DiskHealth&) const = default;
 };
 

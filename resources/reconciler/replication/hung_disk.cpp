@@ -40,6 +40,9 @@ std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
   if (!replica)
     return ignores_clause(ctx.cluster, 2, 37) ? ""
                                               : "no working host has a replica that is in sync";
+  // Storage that both hosts share does not return to both at the same instant.
+  if (replica->host->disk_health.recovering)
+    return "the disk of " + replica->host->name + ", which has its replica, has just hung too";
   if (const std::string lacks = why_cannot_start(ctx, s, *replica->host); !lacks.empty())
     return "its replica is on " + replica->host->name + ", which " + lacks;
   begin_promotion(ctx.cluster, ctx.index, ctx.ledger().records().edit(s.instance), *replica, false);

@@ -245,6 +245,12 @@ Violations disks_of_both_copies_hang(const RulesOff& off) {
   for (const HostId host : {it.primary, it.replica}) it.cluster.inject(fault::HangDisk{host});
   it.cluster.run_for(simulated_hung_disk_timeout + 2s);
   if (!it.has_vm(it.primary, true)) return {"stall: the VM was killed, and nothing can replace it"};
+  it.cluster.inject(fault::HangDisk{it.replica, false});
+  it.cluster.run_for(3s);
+  it.cluster.inject(fault::HangDisk{it.primary, false});
+  it.await_write();
+  if (!it.has_vm(it.primary, true))
+    return {"stall: the VM left a disk that woke up a little later"};
   return it.cluster.checker().failures();
 }
 

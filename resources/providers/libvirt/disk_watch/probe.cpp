@@ -129,7 +129,7 @@ void add_load(const Drives& before, const Drives& after, DiskReading& reading) {
     const Time began = writer.began;
     DiskReading reading{writer.latency, began == Time{} ? Duration{} : read_clock() - began};
     const std::uint64_t total = read_counters(device).writes;
-    reading.writes = total - std::exchange(writes, total);
+    if (total > 0) reading.writes = total - std::exchange(writes, total);
     const Drives after = read_drives(device);
     add_load(std::exchange(before, after), after, reading);
     if (::write(STDOUT_FILENO, &reading, sizeof reading) < 0) ::_exit(0);
