@@ -1,5 +1,7 @@
 #include "resources/reconciler/replication/hung_disk.hpp"
 
+#include <algorithm>
+
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -43,7 +45,11 @@ std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
   // Storage that both hosts share does not return to both at the same instant.
   if (replica->host->disk_health.recovering)
     return "the disk of " + replica->host->name + ", which has its replica, has just hung too";
-  if (const std::string lacks = why_cannot_start(ctx, s, *replica->host); !lacks.empty())
+  // The arrival of a live migration holds the capacity, and is discarded after the fencing.
+  const bool arrives =
+      std::ranges::count(s.copies.arrivals, replica->host->id, &Observed::host) > 0;
+  if (const std::string lacks = why_cannot_start(ctx, s, *replica->host);
+      !lacks.empty() && !arrives)
     return "its replica is on " + replica->host->name + ", which " + lacks;
   begin_promotion(ctx.cluster, ctx.index, ctx.ledger().records().edit(s.instance), *replica, false);
   return {};
@@ -62,9 +68,12 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
     }
     // An older VM or disk on such a host would keep the instance from starting too.
     const DiskRecord& record = ctx.record(s);
-    const bool is_primary = host.id == record.host;
+    const bool has_left =
+        seen == s.copies.left &&
+        (seen->leave.to == record.host || !replicas_handed_over(record, seen->leave.to).empty());
+    const bool is_primary = host.id == record.host && !has_left;
     const bool is_superseded =
-        seen->incarnation < record.incarnation && host.id != record.next_host;
+        (has_left || seen->incarnation < record.incarnation) && host.id != record.next_host;
     if (!is_primary && (!is_superseded || s.copies.unknown.empty())) continue;
     if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);
     std::string why = why_not_fenced(ctx, s, *seen);
