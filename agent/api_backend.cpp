@@ -216,6 +216,7 @@ api::HostProblem ApiBackend::problem() const {
   }
   const Report own = parts_.worker.report();
   if (own.hypervisor_answers) return {};
+  if (own.disk_health.stalled) return {"the disk of this host hangs", "check the device: dmesg"};
   return {"the hypervisor is not responding: " + own.hypervisor_error,
           "check libvirt: systemctl status libvirtd"};
 }

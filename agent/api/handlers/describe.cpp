@@ -273,7 +273,7 @@ class Describer {
       view_.add_hints("if the host is powered off, run: agentctl confirm-lost " + it.name);
     }
     if (!it.inventory_known) return std::move(view_);
-    fact("", "hypervisor",
+    fact("", it.disk_health.stalled ? "disk" : "hypervisor",
          it.hypervisor_answers ? "responding" : "not responding: " + it.hypervisor_error);
     fact("", "guard", it.guard_error.empty() ? "running" : it.guard_error);
     fact("", "networks", manifests::join(it.networks, ", "));

@@ -74,6 +74,8 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
     add("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
   if (own.starts_max != 0) add("recovery.max_concurrent_starts", std::to_string(own.starts_max));
   if (own.reserve) add("recovery.failover_capacity", std::to_string(*own.reserve));
+  if (const Duration hung = own.hung_disk_timeout; hung != default_hung_disk_timeout)
+    add("recovery.hung_disk_timeout", hung == Duration{} ? "off" : config::length(hung));
   if (own.boot_grace_period != Config().boot_grace_period)
     add("recovery.boot_grace_period", config::length(own.boot_grace_period));
   return view;
