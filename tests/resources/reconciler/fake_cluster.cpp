@@ -553,6 +553,8 @@ void FakeCluster::perform(const Action& action) {
                   [&](const RetainedDisk& disk) { return disk.id == restore->id; });
   } else if (const auto* step = std::get_if<Replicate>(&action.work)) {
     replicate(name, *step, hosts_.at(action.on.value - 1));
+  } else if (std::holds_alternative<FenceVm>(action.work)) {
+    hosts_.at(action.on.value - 1).disk_health.fenced.insert(name);
   } else if (!copy) {
     return;
   } else if (const auto* reset = std::get_if<ResetVm>(&action.work)) {

@@ -482,7 +482,10 @@ class Scenario {
         set_image(host, name, value);
       else if (name == "hypervisor")
         host.hypervisor_answers = value == "yes";
-      else if (name == "had") {
+      else if (name == "hung") {
+        host.hypervisor_answers = value == "no";
+        host.disk_health = {.stalled = value == "yes", .hung = value == "yes"};
+      } else if (name == "had") {
         host.instances_at_stop.clear();
         for (const std::string& one : split(value))
           host.instances_at_stop.insert(InstanceName{one});
@@ -601,6 +604,8 @@ class Scenario {
         copy.roles[RoleName{name.substr(5)}].load = std::stoi(value);
       } else if (name == "unknown") {
         copy.presence = Presence::unknown;
+      } else if (name == "external-disks") {
+        copy.external_disks = value == "yes";
       } else if (name == "arrival") {
         copy.arrival = value == "whole" ? Arrival::whole : Arrival::coming;
       } else if (name == "leaves") {
