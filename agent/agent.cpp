@@ -134,6 +134,10 @@ WorkerConfig Agent::worker_config() const {
   worker.name = config_.name;
   worker.retention = config_.retention;
   worker.hung_disk_timeout = config_.hung_disk_timeout;
+  worker.is_witness = [this] {
+    const election::Member* self = node_.members().find(config_.self);
+    return self != nullptr && self->witness;
+  };
   worker.gateway = deps_.gateway;
   return worker;
 }

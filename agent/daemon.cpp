@@ -244,10 +244,6 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     made.clouds = {
         {{"ec2", &ec2_}, {"openstack", &openstack_}}, wireguard::make_key_pair, make_ssh_key_pair};
     made.drivers.checks = &check_probe_;
-    // A witness has no VMs, and the probe could wear out its memory card.
-    for (const HostConfig& host : config.hosts) {
-      if (host.id == config.self && host.witness) made.drivers.disk_watch = nullptr;
-    }
     made.gateway = gateway_.get();
     // ASan and UBSan do not work in a confined fork, and could not report from there.
 #ifndef __SANITIZE_ADDRESS__

@@ -426,6 +426,8 @@ void Worker::poll_soon() {
 }
 
 void Worker::poll() {
+  // A witness has no VMs, and the probe could wear out its memory card.
+  if (!config_.is_witness || !config_.is_witness()) disk_.start();
   poll_wanted_ = false;
   poll_running_ = true;
   const unsigned number = ++polls_;

@@ -58,6 +58,7 @@ struct WorkerConfig {
   RetentionPolicy retention{};
   GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
   Duration hung_disk_timeout = default_hung_disk_timeout;
+  std::function<bool()> is_witness{};  // If it is empty, the host is none.
 };
 
 // The parts of the agent that a worker needs.

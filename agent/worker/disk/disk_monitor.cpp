@@ -1,5 +1,7 @@
 #include "agent/worker/disk/disk_monitor.hpp"
 
+#include <utility>
+
 namespace cierzo {
 namespace {
 
@@ -10,8 +12,11 @@ constexpr Duration fence_vm_deadline = std::chrono::seconds(10);
 
 DiskMonitor::DiskMonitor(Executor& executor, DiskWatch* driver, Duration hung_timeout,
                          ReportTrigger& trigger)
-    : executor_(executor), driver_(driver), trigger_(trigger), judge_(hung_timeout) {
-  if (driver_ != nullptr) executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
+    : executor_(executor), driver_(driver), trigger_(trigger), judge_(hung_timeout) {}
+
+void DiskMonitor::start() {
+  if (driver_ == nullptr || std::exchange(is_started_, true)) return;
+  executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
 }
 
 void DiskMonitor::read() {

@@ -17,6 +17,7 @@ class DiskMonitor {
   // Without a driver, the disk always counts as healthy.
   DiskMonitor(Executor& executor, DiskWatch* driver, Duration hung_timeout, ReportTrigger& trigger);
 
+  void start();  // Further calls have no effect.
   [[nodiscard]] const DiskHealth& health() const { return health_; }
   // True if a write has taken a second since then, whether the disk is faulty or only busy.
   [[nodiscard]] bool has_stalled_since(Time time) const { return delayed_until_ > time; }
@@ -34,6 +35,7 @@ class DiskMonitor {
   DiskHealth health_;
   std::optional<Time> delayed_until_;
   int missed_readings_ = 0;
+  bool is_started_ = false;
   Lifetime lifetime_;
 };
 
