@@ -18,6 +18,7 @@
 #include "resources/common/text.hpp"
 #include "resources/os/error.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/tcp_socket.hpp"
 #include "resources/os/unix_socket.hpp"
 
 namespace cierzo::tunnel {
@@ -43,12 +44,10 @@ std::string numeric_address(const SocketAddress& address) {
   return std::string(whole.substr(whole.starts_with(mapped) ? mapped.size() : 0));
 }
 
-// Protects the agents' heartbeats, which may share the link. Linux's default congestion control
-// fills the queues on the path, and BBR keeps them short. A kernel without BBR keeps its default.
+// Protects the agents' heartbeats, which may share the link.
 void yield_to_heartbeats(const UniqueFd& socket) {
-  constexpr std::string_view algorithm = "bbr";
   const int priority = TC_PRIO_BULK;
-  ::setsockopt(socket.get(), IPPROTO_TCP, TCP_CONGESTION, algorithm.data(), algorithm.size());
+  keep_queues_short(socket);
   ::setsockopt(socket.get(), SOL_SOCKET, SO_PRIORITY, &priority, sizeof priority);
 }
 

@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <memory>
+#include <string_view>
 
 #include "resources/os/files.hpp"
 
@@ -39,6 +40,11 @@ void limit_tcp_backoff(const UniqueFd& socket) {
   constexpr int interval_ms = 1000, timeout_ms = 15 * 60 * 1000;
   if (::setsockopt(socket.get(), IPPROTO_TCP, tcp_rto_max_ms, &interval_ms, sizeof(int)) == 0)
     ::setsockopt(socket.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(int));
+}
+
+void keep_queues_short(const UniqueFd& socket) {
+  constexpr std::string_view algorithm = "bbr";
+  ::setsockopt(socket.get(), IPPROTO_TCP, TCP_CONGESTION, algorithm.data(), algorithm.size());
 }
 
 }  // namespace cierzo

@@ -23,4 +23,8 @@ enum class PortReuse { after_time_wait, at_once };
 // has no effect before Linux 6.15.
 void limit_tcp_backoff(const UniqueFd& socket);
 
+// Selects BBR. Linux's default congestion control fills the queues on the path, which delays the
+// heartbeats that share it. A kernel without BBR keeps its default.
+void keep_queues_short(const UniqueFd& socket);
+
 }  // namespace cierzo

@@ -250,7 +250,13 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
     remove_bitmap(graph.nodes(), step.base);
     refuse("the replica lacks writes that it has confirmed, so it must be compared with the disk");
   }
+  // A copy would fill the queues of a slow link before the next poll.
+  const auto tune_sockets = [&] {
+    const auto pid = hypervisor_.processes.process(domain.name).pid;
+    if (const auto sockets = LinkSockets::of(pid, server)) sockets->tune();
+  };
   graph.connect(generation, server);
+  tune_sockets();
   if (step.method == SyncMethod::full) return graph.mirror(generation, step.with_image, rate);
   // The VM is about to depend on the link, so polls must watch it even if this step hangs.
   GraphState joining = graph.state();
@@ -268,6 +274,7 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
   }
   forget_writes(graph.nodes());
   with_vm_paused(domain, [&] { graph.join(generation, server); });
+  tune_sockets();
   graph.catch_up(generation, rate);
   const auto state = [&] { return graph.state().primary.link(generation)->state; };
   for (const auto until = Clock::now() + quick_catch_up;
@@ -478,7 +485,7 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_u
     const auto server = peer.connection->address();
     const bool is_up = peer.error.empty() && link.state != LinkIs::failed;
     const auto sockets = is_up && server ? LinkSockets::of(vm.process.pid, *server) : std::nullopt;
-    if (sockets) sockets->limit_backoff();
+    if (sockets) sockets->tune();
     const auto received = sockets ? sockets->received_while_waiting() : std::nullopt;
     if (!received || received != peer.received) peer.waiting_since = Clock::now();
     peer.received = received;

@@ -87,8 +87,11 @@ std::optional<std::uint64_t> LinkSockets::received_while_waiting() const {
   return received;
 }
 
-void LinkSockets::limit_backoff() const {
-  for (const UniqueFd& socket : sockets_) limit_tcp_backoff(socket);
+void LinkSockets::tune() const {
+  for (const UniqueFd& socket : sockets_) {
+    limit_tcp_backoff(socket);
+    keep_queues_short(socket);
+  }
 }
 
 void LinkSockets::shut_down() const {
