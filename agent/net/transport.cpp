@@ -16,9 +16,9 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/net/address_probes.hpp"
 #include "agent/net/connection_limiter.hpp"
-#include "agent/net/echo_probe.hpp"
 #include "agent/net/endpoint.hpp"
 #include "agent/net/join_listener.hpp"
+#include "agent/net/path_probes.hpp"
 #include "agent/net/peer_connection.hpp"
 #include "agent/net/sockets.hpp"
 #include "agent/net/zap.hpp"
@@ -96,11 +96,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void set_peers(std::vector<Peer> peers);
   void set_invited(std::set<std::string> public_keys);
   Duration discover_links(HostId host);
-  void send_probes(HostId host, std::uint32_t link, ProbeCount count) {
-    Echoes& echoes = echoes_[host];
-    if (const EchoPath* path = find_value(echoes.paths, link)) echoes.probe.send(*path, count);
-  }
-  std::optional<ProbeRound> collect_probes(HostId host) { return echoes_[host].probe.collect(); }
+  [[nodiscard]] PathProbes& paths() { return paths_; }
   void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
   [[nodiscard]] const std::map<HostId, PeerConnection>& peers() const { return peers_; }
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
@@ -122,11 +118,6 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
     std::string key;
     int connection = -1;
     election::Message message;
-  };
-
-  struct Echoes {
-    std::map<std::uint32_t, EchoPath> paths;  // By link.
-    EchoProbe probe;
   };
 
   void learn_path(HostId from, const Hello& hello, int connection);
@@ -163,7 +154,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   std::optional<Instant> shortage_logged_at_;
   std::uint64_t dropped_ = 0;
   std::map<HostId, PeerConnection> peers_;
-  std::map<HostId, Echoes> echoes_;
+  PathProbes paths_;
   std::map<std::string, HostId> by_key_;
   std::map<HostId, std::string> next_keys_;
   std::deque<Received> reports_;  // One per connection, since a slow link brings older ones.
@@ -397,7 +388,10 @@ void Transport::Impl::learn_path(HostId from, const Hello& hello, int connection
   if (hello.answer || hello.link >= links_max) return;
   const auto ends = ends_of(connection);
   if (!ends || !ports_.contains(ends->port)) return;
-  if (const auto path = echo_path_of(connection)) echoes_[from].paths[hello.link] = *path;
+  if (!paths_.learn(from, hello.link, connection)) return;
+  log("warning: " + peers_.at(from).peer().name +
+      " answers no pings, so packet loss, flapping and a wrong MTU go undetected; allow ICMP echo "
+      "between the hosts");
 }
 
 // The connection stays unauthenticated, so ConnectionLimiter drops it after a few seconds.
@@ -409,7 +403,8 @@ void Transport::Impl::on_join_request(const std::string& key, int connection,
 }
 
 void Transport::Impl::watch_connections(zmq::socket_t& socket) {
-  const int watched = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED;
+  const int watched =
+      ZMQ_EVENT_LISTENING | ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED;
   listener_events_ =
       start_monitor(io_, shared_.context, socket, watched,
                     [this](const Endpoint::Frames& frames) { connection_event(frames); });
@@ -420,7 +415,7 @@ void Transport::Impl::watch_connections(zmq::socket_t& socket) {
 }
 
 // A monitor event has two frames: the event's number and value, and the address. The value is the
-// connection's descriptor, or errno if accept() failed.
+// socket's descriptor, or errno if accept() failed.
 void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   std::uint16_t kind = 0;
   std::int32_t connection = -1;
@@ -432,6 +427,7 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
     limiter_.ended(connection);
     return;
   }
+  if (kind == ZMQ_EVENT_LISTENING) return paths_.add_listener(connection);
   if (kind == ZMQ_EVENT_ACCEPT_FAILED) return on_accept_failed(connection);
   // If the reserved descriptor is not available, this connection has used it. Drop the connection
   // to free it for the next one.
@@ -491,6 +487,8 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
     // This host is not its own peer, so its key is not accepted from outside.
     if (peer.id != shared_.config.self) wanted.emplace(peer.id, std::move(peer));
   }
+  for (const auto& [id, connection] : peers_)
+    if (!wanted.contains(id)) paths_.forget(id);
   std::erase_if(peers_, [&](const auto& entry) {
     const auto still = wanted.find(entry.first);
     const std::string& key = entry.second.peer().public_key;
@@ -498,7 +496,6 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
            (still->second.public_key != key && still->second.next_key != key) ||
            still->second.name != entry.second.peer().name;
   });
-  std::erase_if(echoes_, [&](const auto& entry) { return !wanted.contains(entry.first); });
   by_key_.clear();
   next_keys_.clear();
   non_voters_.clear();
@@ -572,10 +569,10 @@ void Transport::set_invited(std::set<std::string> public_keys) {
 bool Transport::has_waiting_report(HostId host) const { return impl_->has_waiting_report(host); }
 Duration Transport::discover_links(HostId host) { return impl_->discover_links(host); }
 void Transport::send_probes(HostId host, std::uint32_t link, ProbeCount count) {
-  impl_->send_probes(host, link, count);
+  impl_->paths().send(host, link, count);
 }
 std::optional<ProbeRound> Transport::collect_probes(HostId host) {
-  return impl_->collect_probes(host);
+  return impl_->paths().collect(host);
 }
 void Transport::test_address(HostId host, const std::string& address,
                              std::function<void(bool)> done) {

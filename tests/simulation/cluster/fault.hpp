@@ -81,7 +81,7 @@ struct FailLinkSwitch {  // One cluster link of all hosts, until `is` is false.
 struct ImpairPort {  // Link 0 of the host half works, in both directions. The defaults repair it.
   HostId host;
   double loss = 0;
-  std::size_t mtu = 0;              // Longer probes and messages are dropped, unless it is 0.
+  std::size_t mtu = 0;              // Longer packets are dropped, unless it is 0.
   Duration silent_for{}, period{};  // It is silent at the start of each period.
 };
 struct Heal {};  // Removes all cuts.

@@ -1,7 +1,6 @@
 // The switch ports that half work (fault::ImpairPort). They have their own random numbers, so that
 // probes do not change a schedule.
 #pragma once
-#include <algorithm>
 #include <map>
 
 #include "agent/proto/codec.hpp"
@@ -14,7 +13,10 @@ class SimulatedPorts {
  public:
   explicit SimulatedPorts(std::uint64_t seed) : random_(seed) {}
 
-  void impair(const fault::ImpairPort& port) { ports_[port.host] = port; }
+  void impair(const fault::ImpairPort& port, Time now) {
+    ports_[port.host] = port;
+    if (port.mtu > 0) small_segments_from_ = now + std::chrono::seconds(2);
+  }
   void repair_all() { ports_.clear(); }
 
   // Returns whether one packet arrives.
@@ -35,8 +37,7 @@ class SimulatedPorts {
     if (from == to || (!ports_.contains(from) && !ports_.contains(to))) return true;
     Time& stalled_until = stalled_until_[{from, to}];
     if (now < stalled_until) return false;
-    const bool has_mtu =
-        std::ranges::any_of(ports_, [](const auto& one) { return one.second.mtu > 0; });
+    const bool has_mtu = now < small_segments_from_;
     const std::size_t bytes = has_mtu ? encode(message).size() : 0;
     Duration stall{};
     while (stall < 1s && !carry_packet(from, to, bytes, now + stall)) stall = 2 * stall + 200ms;
@@ -46,6 +47,7 @@ class SimulatedPorts {
 
  private:
   Random random_;
+  Time small_segments_from_{};  // When the transport has adapted to an MTU.
   std::map<HostId, fault::ImpairPort> ports_;
   std::map<std::pair<HostId, HostId>, Time> stalled_until_;
 };

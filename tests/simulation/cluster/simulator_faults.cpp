@@ -381,7 +381,7 @@ void Simulator::inject(const Fault& ordered) {
     void operator()(const fault::FailLinkSwitch& it) const {
       cluster.links_.set_failed(HostId{}, it.link, it.is, cluster.now());
     }
-    void operator()(const fault::ImpairPort& it) const { cluster.ports_.impair(it); }
+    void operator()(const fault::ImpairPort& it) const { cluster.ports_.impair(it, cluster.now()); }
     void operator()(const fault::Heal&) const { cluster.cut_.clear(); }
     void operator()(const fault::Lose& it) const { cluster.options_.loss = it.share; }
     void operator()(const fault::KillGuard& it) const {
