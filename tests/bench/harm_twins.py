@@ -6,7 +6,7 @@ import contextlib
 import shutil
 import time
 
-from bench_harness import UP_SECONDS, Cluster
+from bench_harness import UP_SECONDS, Cluster, log
 from harness import samples
 from harness.guest import UnmanagedVm
 from harness.replication import Instance
@@ -57,7 +57,7 @@ class Client(RecordWriter):
 def write_data(address):
     """Writes and flushes all data of a guest."""
     with RecorderConnection(address, reply_seconds=UP_SECONDS) as recorder:
-        recorder.ask("fill", RAW_DISK, DATA_MIB)
+        recorder.ask("bulk", RAW_DISK, DATA_MIB)
 
 
 class Twins(contextlib.ExitStack):
@@ -72,6 +72,7 @@ class Twins(contextlib.ExitStack):
         """Starts the database and its twin on the same host and file system, unless they run."""
         if self.cluster:
             return
+        began = time.monotonic()
         self.callback(setattr, self, "cluster", None)
         cluster = self.cluster = self.enter_context(
             Cluster(hosts=3, images=self._images, programs=self._programs, loop_disks=True))
@@ -89,8 +90,10 @@ class Twins(contextlib.ExitStack):
         self.client = self.enter_context(Client(cluster, ADDRESS))
         self.twin_client = self.enter_context(Client(cluster, TWIN_ADDRESS))
         self.wait_for_writes()
+        log(f"   both VMs serve after {time.monotonic() - began:.0f} s")
         with concurrent.futures.ThreadPoolExecutor() as executor:
             list(executor.map(write_data, (ADDRESS, TWIN_ADDRESS)))
+        log(f"   they have their data after {time.monotonic() - began:.0f} s")
 
     def apply(self, **attributes):
         """Declares the database, with these further attributes."""

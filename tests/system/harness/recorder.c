@@ -5,6 +5,7 @@
 //     list FILE 0    answers the numbers of all records in the file
 //     time FILE N    writes and flushes one 4 KiB block N times, and answers the microseconds
 //     fill DISK N    writes N MiB of data, beginning 1 GiB into a disk, and flushes them
+//     bulk DISK N    does the same much faster, with the same data in each MiB
 //     change DISK N  rewrites 1 % of those N MiB in scattered pieces of 64 KiB, and flushes them
 //     churn DISK N   makes 16 writes of random sizes within those N MiB, and flushes nothing
 //     panic - 0      answers an empty line, and then makes the kernel panic without a reboot
@@ -49,6 +50,15 @@ static int write_data(const char* command, int file, long mib) {
   return churns || fdatasync(file) == 0;
 }
 
+static int write_bulk(int file, long mib) {
+  static _Alignas(page) char block[1 << 20];
+  memset(block, (int)(microseconds() | 1), sizeof block);
+  for (long i = 0; i < mib; ++i) {
+    if (pwrite(file, block, sizeof block, (1L << 30) + (i << 20)) != sizeof block) return 0;
+  }
+  return fdatasync(file) == 0;
+}
+
 static int answer(FILE* out, const char* command, int file, long number) {
   if (strcmp(command, "write") == 0) {
     buffer[0] = number;
@@ -60,6 +70,8 @@ static int answer(FILE* out, const char* command, int file, long number) {
         if (at > 0 && buffer[offset / sizeof(long)] == at) fprintf(out, "%ld ", at);
       }
     }
+  } else if (strcmp(command, "bulk") == 0) {
+    if (!write_bulk(file, number)) return 0;
   } else if (strcmp(command, "time") != 0) {
     if (!write_data(command, file, number)) return 0;
   } else {

@@ -42,7 +42,7 @@ def vm(cluster):
     with RecordWriter(cluster, ADDRESS) as writer:
         writer.wait_for_writes()
     with RecorderConnection(ADDRESS) as recorder:
-        recorder.ask("fill", RAW_DISK, DATA_MIB)
+        recorder.ask("bulk", RAW_DISK, DATA_MIB)
     assert created.wait_until_in_sync().host.name == "node2"
     with contextlib.ExitStack() as links:
         for host in cluster.hosts:
