@@ -1,0 +1,91 @@
+"""What Cierzo does and sends when a guest crashes, sleeps or gets no CPU. The tests share one VM."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import types
+
+import pytest
+
+from harness import enclosure, samples, virtualization
+from harness.replication import Instance
+from harness.webhook import cluster_with_webhook
+
+NAME = "app-vm-1"
+
+
+def image_with_keyboard(cluster):
+    """The small guest, whose kernel is otherwise told to ignore the keyboard."""
+    image = enclosure.scratch() / "keyboard.qcow2"
+    shutil.copy(cluster.images / "mini.qcow2", image)
+    boot = virtualization.sidecar(cluster.images / "mini.qcow2")
+    image.with_suffix(".qcow2.yaml").write_text(
+        f"kernel: {boot['kernel']}\ninitrd: {boot['initrd']}\n"
+        f"cmdline: \"{boot['cmdline'].replace('i8042.nokbd', 'mem_sleep_default=s2idle')}\"\n", "utf-8")
+    return str(image)
+
+
+@pytest.fixture(scope="module", name="site")
+def one_host():
+    """The VM's health check spins for as long as /run/spin exists. A restart removes that file."""
+    with cluster_with_webhook(hosts=1) as (cluster, url, titles):
+        cluster.agentctl(cluster.leader(), "notify", "add", "hook", url)
+        samples.apply(cluster, cluster.leader(), json.dumps({"generic": {"app": {
+            "ensure": "running", "vm_mem": "128 MiB", "watchdog": True,
+            "vm": {"ip": "10.77.1.20", "image": image_with_keyboard(cluster), "stateful": True,
+                   "disk": "local", "start": "rm -f /run/spin",
+                   "health_check": {"run": "while [ -e /run/spin ]; do :; done", "interval": "1s",
+                                    "timeout": "1s"}}}}}))
+        yield types.SimpleNamespace(cluster=cluster, titles=titles, vm=Instance(cluster, NAME))
+
+
+@contextlib.contextmanager
+def starved(pid):
+    """Makes the process share one CPU with two busy ones."""
+    def pin(cpus):
+        subprocess.run(["taskset", "-apc", ",".join(map(str, cpus)), str(pid)], check=True)
+
+    cpus = sorted(os.sched_getaffinity(pid))
+    with contextlib.ExitStack() as stack:
+        pin(cpus[:1])
+        stack.callback(pin, cpus)
+        for _ in range(2):
+            hog = stack.enter_context(subprocess.Popen(
+                ["taskset", "-c", str(cpus[0]), "sh", "-c", "while :; do :; done"], start_new_session=True))
+            stack.callback(hog.kill)
+        yield
+
+
+def test_a_crash_is_sent(site):
+    os.kill(site.vm.pid(), signal.SIGKILL)
+    site.cluster.wait_until(lambda: site.titles, 30, "a message is sent")
+    assert site.titles == [f"{NAME} on node1 has crashed or powered itself off"]
+    samples.wait_for_state(site.cluster, "app", "running")
+
+
+def test_a_guest_that_suspends_to_idle_is_woken(site):
+    samples.ManagedVm(site.vm.primary(), NAME).agent("guest-exec", path="/bin/sh", arg=[
+        "-c", "sleep 0.3; echo mem >/sys/power/state && echo is awake >/dev/console"])
+    site.cluster.wait_until(lambda: "is awake" in samples.console(site.cluster, NAME), 45, "it wakes")
+    samples.wait_for_state(site.cluster, "app", "running")
+
+
+def test_a_reset_by_the_watchdog_is_sent(site):
+    """The guest has no driver, so it sets the i6300esb's fast clock and enables it by hand."""
+    site.vm.shell("cd $(dirname $(grep -l 0x25ab /sys/bus/pci/devices/*/device)) && "
+                  r"printf '\7\0' | dd of=config bs=2 seek=48 conv=notrunc && "
+                  r"printf '\2' | dd of=config bs=1 seek=104 conv=notrunc")
+    site.cluster.wait_until(lambda: f"{NAME} was reset by its watchdog" in site.titles, 45, "it is sent")
+    samples.wait_for_state(site.cluster, "app", "running")
+
+
+def test_timeouts_restart_a_service_only_while_its_host_has_cpus(site):
+    with starved(site.vm.pid()):
+        site.vm.shell("touch /run/spin")
+        site.cluster.wait_until(lambda: "CPUs of its host" in str(site.cluster.status()["problems"]), 30,
+                                "the status names the cause", poll=1)
+        site.vm.shell("test -e /run/spin")
+    site.cluster.wait_until(lambda: "is restarted" in site.titles[-1], 60, "the restart is sent")
