@@ -25,6 +25,9 @@ Decision request_fencing(Context& ctx, const Subject& s) {
     if (on->state == HostState::lost || on->fencing_due != Time{}) unfenced = on;
   }
   if (!unfenced) return Decision::pass();
+  // A host without a guard has no extension, but its silence is just as planned. (rule 34)
+  if (ctx.cluster.network_maintenance && unfenced->state != HostState::lost)
+    return Decision::pass();
   const auto& outage = ctx.cluster.outage;
   if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unfenced->id)) {
     ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
