@@ -9,7 +9,8 @@
 namespace cierzo {
 namespace {
 
-constexpr Backoff quiet_periods{std::chrono::minutes(10), std::chrono::hours(24)};
+constexpr Duration quiet_period_max = std::chrono::hours(24);
+constexpr Backoff quiet_periods{std::chrono::minutes(10), quiet_period_max};
 constexpr Duration relapses_kept = std::chrono::hours(24);
 // After this part of its quiet period, a host makes way for one that has a fault now. That grows
 // with the relapses too, so that two hosts cannot pass their VMs back and forth.
@@ -60,7 +61,12 @@ std::optional<DegradationChange> DegradationPolicy::decide(const DegradationEvid
   const int divisor = are_most_degraded(degraded_, seen) ? early_return_divisor : 1;
   for (const auto& [host, record] : degraded_) {
     const Times& times = times_.at(host);
-    if (now >= times.fault + quiet_period(record) / divisor) return {{Kind::release, host, record}};
+    // The load of a long copy hides the fault, and the host's return would cancel that copy. After
+    // a relapse the fault is known to last, so the copy may finish.
+    const bool is_moving = record.relapses > 0 && record.moves != DegradedMoves::none &&
+                           (seen.moving_replicas.contains(host) || seen.moving_vms.contains(host));
+    if (now >= times.fault + (is_moving ? quiet_period_max : quiet_period(record)) / divisor)
+      return {{Kind::release, host, record}};
     DegradedRecord next = record;
     next.moves = next_moves(host, seen, now);
     const HostFault* fault = find_value(seen.faults, host);

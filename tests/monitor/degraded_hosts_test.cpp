@@ -53,6 +53,18 @@ TEST_F(DegradedHosts, quiet_period_doubles_with_each_relapse_until_a_good_day) {
   EXPECT_EQ(degraded_.at(first).relapses, 0);
 }
 
+TEST_F(DegradedHosts, long_move_may_finish_after_a_relapse) {
+  seen_.moving_vms = {first};
+  for (const bool is_relapse : {false, true}) {
+    fail_briefly(first);
+    run(1h);
+    EXPECT_EQ(degraded_.contains(first), is_relapse);
+  }
+  seen_.moving_vms.clear();
+  run(5s);
+  EXPECT_TRUE(degraded_.empty());
+}
+
 TEST_F(DegradedHosts, no_host_is_marked_if_most_suffer_or_in_maintenance) {
   seen_.faults[second] = {};
   fail_briefly(first);
