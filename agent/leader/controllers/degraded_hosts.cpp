@@ -32,7 +32,10 @@ class DegradedHostsController final : public Controller {
     for (HostView& host : cluster.hosts) {
       const DegradedRecord* record = find_value(policy_.degraded(), host.id);
       if (record == nullptr) continue;
-      host.degraded = record->kind;
+      // A disk that has woken up stalls no transfer, and its copies can catch up.
+      const bool has_woken = record->kind == HostFault::Kind::hung_disk &&
+                             !host.disk_health.stalled && !host.disk_health.recovering;
+      host.degraded = has_woken ? HostFault::Kind::slow_disk : record->kind;
       if (context_.config.evacuates_degraded_hosts && !is_in_planned_work(cluster, &host))
         host.moves = record->moves;
     }

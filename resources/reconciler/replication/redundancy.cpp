@@ -318,7 +318,7 @@ bool Redundancy::has_faster_host(const Subject& s, const RecordedReplica& syncin
     return false;
   }
   const HostView* other = place(s, s.vm->host).host;
-  return other && other->drain == HostDrain::no && !other->degraded && !other->misses_commands &&
+  return other && other->drain == HostDrain::no && !is_poor_sync_target(s, *other) &&
          find_reusable_copy(ctx_, s, other->id).has_bitmap;
 }
 
