@@ -177,13 +177,19 @@ void Worker::command(const Command& command) {
     batch.notes[failovers_note] = failovers_;
   deps_.store.commit(std::move(batch), [this, name = command.action.instance, id = command.id] {
     Local& local = locals_[name];
-    for (std::deque<Queued>* queue : {&local.queue, &local.replication_queue, &local.fence_queue}) {
+    for (std::deque<Queued>* queue : {&local.queue, &local.replication_queue}) {
       const auto stored = std::ranges::find(*queue, id, [](auto& one) { return one.command.id; });
       if (stored == queue->end()) continue;
       stored->durable = true;
       return run_next(name, *queue);
     }
   });
+  // The store may be on the disk that hangs, and a forgotten FenceVm is simply sent again.
+  if (std::holds_alternative<FenceVm>(command.action.work)) {
+    std::deque<Queued>& fences = locals_[command.action.instance].fence_queue;
+    fences.back().durable = true;
+    run_next(command.action.instance, fences);
+  }
   report_soon();
 }
 
