@@ -14,6 +14,8 @@ constexpr Duration disk_recovery_max = 30s;
 constexpr std::size_t disk_readings_kept = 15, disk_readings_ignored = 3;
 constexpr std::uint32_t disk_reported_ms = 50;  // An idle hard disk needs 10 to 40 ms.
 constexpr std::uint32_t disk_slow_ms = 200, disk_slow_factor = 4;
+// This latency is reported in place of a high one that the load explains.
+constexpr std::uint32_t disk_slowed_by_load = 1;
 // The slowest healthy hard disk does twice as much in a second.
 constexpr std::uint64_t busy_disk_requests = 30, disk_bytes_per_request = 256 << 10;
 
@@ -21,6 +23,13 @@ constexpr std::uint64_t busy_disk_requests = 30, disk_bytes_per_request = 256 <<
 bool is_disk_busy(const DiskReading& reading) {
   return reading.active >= disk_probe_interval / 2 &&
          reading.requests + reading.bytes / disk_bytes_per_request >= busy_disk_requests;
+}
+
+// An idle host waits as long as the busy ones if they all share their storage.
+std::uint32_t peer_latency_ms(const HostView* host) {
+  const DiskHealth& disk = host->disk_health;
+  const bool waits = disk.stalled || disk.recovering || disk.latency_ms == disk_slowed_by_load;
+  return waits ? disk_slow_ms : disk.latency_ms;
 }
 
 }  // namespace
@@ -39,18 +48,19 @@ void DiskJudge::take(const DiskReading& reading, DiskHealth& health) {
                             health.stalled ? std::min(stuck_for_, disk_recovery_max) : Duration{});
   health.recovering = !health.stalled && recovery_left_ > Duration{};
 
-  const Duration latency =
-      std::clamp<Duration>(std::max(reading.latency, reading.pending), 0s, 1min);
+  if (health.stalled) return;  // A single stall does not make the disk slow.
+  auto ms = static_cast<std::uint32_t>(
+      std::clamp<Duration>(std::max(reading.latency, reading.pending), 0s, 1min) / 1ms);
+  if (is_busy || ms < disk_reported_ms) ms = ms >= disk_slow_ms / 2 ? disk_slowed_by_load : 0;
   latencies_ms_.resize(disk_readings_kept);
   latencies_ms_.erase(latencies_ms_.begin());
-  latencies_ms_.push_back(is_busy && !health.stalled ? 0
-                                                     : static_cast<std::uint32_t>(latency / 1ms));
+  latencies_ms_.push_back(ms);
   std::vector<std::uint32_t> sorted = latencies_ms_;
   std::ranges::sort(sorted);
   // Each change sends a report, so the figure follows only large ones.
   const std::uint32_t is = sorted[disk_readings_ignored], was = health.latency_ms;
   if (is > 2 * was || 2 * is < was || (is >= disk_slow_ms && was < disk_slow_ms))
-    health.latency_ms = is < disk_reported_ms ? 0 : is;
+    health.latency_ms = is;
 }
 
 HostFaults find_disk_faults(const std::vector<HostView>& hosts) {
@@ -59,21 +69,21 @@ HostFaults find_disk_faults(const std::vector<HostView>& hosts) {
     if (host.state == HostState::online && host.inventory_known) compared.push_back(&host);
   }
   if (compared.empty()) return {};
-  std::ranges::sort(compared, {}, [](const HostView* one) { return one->disk_health.latency_ms; });
-  const DiskHealth& usual = compared[(compared.size() - 1) / 2]->disk_health;
-  if (usual.latency_ms >= disk_slow_ms) return {};
-  const std::string others = usual.latency_ms == 0 ? "less than " + std::to_string(disk_reported_ms)
-                                                   : std::to_string(usual.latency_ms);
+  std::ranges::sort(compared, {}, peer_latency_ms);
+  const std::uint32_t usual = peer_latency_ms(compared[(compared.size() - 1) / 2]);
+  if (usual >= disk_slow_ms) return {};
+  const std::string others =
+      usual == 0 ? "less than " + std::to_string(disk_reported_ms) : std::to_string(usual);
   HostFaults faults;
   for (const HostView* host : compared) {
     const DiskHealth& disk = host->disk_health;
-    if (disk.latency_ms < std::max(disk_slow_ms, disk_slow_factor * usual.latency_ms)) continue;
-    faults[host->id] =
-        disk.stalled
-            ? HostFault{HostFault::Kind::hung_disk, "its disk hangs and completes no write"}
-            : HostFault{HostFault::Kind::slow_disk,
-                        "its disk needs " + std::to_string(disk.latency_ms) +
-                            " ms for a write, and those of the other hosts " + others + " ms"};
+    if (disk.hung) {
+      faults[host->id] = {HostFault::Kind::hung_disk, "its disk hangs and completes no write"};
+    } else if (disk.latency_ms >= std::max(disk_slow_ms, disk_slow_factor * usual)) {
+      faults[host->id] = {HostFault::Kind::slow_disk,
+                          "its disk needs " + std::to_string(disk.latency_ms) +
+                              " ms for a write, and those of the other hosts " + others + " ms"};
+    }
   }
   return faults;
 }

@@ -33,19 +33,22 @@ TEST(DiskFaults, ASlowDiskIsFoundOnlyIfItLasts) {
   EXPECT_TRUE(faults_of({fast, dying, fast}, 10).empty());
   EXPECT_EQ(faults_of({fast, dying, fast}).at(HostId{2}).measurement,
             "its disk needs 900 ms for a write, and those of the other hosts less than 50 ms");
-  EXPECT_EQ(faults_of({stuck, fast}).at(HostId{1}).kind, HostFault::Kind::hung_disk);
+  EXPECT_TRUE(faults_of({stuck, fast}, 29).empty());
+  EXPECT_EQ(faults_of({stuck, fast}, 30).at(HostId{1}).kind, HostFault::Kind::hung_disk);
 }
 
 TEST(DiskFaults, BusyDisksAndSlowerModelsAreHealthy) {
   const DiskReading seeking{3s, 1min, 80, 80, 80 << 12, 1s}, streaming{3s, 1min, 9, 9, 9 << 22, 1s};
-  EXPECT_EQ(after(100, seeking), DiskHealth{});
-  EXPECT_EQ(after(100, streaming), DiskHealth{});
+  EXPECT_TRUE(faults_of({fast, seeking, fast}, 100).empty());
+  EXPECT_TRUE(faults_of({fast, streaming, fast}, 100).empty());
   EXPECT_TRUE(faults_of({fast, {80ms, {}, 1, 1, 4096, 80ms}, fast}).empty());
 }
 
 TEST(DiskFaults, HostsThatSufferAlikeHaveNone) {
   EXPECT_TRUE(faults_of({dying}).empty());
-  EXPECT_TRUE(faults_of({dying, dying, stuck}).empty());
+  EXPECT_TRUE(faults_of({dying, dying, stuck}, 30).empty());
+  const DiskReading busy{300ms, {}, 80, 80, 80 << 12, 1s};
+  EXPECT_TRUE(faults_of({busy, busy, {300ms}}).empty());
   EXPECT_TRUE(faults_of({{190ms}, {210ms}, {180ms}}).empty());
 }
 
@@ -60,7 +63,7 @@ TEST(DiskFaults, LoadExplainsAStallOnlyIfTheDeviceIsUnknown) {
   DiskReading loaded{1ms, 1min, 0, 500, 1 << 24, 1s};
   EXPECT_TRUE(after(30, loaded).hung);
   loaded.writes.reset();
-  EXPECT_EQ(after(30, loaded), DiskHealth{});
+  EXPECT_FALSE(after(30, loaded).stalled);
 }
 
 }  // namespace cierzo::disk_health_test
