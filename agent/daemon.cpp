@@ -245,8 +245,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         {{"ec2", &ec2_}, {"openstack", &openstack_}}, wireguard::make_key_pair, make_ssh_key_pair};
     made.drivers.checks = &check_probe_;
     made.gateway = gateway_.get();
-    // ASan and UBSan do not work in a confined fork, and could not report from there.
-#ifndef __SANITIZE_ADDRESS__
+    // A sanitizer's own locks can hang a fork, and it could not report from the confinement.
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
     made.may_fork = true;
 #endif
     made.audit_archive = &audit_;
