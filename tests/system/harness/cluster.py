@@ -24,6 +24,9 @@ from .waiting import SLOWDOWN, wait_until
 REPOSITORY = enclosure.REPOSITORY
 BUILD = REPOSITORY / "build"
 PROGRAMS = BUILD / os.environ.get("CIERZO_PROGRAMS", "bin")  # `tests/run agents` sets it.
+# A restarted agent must be back within the host lease, also if a sanitizer slows it down.
+TIMING = ("profile: default" if SLOWDOWN == 1
+          else f"leader_lease: {500 * SLOWDOWN}ms, host_lease: {2 * SLOWDOWN}s")
 PREVIOUS = BUILD / "previous"  # The old build that tests/upgrade/previous provides.
 IMAGES = BUILD / "images"
 CACHE = BUILD / "cache"
@@ -77,7 +80,7 @@ class Cluster:
     """
 
     def __init__(self, hosts=3, programs=PROGRAMS, images=IMAGES, types=(),
-                 network=Network(), memory="2 GiB", own=None, timing="profile: default",
+                 network=Network(), memory="2 GiB", own=None, timing=TIMING,
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
                  disk_space=None, links=1, cpus=8, accelerator=None, probed=True,
                  failover_delay="0s", loop_disks=False):
