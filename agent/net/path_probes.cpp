@@ -17,6 +17,20 @@ constexpr std::size_t safe_segment_bytes = safe_mss + sizeof(tcphdr);
 constexpr std::size_t assumed_segment_bytes = 1240;  // It fits the smallest MTU of IPv6.
 constexpr unsigned hellos_without_reply_max = 12;    // About a minute.
 
+// A software switch or firewall sees a burst of segments as one large packet (GSO). The kernel's
+// smallest receive window allows only two segments at a time.
+void limit_window(int socket, bool is_limited) {
+  const int bytes = is_limited ? 1 : 1 << 30;
+  ::setsockopt(socket, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof bytes);
+}
+
+// Only a fixed buffer keeps the kernel from raising the window of a connection.
+void hold_window(int connection, bool is_limited) {
+  const int bytes = is_limited ? 1 : 128 * 1024;
+  ::setsockopt(connection, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes);
+  limit_window(connection, is_limited);
+}
+
 }  // namespace
 
 bool PathProbes::learn(HostId peer, std::uint32_t link, int connection) {
@@ -24,9 +38,11 @@ bool PathProbes::learn(HostId peer, std::uint32_t link, int connection) {
   if (!path) return false;
   Target& target = targets_[peer];
   EchoPath& known = target.paths[link];
-  // A limited connection does not show the size that replicas and migrations need.
-  if (path->segment_bytes <= safe_segment_bytes)
+  if (path->segment_bytes <= safe_segment_bytes) {
+    hold_window(connection, target.drops_large_packets);
+    // A limited connection does not show the size that replicas and migrations need.
     path->segment_bytes = known.remote.empty() ? assumed_segment_bytes : known.segment_bytes;
+  }
   known = *path;
   return std::exchange(target.is_probed, false) &&
          ++target.hellos_without_reply == hellos_without_reply_max;
@@ -55,8 +71,10 @@ void PathProbes::limit_segments() {
       std::ranges::any_of(targets_, [](const auto& one) { return one.second.drops_large_packets; });
   if (std::exchange(are_segments_limited_, is_needed) == is_needed) return;
   const int mss = is_needed ? safe_mss : 0;
-  for (const int listener : listeners_)
+  for (const int listener : listeners_) {
     ::setsockopt(listener, IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof mss);
+    limit_window(listener, is_needed);
+  }
 }
 
 }  // namespace cierzo
