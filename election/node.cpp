@@ -355,6 +355,35 @@ Term Node::host_lease_term() const { return state_->host_lease.term(); }
 std::uint64_t Node::lease_epoch(Time now) const { return state_->host_lease.epoch(now); }
 Time Node::deadline() const { return state_->host_lease.deadline(); }
 
+NetworkMaintenanceStatus Node::network_maintenance(Time now) const {
+  NetworkMaintenanceStatus status;
+  status.left = network_maintenance_left(now);
+  if (!ready(now) || state_->maintenance.entry.empty()) return status;
+  const bool is_on = status.left > Duration{0};
+  const Duration ordinary = record().longest.host_lease;
+  // A lease runs from a stamp, which is somewhat older than the heartbeat that echoes it.
+  const auto follows = [&](Duration lease) {
+    return is_on ? lease + timing().leader_lease >= status.left : lease <= ordinary;
+  };
+  for (const Member& member : members().all()) {
+    if (member.witness) continue;
+    if (member.id == state_->config.self) {
+      if (!follows(deadline() - now)) status.pending.push_back(member.id);
+    } else if (const HostStatus other = host(member.id, now); other.liveness == Liveness::online) {
+      if (!follows(other.lease_left)) status.pending.push_back(member.id);
+    } else if (other.liveness == Liveness::unreachable &&
+               (is_on || other.bound > now + timing().at_most(ordinary))) {
+      status.unreachable[member.id] = std::max(other.bound - now, Duration{0});
+    }
+  }
+  return status;
+}
+
+Duration Node::network_maintenance_left(Time now) const {
+  const Time end = ready(now) ? state_->lead->extend_until : state_->host_lease.extended_until();
+  return std::max(end - now, Duration{0});
+}
+
 std::vector<HostStatus> Node::hosts(Time now) const {
   std::vector<HostStatus> all;
   if (!has_leader_lease(now)) return all;
