@@ -122,12 +122,12 @@ std::string render_json(const Message& message, const Envelope& envelope) {
                        quoted(one.subject.title), one.lasted / std::chrono::seconds(1));
   });
   const std::string text = title_of(message) + "\n\n" + text_of(message, envelope);
-  return fmt::format(
-      R"({{"kind":"{}","time":"{}","host":{},"title":{},"text":{},)"
-      R"("problems":{},"failovers":{},"failover_count":{},"incidents":{},"resolved":{},"open":{}}})",
-      kind_of(message), CivilTime(envelope.time).rfc3339(), quoted(envelope.host),
-      quoted(title_of(message)), json_string(without_chat_markup(text)), problems, failovers,
-      message.failover_count(), incidents, resolved, message.open.size());
+  return fmt::format(R"({{"kind":"{}","time":"{}","host":{},"title":{},"text":{},)"
+                     R"("problems":{},"failovers":{},"failover_count":{},"incidents":{},)"
+                     R"("resolved":{},"open":{}}})",
+                     kind_of(message), CivilTime(envelope.time).rfc3339(), quoted(envelope.host),
+                     quoted(title_of(message)), json_string(without_chat_markup(text)), problems,
+                     failovers, message.failover_count(), incidents, resolved, message.open.size());
 }
 
 }  // namespace
