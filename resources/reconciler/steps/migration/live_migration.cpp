@@ -320,14 +320,14 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     ctx_.ledger().take_disk_space(to.id, ctx_.ledger().data_to_migrate(s.instance, to.id));
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
-    leaving.has_turn = true;
-    if (may_be_released(ctx_, vm) && !ignores_clause(ctx_.cluster, 5, 35)) {
-      leaving.reason = progress_of(SetGuarding{}, request.live_from->name);
-      ctx_.plan.leaving.push_back(std::move(leaving));
-      return {decision};
-    }
     leaving.state = Leaving::State::in_progress;
     leaving.reason = "live migration to " + to.name;
+    leaving.has_turn = true;
+    if (may_be_released(ctx_, vm) && !ignores_clause(ctx_.cluster, 5, 35)) {
+      ctx_.plan.leaving.push_back(std::move(leaving));
+      return {ctx_.wait(s.name, ReasonCode::live_migration,
+                        progress_of(SetGuarding{}, request.live_from->name))};
+    }
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
     if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
       work.replica = replica->generation;
