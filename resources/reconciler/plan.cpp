@@ -160,6 +160,8 @@ constexpr Step step_table[] = {
     {When::settled, stateless<yield_to_original>},
     {When::settled, [](Steps& x, auto& s) { return follow_request(x.ctx, x.migrations, s); }},
     {When::absent, [](Steps& x, auto& s) { return await_released_addresses(x.ctx, s.instance); }},
+    {When::absent, stateless<await_kept_address>},
+    {When::paused, stateless<await_kept_address>},
     {When::absent, stateless<inspect_replica>},
     {When::absent, [](Steps& x, auto& s) { return x.dependencies.await_boot(s); }},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},

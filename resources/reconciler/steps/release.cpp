@@ -157,4 +157,18 @@ Decision await_released_addresses(Context& ctx, const Instance& instance) {
   return Decision::pass();
 }
 
+Decision await_kept_address(Context& ctx, const Subject& s) {
+  const std::string& address = s.instance.address;
+  for (const Kept& kept : ctx.plan.kept) {
+    const Observed* vm = ctx.index.may_run(kept.instance);
+    if (!vm || vm->run != RunState::running || address.empty() ||
+        vm->started_with_address != address)
+      continue;
+    return ctx.block(s.name, ReasonCode::kept_after_recovery,
+                     kept.instance.value + " from before the recovery uses the address " + address +
+                         ". Choose another one, or run: agentctl delete " + vm->resource.value);
+  }
+  return Decision::pass();
+}
+
 }  // namespace cierzo::reconciler

@@ -17,4 +17,8 @@ void plan_releases(Context& ctx);
 // of them, or while its own release record names others.
 Decision await_released_addresses(Context& ctx, const Instance& instance);
 
+// Makes the instance wait while a VM that is kept after a recovery runs with its main address. That
+// VM may never have been paused, and the recovered catalog has no record of it.
+Decision await_kept_address(Context& ctx, const Subject& s);
+
 }  // namespace cierzo::reconciler
