@@ -144,7 +144,8 @@ bool Node::State::join_recovered(Time now) {
   if (!is_leaderless(now) && !ignores_leader) return false;
   const std::string former = record.cluster;
   leave_cluster(now, cluster_of_message);
-  host_lease.end_extension(now, now);  // The recovered catalog may not know of it. (rule 34)
+  // The recovered catalog may not know of the extension. (rule 34)
+  if (!ignores_leader) host_lease.end_extension(now, now);
   record.votes = false;
   members_as_of = Stamp{};  // Any membership of the new cluster replaces the old one.
   emit(ClusterRecovered{former, record.cluster});

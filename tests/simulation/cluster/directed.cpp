@@ -283,6 +283,7 @@ Failures called_while_it_is_led(const RulesOff& off) {
   part_from_node1(healthy);
   must_recover(healthy, {"node2"});
   part(healthy.cluster, node2, node5);
+  part(healthy.cluster, node3, node5);
   healthy.cluster.run_for(800ms);
   healthy.cluster.inject(fault::Heal{});
   part(healthy.cluster, node3, node5);  // Or node 3 would take over. (rule 36)
