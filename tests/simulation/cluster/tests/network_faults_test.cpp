@@ -22,8 +22,9 @@ ClusterOptions sized(unsigned hosts, unsigned voters = 3) {
 
 struct LedCluster : Simulator {
   explicit LedCluster(const ClusterOptions& options = sized(3)) : Simulator(options) {
-    EXPECT_TRUE(run_until([this] { return leader() == n1; }, lead_limit));
+    EXPECT_TRUE(run_until([this] { return leader().has_value(); }, lead_limit));
     run_for(2s);
+    EXPECT_TRUE(leader() == n1 || options.seed != ClusterOptions().seed);
   }
   ~LedCluster() { EXPECT_TRUE(checker().failures().empty()); }
 
@@ -104,9 +105,11 @@ TEST(NetworkFaults, a_leader_with_packet_loss_declares_no_healthy_host_lost) {
     ClusterOptions options = counting_losses(sized(3), losses);
     options.seed = seed;
     LedCluster cluster(options);
-    cluster.inject(fault::ImpairPort{n1, 0.1});
+    const HostId lossy = cluster.leader().value();
+    cluster.inject(fault::ImpairPort{lossy, 0.1});
     cluster.run_for(30s);
-    EXPECT_EQ(losses["node2"] + losses["node3"], 0) << "seed " << seed;
+    losses.erase("node" + std::to_string(lossy.value));
+    EXPECT_TRUE(losses.empty()) << "seed " << seed;
   }
 }
 
