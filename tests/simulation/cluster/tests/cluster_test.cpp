@@ -75,7 +75,8 @@ web:
     }
     return number;
   };
-  const std::size_t running_copies = all.size(), created = count("create");
+  const InstanceName released{"shop-database-1"};  // It cannot fail over. (rule 35)
+  const std::size_t paused = all.size() - 1, created = count("create");
 
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
     cluster.inject(fault::Isolate{HostId{host}});
@@ -83,14 +84,14 @@ web:
   cluster.run_for(10s);
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
     for (const auto& [name, copy] : cluster.hypervisor(HostId{host}).vms()) {
-      EXPECT_FALSE(copy.runs) << name.value << " runs without a host lease";
+      EXPECT_EQ(copy.runs, name == released) << name.value;
     }
   }
   cluster.inject(fault::Heal{});
   EXPECT_TRUE(cluster.run_until(runs, 30s)) << cluster.difference(all, {}) << cluster.open_plan();
   EXPECT_EQ(count("create"), created);
-  EXPECT_EQ(count("renew"), running_copies) << "each is resumed once, under a new incarnation";
-  EXPECT_GE(count("set_clock"), running_copies);
+  EXPECT_EQ(count("renew"), paused) << "each is resumed once, under a new incarnation";
+  EXPECT_GE(count("set_clock"), paused);
   EXPECT_EQ(joined(cluster.checker().failures()), "");
 }
 
