@@ -122,8 +122,12 @@ class QuorumGraceController final : public Controller {
   void forget_settled_hosts() {
     std::erase_if(grace_.missing, [this](HostId host) {
       const election::Member* member = context_.node.members().find(host);
+      // A report can overtake the first acknowledgment, and the host is lost until that arrives.
+      const bool is_back =
+          leader_.report_of(host) != nullptr &&
+          context_.node.host(host, context_.now()).liveness == election::Liveness::online;
       return context_.now() >= grace_.until || member == nullptr || member->witness ||
-             host == context_.config.self || leader_.report_of(host) != nullptr ||
+             host == context_.config.self || is_back ||
              context_.node.committed().entries.contains(election::lost_key(host)) ||
              context_.node.committed().entries.contains(election::stopped_key(host));
     });
