@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 constexpr Duration poll_every = 2s;     // A fallback; VM events trigger a poll at once.
 constexpr Duration poll_deadline = 5s;  // After this the state of the VMs is unknown. (rule 18)
 constexpr const char* no_reply = "no reply within 5 s";
+constexpr const char* slow_disk_error =
+    "the disk does not respond in time; on that host, run: dmesg";
 constexpr Duration coalesce = 10ms;                        // The shortest time between two reports.
 constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Rounding avoids needless reports.
 // A report lists all VMs, so a host with many sends fewer.
@@ -466,8 +468,11 @@ void Worker::poll() {
 void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   poll_running_ = false;
   copier_.tidy();
-  note_poll_outcome(poll ? poll->outcome : Outcome{FailureKind::timeout, no_reply}, number);
-  disks_unreadable_ = poll && poll->disks_unreadable;
+  // A poll can time out before the disk counts as stalled, and its error outlasts the stall.
+  disks_unreadable_ = poll ? poll->disks_unreadable
+                           : disk_.has_stalled_since(deps_.executor.now() - disk_probe_interval);
+  const Outcome timeout{FailureKind::timeout, disks_unreadable_ ? slow_disk_error : no_reply};
+  note_poll_outcome(poll ? poll->outcome : timeout, number);
   if (hypervisor_answers_) {
     polled_ = true;
     for (const std::string& text : poll->repairs) deps_.log.warn(text);
@@ -505,7 +510,8 @@ void Worker::note_poll_outcome(const Outcome& outcome, unsigned poll) {
   if (logged_error_ == outcome.text || (poll == 1 && !outcome.ok())) return;
   logged_error_ = outcome.text;
   if (outcome.ok()) return deps_.log.info("the hypervisor is responding");
-  if (disk_.health().stalled) return deps_.log.warn("the disk hangs. Check `dmesg`");
+  if (disk_.health().stalled || outcome.text == slow_disk_error)
+    return deps_.log.warn("the disk of the VMs does not respond. Check `dmesg`");
   deps_.log.warn("the hypervisor is not responding: " + outcome.text +
                  ". The state of this host's VMs is unknown, and no VM starts here. Check "
                  "`systemctl status libvirtd`");

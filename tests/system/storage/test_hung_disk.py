@@ -22,15 +22,17 @@ def test_a_vm_fails_over_from_a_hung_disk():
             primary = safe.primary()
 
             def hosts():
-                return cluster.agentctl(replica, "hosts")
+                text = cluster.agentctl(replica, "hosts")
+                assert "libvirtd" not in text
+                return text
 
             with hardware.hung_disk(cluster, primary):
                 wait_until(lambda: "disk hangs" in hosts(), 30, "the hung disk is reported")
-                assert "libvirtd" not in hosts()
                 writer.wait_for_writes()
                 assert safe.wait_until_in_sync().host is not primary
                 assert replica in safe.hosts()
                 assert primary.run("ip", "tuntap", "list").strip() == ""
+            wait_until(lambda: "storage is" not in hosts(), 30, "the disk works again")
             wait_until(lambda: not safe.disk_file(primary).exists(), 60, "the old disk is retained")
             writer.wait_for_writes()
             assert writer.missing() == []
