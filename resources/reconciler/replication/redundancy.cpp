@@ -31,6 +31,7 @@ constexpr Duration replica_timeout_max = std::chrono::minutes(30);
 constexpr std::uint64_t small_disk_bytes = 512 << 20;
 // A healthy host gets a full copy of this much within about ten seconds.
 constexpr std::uint64_t quickly_copied_bytes = 1 << 30;
+constexpr Duration mtu_retry_interval = std::chrono::minutes(10);
 
 bool wants_replica(const Subject& s) {
   return storage_traits(s.instance.disk).replicated &&
@@ -99,6 +100,20 @@ const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostI
     }
   }
   return nullptr;
+}
+
+// A sync from a host that drops large packets stalls the guest until it fails. It is still tried
+// now and then, because the diagnosis may be wrong.
+Reason await_mtu_repair(Context& ctx, const Observed& vm) {
+  const HostFault* fault = find_value(ctx.cluster.host_faults, vm.host);
+  const Time until = vm.replication.last + mtu_retry_interval;
+  if (!fault || fault->kind != HostFault::Kind::mtu || vm.replication.count == 0 ||
+      until <= ctx.cluster.now) {
+    return {};
+  }
+  ctx.requeue(until);
+  return {ReasonCode::replica_missing, "large packets from " + ctx.index.host_name(vm.host) +
+                                           " do not pass; check the MTU of its switch port"};
 }
 
 // Returns why the VM must give up this replica at once; empty when it need not.
@@ -475,6 +490,7 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
       std::ssize(ctx_.record(s).replication.replicas) + 1 >= s.instance.replication.copies;
   // A replica stays on a drained host while no other host can take it.
   if (!there.host) return {has_all ? ReasonCode::none : ReasonCode::replica_missing, there.problem};
+  if (Reason why = await_mtu_repair(ctx_, *s.vm); !why.empty()) return why;
   if (current_.destination || find_reusable_copy(ctx_, s, there.host->id).generation != 0)
     return {};
   const std::vector<const HostView*> awaited = find_awaited_hosts(ctx_, s);
