@@ -125,7 +125,8 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
          has(mutations, Mutation::rule_14_seen_since));
     if (stands) status.fencing_record = fencing_record;
   }
-  if (!status.fencing_record)  // (rule 34.8)
+  // The record of a newly added host confirms nothing. (rule 34.8)
+  if (!status.fencing_record || status.fencing_record->added)
     status.bound = std::max(status.bound, found->second.extended_until);
   status.disks_released_at = status.bound + timing.disk_release_delay();
   if (status.seen && now < status.last_seen + timing.leader_lease) {
