@@ -17,7 +17,7 @@ constexpr Duration stand_back_time = std::chrono::seconds(10);
 // A lost host that returns has connected to all voters after this time.
 constexpr Duration reconnection_time = std::chrono::seconds(2);
 
-// The record that a leader has handed over for the sake of this host.
+// The record that this host was part of an incident that caused a handover.
 std::string handover_key(HostId host) { return "handover/" + std::to_string(host.value); }
 
 }  // namespace
@@ -120,6 +120,8 @@ void Succession::hand_over(HostId successor, const std::set<HostId>& missing) {
     deps_.election.hand_over(successor);
   };
   if (records.empty()) return finish(WriteOutcome::committed, {});
+  // Either end of the path may be at fault, so the incident includes this host.
+  records.push_back({handover_key(deps_.self), members.name(successor)});
   is_handing_over_ = true;
   deps_.catalog.write(std::move(records), finish);
 }

@@ -143,6 +143,15 @@ TEST(NetworkFaults, an_incident_has_one_handover_and_the_next_incident_another) 
   }
 }
 
+TEST(NetworkFaults, the_former_leader_belongs_to_the_same_incident) {
+  LedCluster cluster(sized(4));
+  cluster.part(n1, n4);
+  cluster.run_for(3s);
+  cluster.part(n1, n2);
+  cluster.run_for(6s);
+  EXPECT_EQ(cluster.leader(), n2);
+}
+
 TEST(NetworkFaults, the_leader_stays_if_no_voter_reaches_more_hosts) {
   std::map<std::string, int> losses;
   LedCluster cluster(counting_losses(sized(5), losses));
