@@ -73,7 +73,7 @@ def test_reinstalling_after_a_removal_starts_both_units(host):
 def test_a_purge_stops_and_removes_everything(host):
     host.type("echo cierzo cierzo/purge-state boolean true | debconf-set-selections")
     output = host.type("apt-get purge -y cierzo")
-    assert host.type("pgrep agentd; pgrep cierzo-guard") == "", output
+    assert host.type("pgrep agentd; pgrep cierzo-guard; pgrep cierzo-disk") == "", output
     assert host.type("systemctl --failed --no-legend; ls -d /etc/cierzo /var/lib/cierzo /run/cierzo "
                      "2>/dev/null") == "", output
     assert "could not be found" in host.type("systemctl status agentd")

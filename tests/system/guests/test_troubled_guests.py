@@ -28,7 +28,7 @@ def image_with_keyboard(cluster):
     return str(image)
 
 
-@pytest.fixture(scope="module", name="site")
+@pytest.fixture(scope="module", name="app")
 def one_host():
     """The VM's health check spins for as long as /run/spin exists. A restart removes that file."""
     with cluster_with_webhook(hosts=1) as (cluster, url, titles):
@@ -59,33 +59,33 @@ def starved(pid):
         yield
 
 
-def test_a_crash_is_sent(site):
-    os.kill(site.vm.pid(), signal.SIGKILL)
-    site.cluster.wait_until(lambda: site.titles, 30, "a message is sent")
-    assert site.titles == [f"{NAME} on node1 has crashed or powered itself off"]
-    samples.wait_for_state(site.cluster, "app", "running")
+def test_a_crash_is_sent(app):
+    os.kill(app.vm.pid(), signal.SIGKILL)
+    app.cluster.wait_until(lambda: app.titles, 30, "a message is sent")
+    assert app.titles == [f"{NAME} on node1 has crashed or powered itself off"]
+    samples.wait_for_state(app.cluster, "app", "running")
 
 
-def test_a_guest_that_suspends_to_idle_is_woken(site):
-    samples.ManagedVm(site.vm.primary(), NAME).agent("guest-exec", path="/bin/sh", arg=[
+def test_a_guest_that_suspends_to_idle_is_woken(app):
+    samples.ManagedVm(app.vm.primary(), NAME).agent("guest-exec", path="/bin/sh", arg=[
         "-c", "sleep 0.3; echo mem >/sys/power/state && echo is awake >/dev/console"])
-    site.cluster.wait_until(lambda: "is awake" in samples.console(site.cluster, NAME), 45, "it wakes")
-    samples.wait_for_state(site.cluster, "app", "running")
+    app.cluster.wait_until(lambda: "is awake" in samples.console(app.cluster, NAME), 45, "it wakes")
+    samples.wait_for_state(app.cluster, "app", "running")
 
 
-def test_a_reset_by_the_watchdog_is_sent(site):
+def test_a_reset_by_the_watchdog_is_sent(app):
     """The guest has no driver, so it sets the i6300esb's fast clock and enables it by hand."""
-    site.vm.shell("cd $(dirname $(grep -l 0x25ab /sys/bus/pci/devices/*/device)) && "
+    app.vm.shell("cd $(dirname $(grep -l 0x25ab /sys/bus/pci/devices/*/device)) && "
                   r"printf '\7\0' | dd of=config bs=2 seek=48 conv=notrunc && "
                   r"printf '\2' | dd of=config bs=1 seek=104 conv=notrunc")
-    site.cluster.wait_until(lambda: f"{NAME} was reset by its watchdog" in site.titles, 45, "it is sent")
-    samples.wait_for_state(site.cluster, "app", "running")
+    app.cluster.wait_until(lambda: f"{NAME} was reset by its watchdog" in app.titles, 45, "it is sent")
+    samples.wait_for_state(app.cluster, "app", "running")
 
 
-def test_timeouts_restart_a_service_only_while_its_host_has_cpus(site):
-    with starved(site.vm.pid()):
-        site.vm.shell("touch /run/spin")
-        site.cluster.wait_until(lambda: "CPUs of its host" in str(site.cluster.status()["problems"]), 30,
+def test_timeouts_restart_a_service_only_while_its_host_has_cpus(app):
+    with starved(app.vm.pid()):
+        app.vm.shell("touch /run/spin")
+        app.cluster.wait_until(lambda: "CPUs of its host" in str(app.cluster.status()["problems"]), 30,
                                 "the status names the cause", poll=1)
-        site.vm.shell("test -e /run/spin")
-    site.cluster.wait_until(lambda: "is restarted" in site.titles[-1], 60, "the restart is sent")
+        app.vm.shell("test -e /run/spin")
+    app.cluster.wait_until(lambda: "is restarted" in app.titles[-1], 60, "the restart is sent")

@@ -211,7 +211,7 @@ def test_a_disk_too_full_for_an_overlay_is_reported(running):
         assert "No space left on device" in log_of(host) + log_of(running.leader())
         assert "large-node-1" not in qemu_pids()
     finally:
-        host.run("umount", disks)
+        host.run("umount", "--lazy", disks)  # The disk probe may have its file open.
     wait_for_state(running, "large", "running")
 
 
