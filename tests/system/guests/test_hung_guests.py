@@ -60,14 +60,14 @@ def test_a_guest_whose_kernel_has_panicked_serves_again_with_its_data(cluster):
     assert (vm.wait_until_in_sync(), vm.pid()) == (replica, pid), "a reset must not cost a resync"
 
 
-def test_a_guest_that_suspends_itself_is_woken_with_its_memory(cluster):
+def test_a_guest_that_suspends_to_idle_is_woken_with_its_memory(cluster):
     vm = Instance(cluster, NAME)
     vm.wait_until_in_sync()
-    boot, incarnation = vm.shell(BOOT_ID), vm.row()["incarnation"]
+    boot = vm.shell(BOOT_ID)
     with RecordWriter(cluster, ADDRESS) as writer:
         writer.wait_for_writes()
-        run_detached(vm, "echo mem >/sys/power/state")
-        cluster.wait_until(lambda: vm.row()["incarnation"] != incarnation, 30, "the VM is resumed")
+        run_detached(vm, "echo mem >/sys/power/state && echo is awake >/dev/console")
+        cluster.wait_until(lambda: "is awake" in samples.console(cluster, NAME), 45, "it wakes")
         samples.wait_for_state(cluster, "db", "running")
         assert writer.missing() == []
     assert vm.shell(BOOT_ID) == boot

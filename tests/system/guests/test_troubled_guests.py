@@ -17,14 +17,14 @@ from harness.webhook import cluster_with_webhook
 NAME = "app-vm-1"
 
 
-def image_with_keyboard(cluster):
-    """The small guest, whose kernel is otherwise told to ignore the keyboard."""
-    image = enclosure.scratch() / "keyboard.qcow2"
+def image_that_survives_s3(cluster):
+    """The small guest with its compressed kernel, and without the ACPI timer as its clock."""
+    image = enclosure.scratch() / "s3.qcow2"
     shutil.copy(cluster.images / "mini.qcow2", image)
     boot = virtualization.sidecar(cluster.images / "mini.qcow2")
     image.with_suffix(".qcow2.yaml").write_text(
-        f"kernel: {boot['kernel']}\ninitrd: {boot['initrd']}\n"
-        f"cmdline: \"{boot['cmdline'].replace('i8042.nokbd', 'mem_sleep_default=s2idle')}\"\n", "utf-8")
+        f"kernel: {cluster.images}/boot/vmlinuz\ninitrd: {boot['initrd']}\n"
+        "cmdline: console=ttyS0 quiet mitigations=off cryptomgr.notests clearcpuid=erms\n", "utf-8")
     return str(image)
 
 
@@ -35,7 +35,7 @@ def one_host():
         cluster.agentctl(cluster.leader(), "notify", "add", "hook", url)
         samples.apply(cluster, cluster.leader(), json.dumps({"generic": {"app": {
             "ensure": "running", "vm_mem": "128 MiB", "watchdog": True,
-            "vm": {"ip": "10.77.1.20", "image": image_with_keyboard(cluster), "stateful": True,
+            "vm": {"ip": "10.77.1.20", "image": image_that_survives_s3(cluster), "stateful": True,
                    "disk": "local", "start": "rm -f /run/spin",
                    "health_check": {"run": "while [ -e /run/spin ]; do :; done", "interval": "1s",
                                     "timeout": "1s"}}}}}))
@@ -66,18 +66,19 @@ def test_a_crash_is_sent(app):
     samples.wait_for_state(app.cluster, "app", "running")
 
 
-def test_a_guest_that_suspends_to_idle_is_woken(app):
+def test_a_guest_that_suspends_to_ram_is_woken_with_its_memory(app):
     samples.ManagedVm(app.vm.primary(), NAME).agent("guest-exec", path="/bin/sh", arg=[
         "-c", "sleep 0.3; echo mem >/sys/power/state && echo is awake >/dev/console"])
-    app.cluster.wait_until(lambda: "is awake" in samples.console(app.cluster, NAME), 45, "it wakes")
+    app.cluster.wait_until(lambda: "is awake" in samples.console(app.cluster, NAME), 20, "it wakes")
+    assert "suspend entry (deep)" in app.vm.shell("dmesg")
     samples.wait_for_state(app.cluster, "app", "running")
 
 
 def test_a_reset_by_the_watchdog_is_sent(app):
     """The guest has no driver, so it sets the i6300esb's fast clock and enables it by hand."""
     app.vm.shell("cd $(dirname $(grep -l 0x25ab /sys/bus/pci/devices/*/device)) && "
-                  r"printf '\7\0' | dd of=config bs=2 seek=48 conv=notrunc && "
-                  r"printf '\2' | dd of=config bs=1 seek=104 conv=notrunc")
+                 r"printf '\7\0' | dd of=config bs=2 seek=48 conv=notrunc && "
+                 r"printf '\2' | dd of=config bs=1 seek=104 conv=notrunc")
     app.cluster.wait_until(lambda: f"{NAME} was reset by its watchdog" in app.titles, 45, "it is sent")
     samples.wait_for_state(app.cluster, "app", "running")
 
