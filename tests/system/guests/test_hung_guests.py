@@ -10,8 +10,8 @@ import signal
 import pytest
 
 from harness import samples
-from harness.cluster import Cluster
 from harness.replication import Instance
+from harness.webhook import cluster_with_webhook
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
 
 NAME, ADDRESS = "db-vm-1", "10.77.1.20"
@@ -25,10 +25,10 @@ BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 @pytest.fixture(scope="module", name="cluster")
 def three_hosts():
-    """The cluster with the resource `db`."""
-    with Cluster(images=recorder_images()) as created:
-        created.start_agents()
-        created.wait_until_online()
+    """The cluster with the resource `db`. `notified` has the titles of its notifications."""
+    with cluster_with_webhook(images=recorder_images()) as (created, url, titles):
+        created.notified = titles
+        created.agentctl(created.leader(), "notify", "add", "hook", url)
         samples.apply(created, created.leader(), recorder_manifest(
             "db", ADDRESS, stateful=True, start="true", hang_timeout=f"{HANG_TIMEOUT}s",
             health_check={"run": "true", "interval": "1s"}))
@@ -57,6 +57,8 @@ def test_a_guest_whose_kernel_has_panicked_serves_again_with_its_data(cluster):
         cluster.wait_until(lambda: resets(cluster), 60, "the guest is reset", poll=1)
         assert writer.missing() == []
     assert "no sign of life" in resets(cluster)[0]
+    cluster.wait_until(lambda: any("its guest hangs" in title for title in cluster.notified), 30,
+                       "the reset is notified")
     assert (vm.wait_until_in_sync(), vm.pid()) == (replica, pid), "a reset must not cost a resync"
 
 
