@@ -25,7 +25,8 @@ def test_a_leader_with_a_slow_disk_is_named_and_relieved():
                 leader = cluster.leader()
                 assert leader is not slow
                 problem, = cluster.status()["problems"]
-                assert f"{slow.name}: degraded: its disk needs" in problem["text"]
+                assert problem["title"] == f"{slow.name}: degraded"
+                assert problem["text"].startswith("its disk needs")
                 metrics = leader.run("curl", "-fsS", "--unix-socket", SOCKET, "http://agent/metrics")
                 assert f'cierzo_host_degraded{{host="{slow.name}",fault="slow_disk"' in metrics
                 assert titles == [f"{slow.name}: degraded"]
