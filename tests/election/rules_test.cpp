@@ -141,6 +141,14 @@ class HostLeaseLedgerTest : public testing::Test {
   HostLeaseLedger ledger;
 };
 
+TEST_F(HostLeaseLedgerTest, TheRecordOfANewHostDoesNotCancelItsExtension) {
+  ledger.assume_extension(n4, 200s);
+  FencingRecord added{false, term, 0, "b", "s"};
+  added.added = true;
+  EXPECT_EQ(status(150s, {term, false, encode(added)}).liveness, Liveness::unreachable);
+  EXPECT_EQ(status(150s, confirmed(0)).liveness, Liveness::lost);
+}
+
 TEST_F(HostLeaseLedgerTest, AnUnseenHostHasTheBoundOfRule15) {
   EXPECT_EQ(at(102s), Liveness::unreachable);
   EXPECT_EQ(at(102s + 51ms), Liveness::lost);
