@@ -25,7 +25,7 @@ constexpr struct {
 } fencing_statuses[] = {
     {api::Fencing::lease_expired, "its lease has expired, so its guarded VMs are paused"},
     {api::Fencing::disks_released,
-     "its lease has expired, so its VMs are fenced and its shared disks are released"},
+     "its lease has expired, so its guarded VMs are fenced and its shared disks are released"},
     {api::Fencing::fenced, "its fence agent has powered it off"}};
 static_assert(std::ssize(fencing_statuses) == static_cast<int>(FencingStatus::proven) + 1);
 
