@@ -265,10 +265,18 @@ bool will_be_fenced(const api::InstanceRow& instance) {
          parse_reason_code(instance.reason_code()) != ReasonCode::disk_unavailable;
 }
 
+// Returns whether the instance is down until its host returns or its failover begins. (rule 33)
+bool is_down_with_host(const api::InstanceRow& instance, const api::ResourceRow& resource) {
+  return instance.state() == api::InstanceState::absent &&
+         resource.ensure() == api::DesiredState::running &&
+         parse_reason_code(instance.reason_code()) == ReasonCode::host_unreachable;
+}
+
 // Returns whether the instance is on its way to running, which includes the wait for fencing.
 bool is_starting(const api::InstanceRow& instance, const api::ResourceRow& resource) {
   using State = api::InstanceState;
   const State::Value state = instance.state();
+  if (is_down_with_host(instance, resource)) return true;
   if (state == State::absent)
     return resource.ensure() == api::DesiredState::running && !has_problem(instance, resource);
   return will_be_fenced(instance) || state == State::starting || state == State::booting ||
@@ -344,7 +352,8 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
   if (instance.state() == api::InstanceState::failed ||
       instance.state() == api::InstanceState::unknown)
     return true;
-  if (is_unhealthy(instance) || instance.overdue()) return true;
+  if (is_unhealthy(instance) || instance.overdue() || is_down_with_host(instance, resource))
+    return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
   if (code == ReasonCode::resize_blocked) return true;

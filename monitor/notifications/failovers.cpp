@@ -81,7 +81,10 @@ Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) 
   // An instance that cannot start is a problem, and no failover until it starts.
   std::set<InstanceName> stuck;
   for (const Blocked& blocked : plan.blocked) {
-    if (!is_stuck(blocked.reason.code) || moves.contains(blocked.instance)) continue;
+    if (moves.contains(blocked.instance)) continue;
+    // It waits for its host, and may yet resume there. (rule 33)
+    if (blocked.reason.code == ReasonCode::host_unreachable) stuck.insert(blocked.instance);
+    if (!is_stuck(blocked.reason.code)) continue;
     stuck.insert(blocked.instance);
     // It may have waited since long before this leader, or never have run.
     if (value_or(homes_, blocked.instance) == HostId{}) homes_.erase(blocked.instance);

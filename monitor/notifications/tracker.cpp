@@ -98,6 +98,8 @@ std::optional<Message> Tracker::observe(const Observation& observation, Duration
   const Time now = moment.now;
   note_presence(observation, moment);
   if (is_failing_over(observation)) busy_until_ = now + settle_time;
+  // A host failure that has settled must not hold back the next problem, such as a hung disk.
+  if (now >= busy_until_) hold_until_ = {};
   note_ages(observation, after, now);
   note_ends(after, moment);
   observed_at_ = now;
@@ -182,10 +184,11 @@ void Tracker::note_ends(Duration after, Moment moment) {
   const Time now = moment.now;
   std::erase_if(resolved_,
                 [&](const auto& entry) { return now >= entry.second.at + relapse_window; });
-  if (now < ends_from_) return;
   for (auto entry = tracks_.begin(); entry != tracks_.end();) {
     Track& track = entry->second;
-    if (!track.ended_at && now - track.last_seen >= clear_time(after, track.relapses)) {
+    // A new leader knows at once which hosts are online. (N7)
+    const bool is_known = now >= ends_from_ || entry->first.starts_with("offline/");
+    if (is_known && !track.ended_at && now - track.last_seen >= clear_time(after, track.relapses)) {
       track.ended_at = now;
       track.ended = moment.wall - (now - track.last_seen) / 1s;
       // The next leader would wait for the end again, and take it for a later one.
