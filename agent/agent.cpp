@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/api/access/login.hpp"
@@ -411,9 +412,16 @@ void Agent::handle(const election::HostLost& fact) {
 std::string Agent::explain_loss(const election::HostStatus& host) const {
   if (host.fencing_record && host.fencing_record->fenced) return "its fence agent cut its power";
   const std::chrono::duration<double> silence = now() - host.last_seen;
-  return "no heartbeat " +
-         (host.seen ? fmt::format("for {:.1f} s", silence.count()) : "since the election") +
-         ". Its lease has expired, so its VMs are fenced.";
+  const std::string text =
+      "no heartbeat " +
+      (host.seen ? fmt::format("for {:.1f} s", silence.count()) : "since the election");
+  // A confirmation cuts an extended lease short, so the lease may not have expired. (rule 34.8)
+  if (host.fencing_record) return text + ". An administrator confirmed that it is down.";
+  const auto is_there = [&](const auto& entry) { return entry.second.host == host.id; };
+  const bool has_released =
+      leader() && std::ranges::any_of(leader()->desired().releases(), is_there);
+  return text + ". Its lease has expired, so its VMs are fenced" +
+         (has_released ? ", except those that cannot fail over and may still run." : ".");
 }
 
 void Agent::handle(const election::InventoryDigest& fact) {

@@ -82,13 +82,17 @@ struct TargetBinder {
   }
 };
 
-// Converts "10m" to "600", and rejects a time that does not fit into `Number`.
+// Converts "10m" to "600", and rejects a time that is negative or does not fit into `Number`.
 template <class Number>
 CLI::Validator time_converter(const std::string& suffixes) {
   const std::map<char, Number> seconds = {{'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
   std::map<std::string, Number> units;
   for (const char suffix : suffixes) units[std::string(1, suffix)] = seconds.at(suffix);
-  return CLI::AsNumberWithUnit(units);
+  return CLI::Validator(
+      [convert = CLI::AsNumberWithUnit(units)](std::string& time) {
+        return time.starts_with('-') ? "the time must not be negative" : convert(time);
+      },
+      "");
 }
 
 void bind_option(CLI::App& app, const Option& option) {

@@ -55,6 +55,9 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
     row.set_reason(describe_stop(*desired) + ", so its disk stays on this host");
     return row;
   }
+  const HostView* host = find_by(cluster.hosts, &HostView::id, seen.host);
+  if (host && host->state == HostState::lost && cluster.releases.contains(seen.name))
+    row.set_state(api::Evacuation::waiting);
   for (const Blocked& blocked : plan.blocked) {
     if (blocked.instance == seen.name) row.set_reason(blocked.reason.text);
   }

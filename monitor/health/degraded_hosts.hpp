@@ -29,7 +29,7 @@ struct DegradationChange {
   DegradedRecord record{};
 };
 
-// An object lasts for one term. All periods begin anew with it, so they end late rather than early.
+// An object lasts for one term. All periods restart with it, so they end late rather than early.
 class DegradationPolicy {
  public:
   // Takes the catalog's records: those of the degraded hosts, and of those that have returned.

@@ -182,8 +182,10 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
     if (!to) return call.answer(refused("no other voter is online", {}, "see: agentctl hosts"));
   }
   if (!to) return call.answer(no_host(hosts, wanted));
-  const ApplyAnswer accepted =
+  ApplyAnswer accepted =
       accepted_answer(to->name, to->id == self ? ChangeKind::unchanged : ChangeKind::next_leader);
+  if (leader.desired().maintenance().degraded.contains(to->id))
+    accepted.add_warnings(to->name + " is degraded, and hands over to a healthy voter when it can");
   if (to->id == self) return call.reply(accepted);
   if (!members.is_voter(to->id)) {
     return call.answer(

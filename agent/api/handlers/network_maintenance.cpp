@@ -17,7 +17,8 @@ ApplyAnswer network_maintenance_answer(const Call& call, bool on,
       "the network", on ? ChangeKind::in_maintenance : ChangeKind::maintenance_ended);
   if (on) {
     accepted.add_warnings("writes to replicated disks stall during an outage");
-    accepted.add_warnings("the VMs of a host that fails do not fail over until the time is up");
+    accepted.add_warnings("the VMs of a host that fails do not fail over for the next " +
+                          format_duration(status.left));
   }
   for (const auto& [host, lease] : status.unreachable) {
     accepted.add_warnings(call.cluster.members().name(host) + " is unreachable, so " +

@@ -44,7 +44,13 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
   const HostId host{row.id()};
 
   row.set_drain(drain_mode(value_or(maintenance.drained, host, HostDrain::no)));
-  if (maintenance.drained.contains(host)) {
+  if (maintenance.drained.contains(host) && upgrade.empty() &&
+      row.state() == api::HostState::lost) {
+    // An undrain does not help a lost host, so it must not displace the advice for the loss.
+    const bool has_advice = row.reason_has_advice();
+    add_reason(row, api::HostReason::drained, "drained");
+    row.set_reason_has_advice(has_advice);
+  } else if (maintenance.drained.contains(host)) {
     add_reason(row, api::HostReason::drained,
                upgrade.empty()
                    ? "drained; to accept VMs again, run: agentctl undrain " + row.name()

@@ -141,11 +141,23 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
           std::to_string(options.timeout.count()) + " s");
 }
 
+// It serves only warnings, so a failed request must not stop the command.
+bool is_listed_as_degraded(const Context& context, const std::string& host) {
+  const auto status = ask_view<api::StatusView>(context, "GET", "/v1/hosts");
+  const auto* view = std::get_if<api::StatusView>(&status);
+  return view && std::ranges::any_of(view->hosts(), [&](const api::HostRow& row) {
+           return row.name() == host && !row.degraded().empty();
+         });
+}
+
 int run_drain(Context& context, const DrainOptions& given) {
   DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
   print_warnings(context, preview.snapshots_weakened());
   print_warnings(context, preview.snapshots_left_behind());
+  if (std::ranges::any_of(preview.instances(), &api::EvacuationRow::live) &&
+      is_listed_as_degraded(context, options.host))
+    context.err << "warning: " << options.host << " is degraded; its fault may stall migrations\n";
   if (options.dry_run) {
     return print_answer(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
   }
@@ -175,7 +187,11 @@ int run_undrain(Context& context, const DrainOptions& options) {
   api::DrainRequest request;
   request.set_host(options.host);
   request.set_undo(true);
+  const bool was_degraded = is_listed_as_degraded(context, options.host);
   const auto answer = api_post<api::DrainView>(context, "/v1/hosts/drain", request);
+  if (was_degraded)
+    context.err << "warning: " << options.host
+                << " will be degraded again unless it was repaired\n";
   return print_answer(context, answer, show_drain);
 }
 

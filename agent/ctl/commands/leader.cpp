@@ -13,6 +13,7 @@ int run_leader_handover(Context& context, const std::string& host) {
   api::HandOverRequest request;
   request.set_host(host);
   const auto done = api_post(context, "/v1/leader/handover", request);
+  print_warnings(context, done.warnings());
   const std::string target = done.changes().empty() ? "" : done.changes(0).name();
   std::string current;
   Waiting waiting(context, hand_over_timeout);
