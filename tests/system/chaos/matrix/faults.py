@@ -62,8 +62,8 @@ def switch_restart(scene):
     """The switch is off for the duration, and the victim's port returns after the others."""
     with hardware.silence(scene.cluster, scene.victim):
         with hardware.silence(scene.cluster):
-            time.sleep(scene.duration or SWITCH_OFF_SECONDS)
-        time.sleep(LATE_PORT_SECONDS)
+            time.sleep(scene.duration or SWITCH_OFF_SECONDS)  # The length of the fault.
+        time.sleep(LATE_PORT_SECONDS)  # The fault goes on for this port.
 
 
 def half_working(fault, scene):
@@ -79,7 +79,7 @@ def half_working(fault, scene):
         end = time.monotonic() + (scene.duration or HALF_WORKING_SECONDS)
         while time.monotonic() < end:
             scene.cluster.restart_ended_agents()
-            time.sleep(RESTART_SECONDS)
+            time.sleep(RESTART_SECONDS)  # As long as systemd waits before a restart.
 
 
 def freeze(scene):
