@@ -34,7 +34,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("fencing_status":"none","witness":true,)"
       R"("drain":"no","maintenance":false,"version":"","memory_reserved_kib":0,"healthy":false,)"
       R"("reason_code":"none","reason_has_advice":false,)"
-      R"("disk_total_bytes":0,"disk_free_bytes":0,"reason_codes":[],"links":[]}],)"
+      R"("disk_total_bytes":0,"disk_free_bytes":0,"reason_codes":[],"links":[],"degraded":""}],)"
       R"("resources":[{"type":"web","name":"myweb","ensure":"running","state":"degraded",)"
       R"("instances":[{"name":"myweb-server-1","roles":["server","cache"],)"
       R"("address":"10.77.1.11","host":"","state":"absent","health":"unknown",)"
@@ -43,7 +43,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("reason_code":"","reason_has_advice":false,"overdue":false,"seat":"","interfaces":[]}],)"
       R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}],"quarantine":""}],)"
       R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
-      R"("failover_capacity":"","failover_capacity_code":"",)"
+      R"("network_maintenance":"","failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
       R"("problems":[],"failover_hosts":0})");
 }
@@ -57,7 +57,8 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
       json,
       R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
       R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
-      R"("maintenance":"","failover_capacity":"","failover_capacity_code":"",)"
+      R"("maintenance":"","network_maintenance":"",)"
+      R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
       R"("problems":[],"failover_hosts":0})");
   const auto back = from_json<StatusView>(json);

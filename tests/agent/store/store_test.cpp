@@ -334,7 +334,7 @@ TEST_F(CorruptStore, a_state_of_a_newer_version_is_refused_and_left_as_it_is) {
     std::ifstream in(file(), std::ios::binary);
     bytes.assign(std::istreambuf_iterator<char>(in), {});
   }
-  const std::size_t at = bytes.find("schema7");  // The key, followed by its value.
+  const std::size_t at = bytes.find("schema8");  // The key, followed by its value.
   ASSERT_NE(at, std::string::npos);
   bytes[at + 6] = '9';
   std::ofstream(file(), std::ios::binary) << bytes;
