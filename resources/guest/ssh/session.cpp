@@ -370,11 +370,12 @@ void SshSession::State::gather(Command& command) const {
   read(command, false);
   read(command, true);
   const ssh_channel channel = command.channel.get();
+  // The calls below receive packets, so a close that is seen later may have come with a status.
+  const bool was_closed = ssh_channel_is_closed(channel) != 0;
   const int status = channel_exit_status(channel);
   const bool drained = ssh_channel_poll(channel, 0) <= 0 && ssh_channel_poll(channel, 1) <= 0;
   // A channel closes without a status after a signal, or with the connection.
-  const bool ended =
-      status >= 0 ? ssh_channel_is_eof(channel) != 0 : ssh_channel_is_closed(channel) != 0;
+  const bool ended = status >= 0 ? ssh_channel_is_eof(channel) != 0 : was_closed;
   if ((!ended || status < 0) && ssh_is_connected(session.get()) == 0) refuse_unreachable();
   if (!ended || !drained) return;
   command.output.ended = true;
