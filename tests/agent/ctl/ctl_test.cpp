@@ -299,7 +299,11 @@ TEST_F(Ctl, RefusalsCarryTheirReasonsAndCodes) {
             exit_no_leader);
   EXPECT_NE(err_.find("no leader: 1 of 3 voters reachable, 2 needed; missing: node2, node3"),
             std::string::npos);
-  EXPECT_EQ(apply(api::outcome_unknown("the leader has not answered")), exit_failed);
+  // An unknown outcome is retried for half a minute, unless a refusal follows.
+  script("POST /v1/apply",
+         std::vector<ApiResponse>{api::outcome_unknown("the leader has not answered"),
+                                  api::refused("changed since the plan", {})});
+  EXPECT_EQ(run({"apply", path, "--types", types()}), exit_failed);
   EXPECT_NE(err_.find("the request may or may not have taken effect"), std::string::npos);
   EXPECT_EQ(apply({500, "<html>"}), exit_failed);
 }

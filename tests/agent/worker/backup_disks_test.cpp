@@ -9,6 +9,7 @@
 #include "agent/worker/backup/disks.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::backup_disks_test {
 namespace {
@@ -49,6 +50,11 @@ class MemoryCapture final : public DiskCapture {
 class BackupDisks : public ::testing::Test {
  protected:
   BackupDisks() {
+    // A key from `restic init` takes half a second to derive, in every call. This one has scrypt's
+    // lowest cost.
+    fs::copy(source_path("tests/agent/corpus/empty_repository"), root_ + "/nas",
+             fs::copy_options::recursive);
+    shell("cd nas; mkdir data index locks snapshots");
     repository_.open_or_create();
     capture_.write(0, 40 * cluster);
     capture_.write(200 * cluster, 512);
