@@ -80,9 +80,10 @@ class Deployment:
         for host in self.cluster.hosts:
             if not host.powered:
                 continue
-            for name in host.virsh("list", "--name").split():
+            for row in host.virsh("list").strip().splitlines():
+                domain_id, name = row.split()[:2]
                 assert name not in found, f"{name} runs twice: {found[name][0].name}, {host.name}"
-                found[name] = (host, host.virsh("domid", name).strip())
+                found[name] = (host, domain_id)
         return found
 
     def vm(self, name):

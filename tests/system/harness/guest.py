@@ -53,7 +53,8 @@ class Vm:
         def finished():
             status = self.agent("guest-exec-status", pid=started["pid"])
             return status if status["exited"] else None
-        status = wait_until(finished, seconds, f"`{command}` exits in {self.name}", poll=0.05)
+        status = wait_until(finished, seconds, f"`{command}` exits in {self.name}", poll=0.05,
+                            backoff=1.3)
         text = base64.b64decode(status.get("out-data", "")) + base64.b64decode(
             status.get("err-data", ""))
         return status["exitcode"], text.decode(errors="replace")

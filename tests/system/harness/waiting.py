@@ -12,12 +12,12 @@ class Timeout(AssertionError):
     """A condition did not become true in time. The message names it and includes the logs."""
 
 
-def wait_until(condition, seconds, what, logs=None, poll=0.1):
+def wait_until(condition, seconds, what, logs=None, poll=0.1, backoff=1):
     """Polls `condition` until it returns a true value, and returns that value.
 
     The exceptions that a starting or dying daemon causes count as false. After `seconds`, a Timeout
     reports the description `what`, the last exception and `logs()`. A slow condition is polled less
-    often, to leave CPU time to the guests.
+    often, to leave CPU time to the guests. Each pause is `backoff` times the last, up to MAX_PAUSE.
     """
     seconds *= SLOWDOWN
     deadline = time.monotonic() + seconds
@@ -39,3 +39,4 @@ def wait_until(condition, seconds, what, logs=None, poll=0.1):
                 text += "\n" + logs()
             raise Timeout(text)
         time.sleep(max(poll * SLOWDOWN, min(time.monotonic() - started, MAX_PAUSE * SLOWDOWN)))
+        poll = max(poll, min(poll * backoff, MAX_PAUSE))
