@@ -16,6 +16,8 @@ constexpr Duration incident_quiet_time = std::chrono::seconds(10);
 constexpr Duration stand_back_time = std::chrono::seconds(10);
 // A lost host that returns has connected to all voters after this time.
 constexpr Duration reconnection_time = std::chrono::seconds(2);
+// Network maintenance blames no host for packet loss, so a dispute must outlast TCP's stalls.
+constexpr Duration dispute_time_in_maintenance = std::chrono::seconds(5);
 
 // The record that this host was part of an incident that caused a handover.
 std::string handover_key(HostId host) { return "handover/" + std::to_string(host.value); }
@@ -66,6 +68,9 @@ bool Succession::review() {
   const std::map<HostId, Time> before = std::exchange(disputed_since_, {});
   if (!node_.ready(now()) || is_handing_over_) return false;
   const election::Timing& timing = node_.timing();
+  const Duration patience = node_.network_maintenance_left(now()) > Duration::zero()
+                                ? std::max(timing.leader_lease, dispute_time_in_maintenance)
+                                : timing.leader_lease;
   std::vector<election::VoterReach> voters;
   for (const auto& [voter, hosts] : deps_.survey.answers()) {
     const election::HostStatus status = node_.host(voter, now());
@@ -89,9 +94,8 @@ bool Succession::review() {
     }
     // A host that comes back connects to the voters one by one, which is no reason to hand over.
     const Time since = disputed_since_[host.id] = value_or(before, host.id, now());
-    const Time due = has_lease
-                         ? std::min(since + timing.leader_lease, host.bound - 2 * timing.heartbeat)
-                         : since + reconnection_time;
+    const Time due = has_lease ? std::min(since + patience, host.bound - 2 * timing.heartbeat)
+                               : since + reconnection_time;
     if (now() >= due) missing.insert(host.id);
   }
   const auto successor = election::choose_successor(own, voters, missing);

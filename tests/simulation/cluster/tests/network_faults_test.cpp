@@ -129,6 +129,17 @@ TEST(NetworkFaults, a_cut_path_moves_the_leadership_before_a_host_is_lost) {
   }
 }
 
+TEST(NetworkFaults, only_a_lasting_cut_moves_the_leadership_during_network_maintenance) {
+  LedCluster cluster;
+  cluster.request(n1, "POST", "/v1/maintenance", R"({"network": true, "on": true, "seconds": 60})");
+  cluster.run_for(2s);
+  cluster.part(n1, n2);
+  cluster.run_for(4s);
+  EXPECT_EQ(cluster.leader(), n1);
+  cluster.run_for(4s);
+  EXPECT_EQ(cluster.leader(), n3);
+}
+
 TEST(NetworkFaults, an_incident_has_one_handover_and_the_next_incident_another) {
   for (const Duration pause : {3s, 15s}) {
     std::map<std::string, int> losses;
