@@ -8,6 +8,7 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/problems/problems.hpp"
+#include "agent/runtime/clock.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "monitor/status/status.hpp"
 
@@ -18,8 +19,12 @@ namespace {
 StatusView status_without_resources(const Call& call, Leader* leader) {
   StatusView view;
   append(*view.mutable_hosts(), call.cluster.host_rows());
-  view.set_network_maintenance(
-      describe_network_maintenance(call.cluster.network_maintenance(), call.cluster.members()));
+  const election::NetworkMaintenanceStatus network = call.cluster.network_maintenance();
+  view.set_network_maintenance(describe_network_maintenance(network, call.cluster.members()));
+  if (network.left > Duration::zero()) {
+    view.set_network_maintenance_ends_at(
+        wall_clock(std::chrono::seconds(call.host.wall_seconds()) + network.left));
+  }
   if (leader != nullptr) {
     const Term term = call.cluster.leader_term().value_or(Term{});
     view.mutable_leader()->set_id(term.owner.value);

@@ -43,7 +43,8 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("reason_code":"","reason_has_advice":false,"overdue":false,"seat":"","interfaces":[]}],)"
       R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}],"quarantine":""}],)"
       R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
-      R"("network_maintenance":"","failover_capacity":"","failover_capacity_code":"",)"
+      R"("network_maintenance":"","network_maintenance_ends_at":"",)"
+      R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
       R"("problems":[],"failover_hosts":0})");
 }
@@ -57,7 +58,7 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
       json,
       R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
       R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
-      R"("maintenance":"","network_maintenance":"",)"
+      R"("maintenance":"","network_maintenance":"","network_maintenance_ends_at":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
       R"("problems":[],"failover_hosts":0})");

@@ -1,5 +1,6 @@
 """During network maintenance, VMs outlast an outage of the switch with their guards armed."""
 
+import datetime
 import signal
 import time
 
@@ -37,6 +38,8 @@ def test_a_replicated_vm_outlasts_an_outage_and_is_fenced_again_afterward():
         with RecordWriter(cluster, ADDRESS) as writer:
             writer.wait_for_writes()
             cluster.agentctl(home, "maintenance", "on", "--network", "--for", "10m")
+            end = cluster.status(home)["network_maintenance_ends_at"]
+            assert 570 < datetime.datetime.fromisoformat(end).timestamp() - time.time() < 610
             with hardware.silence(cluster, replica):  # This port returns last.
                 with hardware.silence(cluster):
                     time.sleep(OUTAGE_SECONDS)  # The length of the fault.
