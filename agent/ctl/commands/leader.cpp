@@ -1,5 +1,7 @@
 // agentctl leader handover [HOST]: transfers the leadership to another host and waits until that
 // host leads.
+#include <utility>
+
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 
@@ -16,6 +18,10 @@ int run_leader_handover(Context& context, const std::string& host) {
   print_warnings(context, done.warnings());
   const std::string target = done.changes().empty() ? "" : done.changes(0).name();
   std::string current;
+  // The voters wait only one leader lease for the successor, which one slow sync can use up. A
+  // degraded successor, of which the answer warns, gives the leadership away on purpose.
+  bool may_repeat = done.warnings().empty();
+  request.set_host(target);
   Waiting waiting(context, hand_over_timeout);
   do {
     const auto status = waiting.ask<api::StatusView>("GET", "/v1/hosts");
@@ -25,6 +31,8 @@ int run_leader_handover(Context& context, const std::string& host) {
     if (current == target) {
       return print_answer(context, done, target + " is now the leader\n");
     }
+    if (!current.empty() && std::exchange(may_repeat, false))
+      (void)waiting.ask<api::ApplyAnswer>("POST", "/v1/leader/handover", api::to_json(request));
   } while (waiting.again());
   throw Refusal{exit_failed,
                 target + " did not become the leader" + prefixed("; the leader is ", current),

@@ -190,6 +190,21 @@ TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
   EXPECT_EQ(out_, "node3 is now the leader\n");
 }
 
+TEST_F(Ctl, HandoverIsRepeatedOnceIfAnotherHostWins) {
+  script("POST /v1/leader/handover",
+         message<api::ApplyAnswer>(R"pb(changes { name: "node3" change: next_leader })pb"));
+  const auto led_by = [](const char* name) {
+    api::StatusView view;
+    view.mutable_leader()->set_name(name);
+    return api::to_json(view);
+  };
+  script("GET /v1/hosts", {{200, led_by("node1")}, {200, led_by("node1")}, {200, led_by("node3")}});
+  EXPECT_EQ(run({"leader", "handover"}), exit_done) << err_;
+  EXPECT_EQ(requests(),
+            "POST /v1/leader/handover\nGET /v1/hosts\n"
+            "POST /v1/leader/handover\nGET /v1/hosts\nGET /v1/hosts\n");
+}
+
 TEST_F(Ctl, TimingIsShownAndChanged) {
   script("GET /v1/cluster/timing",
          message<api::TimingView>(R"pb(settings { key: "host_lease" value: "2s" }
