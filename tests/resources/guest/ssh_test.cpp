@@ -233,6 +233,17 @@ TEST_F(SshTest, nothing_secret_is_in_the_arguments_of_a_process) {
   EXPECT_EQ(run(command).last_lines, "0\nlooked");
 }
 
+// Polling without a pause lets the exit status and the close arrive in the middle of a poll.
+TEST_F(SshTest, a_command_that_ends_during_a_poll_keeps_its_status) {
+  ASSERT_EQ(settled_answer().text, "");
+  for (int i = 0; i < 30; ++i) {
+    const GuestHandle handle = start({"exit 3", {}, "", 20s, true});
+    GuestProgress progress;
+    while (!progress.finished && progress.outcome.ok()) progress = guests_->progress(guest, handle);
+    ASSERT_EQ(progress.exit_code, 3) << progress.outcome.text;
+  }
+}
+
 TEST_F(SshTest, output_is_bounded) {
   ASSERT_EQ(settled_answer().text, "");
   const std::string loud = "head -c 5000000 /dev/zero | tr '\\0' x";
