@@ -24,6 +24,17 @@ bool may_follow_incident(const ActionSpec& work) {
   return std::holds_alternative<StartVm>(work) || is_promotion(work);
 }
 
+Incident crash_incident(const InstanceName& name, const Incarnation& vm, const std::string& place) {
+  return {"crash/" + name.value, name.value + " " + place + " has crashed or powered itself off",
+          to_string(vm), true};
+}
+
+bool ends_or_replaces_vm(const ActionSpec& work) {
+  return std::holds_alternative<StopVm>(work) || std::holds_alternative<MigrateVm>(work) ||
+         std::holds_alternative<FenceVm>(work) || std::holds_alternative<StartVm>(work) ||
+         is_promotion(work);
+}
+
 // `vm` is the instance's newest VM, or what it has left.
 std::optional<Incident> incident_behind(const Action& action, const Observed& vm,
                                         const std::string& place) {
@@ -42,8 +53,7 @@ std::optional<Incident> incident_behind(const Action& action, const Observed& vm
                     fmt::format("{}/{}", id, role_of(vm, script->role).restarts)};
   }
   if (vm.presence != Presence::absent) return std::nullopt;
-  if (vm.crashed)
-    return Incident{"crash/" + name, subject + " has crashed or powered itself off", id, true};
+  if (vm.crashed) return crash_incident(action.instance, vm.incarnation, place);
   const auto* start = std::get_if<StartVm>(&action.work);
   if (!start || !start->new_disk || !is_exhausted(vm)) return std::nullopt;
   return Incident{"replace/" + name, subject + " stays unhealthy and is replaced", id, true};
@@ -77,6 +87,36 @@ std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& pl
                          " of the disk of " + name.value,
                      std::to_string(scrub.finished_at), true});
   }
+  return found;
+}
+
+std::vector<Incident> UnwatchedCrashes::take(const ClusterState& cluster, const Plan& plan,
+                                             const std::map<HostId, AgentRun>& agents) {
+  for (const Observed& seen : cluster.observed) {
+    const AgentRun* agent = find_value(agents, seen.host);
+    if (agent && seen.presence == Presence::present && seen.arrival == Arrival::no)
+      vms_[seen.name] = {seen.host, seen.incarnation, *agent};
+  }
+  std::vector<Incident> found;
+  std::erase_if(vms_, [&](const auto& entry) {
+    const Vm& vm = entry.second;
+    const AgentRun* agent = find_value(agents, vm.host);
+    if (!agent || agent->process == vm.agent.process) return false;
+    const HostView* host = find_by(cluster.hosts, &HostView::id, vm.host);
+    if (!host || host->state != HostState::online || !host->inventory_known) return false;
+    const auto may_exist = [&](const Observed& seen) {
+      return seen.name == entry.first && seen.presence != Presence::absent;
+    };
+    if (std::ranges::any_of(cluster.observed, may_exist)) return false;
+    if (agent->boot == vm.agent.boot)
+      found.push_back(crash_incident(entry.first, vm.incarnation, "on " + host->name));
+    return true;
+  });
+  const auto note = [this](const Action& action) {
+    if (ends_or_replaces_vm(action.work)) vms_.erase(action.instance);
+  };
+  std::ranges::for_each(plan.actions, note);
+  std::ranges::for_each(cluster.in_flight, note, &InFlight::action);
   return found;
 }
 

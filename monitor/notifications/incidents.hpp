@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "resources/common/ids.hpp"
+
 namespace cierzo {
 struct ClusterState;
 struct Plan;
@@ -42,6 +44,25 @@ struct IncidentLog {
   void note_sent(const IncidentSeries& sent, std::int64_t now);
 
   std::map<std::string, IncidentSeries> series{};  // By key.
+};
+
+// Finds the VMs that ended while their host's agent was down, of which its next run knows nothing.
+class UnwatchedCrashes {
+ public:
+  struct AgentRun {
+    std::string boot, process;
+  };
+  // Must see every plan. `agents` has the hosts that have reported. Returns each crash once.
+  [[nodiscard]] std::vector<Incident> take(const ClusterState& cluster, const Plan& plan,
+                                           const std::map<HostId, AgentRun>& agents);
+
+ private:
+  struct Vm {
+    HostId host;
+    Incarnation incarnation;
+    AgentRun agent;  // The last one that reported it.
+  };
+  std::map<InstanceName, Vm> vms_;  // Those that no command is about to end.
 };
 
 }  // namespace cierzo::notify

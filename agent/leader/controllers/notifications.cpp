@@ -40,9 +40,14 @@ class NotificationController final : public Controller {
 
   // A command replaces the entries that its host keeps, so all reports are read first.
   void before_dispatch(const ClusterState& cluster, const Plan& plan) override {
-    if (records_.empty()) return;
+    if (records_.empty()) {
+      crashes_ = {};
+      return;
+    }
+    std::map<HostId, notify::UnwatchedCrashes::AgentRun> agents;
     for (const HostView& host : cluster.hosts) {
       const Report* report = leader_.report_of(host.id);
+      if (report != nullptr) agents[host.id] = {report->boot, report->process};
       if (report == nullptr || report->failovers.empty()) continue;
       for (const notify::JournalEntry& entry : notify::decode_journal(report->failovers)) {
         if (add(entry)) detector_.inherit(entry.failovers);
@@ -50,6 +55,8 @@ class NotificationController final : public Controller {
     }
     const notify::Failovers failovers = detector_.take(cluster, plan);
     auto incidents = notify::find_incidents(cluster, plan, context_.notify.outlet->moment().wall);
+    for (const notify::Incident& crash : crashes_.take(cluster, plan, agents))
+      incidents.push_back(crash);
     const auto known = std::exchange(incidents_, std::set(incidents.begin(), incidents.end()));
     std::erase_if(incidents, [&](const notify::Incident& one) { return known.contains(one); });
     if (!failovers.empty() || !incidents.empty())
@@ -135,7 +142,8 @@ class NotificationController final : public Controller {
   notify::Notifier notifier_;
   notify::FailoverDetector detector_;
   notify::FailoverJournal journal_;
-  std::set<notify::Incident> incidents_;         // Those of the last plan.
+  std::set<notify::Incident> incidents_;  // Those of the last plan.
+  notify::UnwatchedCrashes crashes_;
   bool has_new_entries_ = false;                 // In the current plan.
   std::map<std::string, std::uint64_t> stored_;  // The last revision written, by target.
   Time next_observation_{};
