@@ -284,6 +284,7 @@ void describe(Table<DiskHealth>& table) {
   table.add("hung", &DiskHealth::hung);
   table.add("fenced", &DiskHealth::fenced);
   table.add("recovering", &DiskHealth::recovering);
+  table.add("failing", &DiskHealth::failing);
 }
 
 void describe(Table<HostInventory>& table) {

@@ -471,6 +471,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   // A poll can time out before the disk counts as stalled, and its error outlasts the stall.
   disks_unreadable_ = poll ? poll->disks_unreadable
                            : disk_.has_stalled_since(deps_.executor.now() - disk_probe_interval);
+  disk_.note_unreadable(poll && poll->disks_unreadable);
   const Outcome timeout{FailureKind::timeout, disks_unreadable_ ? slow_disk_error : no_reply};
   note_poll_outcome(poll ? poll->outcome : timeout, number);
   if (hypervisor_answers_) {

@@ -180,7 +180,8 @@ class Worker final : private MigratorOwner {
   Migrator migrator_;
   Replicator replicator_;
   StorageMonitor storage_;
-  DiskMonitor disk_{deps_.executor, deps_.drivers.disk_watch, config_.hung_disk_timeout, *this};
+  DiskMonitor disk_{deps_.executor, deps_.drivers.disk_watch, config_.hung_disk_timeout, *this,
+                    deps_.log};
   NetworkMonitor network_;
   ClaimedAddressReader claims_;
   ActivityReader activity_;

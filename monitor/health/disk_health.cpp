@@ -9,6 +9,7 @@ using namespace std::chrono_literals;
 
 // A stall must be known before the link to a replica times out, or that replica would be dropped.
 constexpr Duration disk_stalled_after = 4s;
+constexpr Duration disk_failing_after = 10s;
 constexpr Duration disk_recovery_max = 30s;
 // The lasting latency is the one that all but a few of the recent readings reach.
 constexpr std::size_t disk_readings_kept = 15, disk_readings_ignored = 3;
@@ -28,17 +29,22 @@ bool is_disk_busy(const DiskReading& reading) {
 // An idle host waits as long as the busy ones if they all share their storage.
 std::uint32_t peer_latency_ms(const HostView* host) {
   const DiskHealth& disk = host->disk_health;
-  const bool waits = disk.stalled || disk.recovering || disk.latency_ms == disk_slowed_by_load;
+  const bool waits =
+      disk.stalled || disk.failing || disk.recovering || disk.latency_ms == disk_slowed_by_load;
   return waits ? disk_slow_ms : disk.latency_ms;
 }
 
 }  // namespace
 
-void DiskJudge::take(const DiskReading& reading, DiskHealth& health) {
+void DiskJudge::take(const DiskReading& reading, DiskHealth& health, bool is_unreadable) {
+  failed_for_ = reading.failed ? failed_for_ + disk_probe_interval : Duration{};
+  health.failing = failed_for_ >= disk_failing_after;
+  // One bad sector fails the test write too, so that alone must cost no VM its life.
+  const bool is_dead = reading.failed && is_unreadable;
   const bool is_busy = is_disk_busy(reading);
   // Reads go on in a frozen file system, so the load counts only if the writes are unknown.
   const bool progresses = reading.writes ? *reading.writes > 0 : is_busy;
-  const bool is_stuck = reading.pending >= disk_probe_interval && !progresses;
+  const bool is_stuck = is_dead || (reading.pending >= disk_probe_interval && !progresses);
   // Readings are counted, so that the time for which the whole host was frozen is not.
   stuck_for_ = is_stuck ? stuck_for_ + disk_probe_interval : Duration{};
   health.stalled = stuck_for_ >= disk_stalled_after;
@@ -77,7 +83,9 @@ HostFaults find_disk_faults(const std::vector<HostView>& hosts) {
   HostFaults faults;
   for (const HostView* host : compared) {
     const DiskHealth& disk = host->disk_health;
-    if (disk.hung) {
+    if (disk.failing) {
+      faults[host->id] = {HostFault::Kind::hung_disk, "its disk fails writes or is read-only"};
+    } else if (disk.hung) {
       faults[host->id] = {HostFault::Kind::hung_disk, "its disk hangs and completes no write"};
     } else if (disk.latency_ms >= std::max(disk_slow_ms, disk_slow_factor * usual)) {
       faults[host->id] = {HostFault::Kind::slow_disk,

@@ -13,11 +13,12 @@ class DiskJudge {
  public:
   // With a timeout of zero, a stalled disk never counts as hung.
   explicit DiskJudge(Duration hung_timeout) : hung_timeout_(hung_timeout) {}
-  // Updates `health` with the next reading.
-  void take(const DiskReading& reading, DiskHealth& health);
+  // Updates `health` with the next reading. `is_unreadable` says that the host cannot list its
+  // disks.
+  void take(const DiskReading& reading, DiskHealth& health, bool is_unreadable = false);
 
  private:
-  Duration hung_timeout_, stuck_for_{}, recovery_left_{};
+  Duration hung_timeout_, stuck_for_{}, failed_for_{}, recovery_left_{};
   std::vector<std::uint32_t> latencies_ms_;  // The oldest first.
 };
 

@@ -59,6 +59,24 @@ TEST(DiskFaults, ADiskHangsAfterTheTimeout) {
   EXPECT_FALSE(after(100, stuck, 0s).hung);
 }
 
+TEST(DiskFaults, LastingWriteErrorsDegradeAHostButKillNoVm) {
+  const DiskReading error{.writes = 1, .failed = true};
+  EXPECT_TRUE(faults_of({error, fast}, 9).empty());
+  EXPECT_EQ(faults_of({error, fast}, 10).at(HostId{1}).measurement,
+            "its disk fails writes or is read-only");
+  EXPECT_TRUE(faults_of({error, error, fast}).empty());
+  EXPECT_FALSE(after(100, error).stalled);
+}
+
+TEST(DiskFaults, ADiskThatCanBeNeitherWrittenNorListedCountsAsHung) {
+  DiskJudge judge(30s);
+  DiskHealth health;
+  for (const bool failed : {false, true, false}) {
+    for (int i = 0; i < 30; ++i) judge.take({.writes = 1, .failed = failed}, health, true);
+    EXPECT_EQ(health.hung, failed);
+  }
+}
+
 TEST(DiskFaults, LoadExplainsAStallOnlyIfTheDeviceIsUnknown) {
   DiskReading loaded{1ms, 1min, 0, 500, 1 << 24, 1s};
   EXPECT_TRUE(after(30, loaded).hung);

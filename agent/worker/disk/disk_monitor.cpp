@@ -11,8 +11,8 @@ constexpr Duration fence_vm_deadline = std::chrono::seconds(10);
 }  // namespace
 
 DiskMonitor::DiskMonitor(Executor& executor, DiskWatch* driver, Duration hung_timeout,
-                         ReportTrigger& trigger)
-    : executor_(executor), driver_(driver), trigger_(trigger), judge_(hung_timeout) {}
+                         ReportTrigger& trigger, LogSink& log)
+    : executor_(executor), driver_(driver), trigger_(trigger), log_(log), judge_(hung_timeout) {}
 
 void DiskMonitor::start() {
   if (driver_ == nullptr || std::exchange(is_started_, true)) return;
@@ -23,14 +23,21 @@ void DiskMonitor::read() {
   executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
   std::vector<DiskReading> readings = driver_->take_readings();
   missed_readings_ = readings.empty() ? missed_readings_ + 1 : 0;
+  if (missed_readings_ == missed_disk_readings_max) {
+    log_.warn(
+        "the disk probe does not run, so a slow or hung disk goes unnoticed. Check that "
+        "the agent can start `agentd --probe-disk` and `systemd-run --scope`");
+  }
   // A probe that has failed is no evidence against the disk.
   if (missed_readings_ > missed_disk_readings_max) readings.emplace_back();
   const DiskHealth before = health_;
   for (const DiskReading& reading : readings) {
-    judge_.take(reading, health_);
+    judge_.take(reading, health_, is_unreadable_);
     if (std::max(reading.latency, reading.pending) >= disk_probe_interval)
       delayed_until_ = executor_.now() + disk_probe_interval;
   }
+  if (health_.failing && !before.failing)
+    log_.warn("the disk of the VMs fails writes or is read-only. Check `dmesg`");
   // The worker also passes a delay on to the health checks. An unchanged report is not sent.
   if (health_ != before || has_stalled_since(executor_.now())) trigger_.report_soon();
 }

@@ -20,6 +20,7 @@ struct DiskReading {
   // The completed reads and writes of the busiest drive below it, and how long that drive worked.
   std::uint64_t requests = 0, bytes = 0;
   Duration active{};
+  bool failed = false;  // The last test write ended with EIO or EROFS.
 };
 
 // What a host reports. It does not change while the disk works.
@@ -30,6 +31,7 @@ struct DiskHealth {
   // The instances that FenceVm has ended during this stall. None of them can run on the host.
   std::set<InstanceName> fenced{};
   bool recovering = false;  // It holds after a stall, for as long as that lasted but at most 30 s.
+  bool failing = false;     // The test writes keep failing, and not for lack of space.
   bool operator==(const DiskHealth&) const = default;
 };
 

@@ -32,6 +32,7 @@ struct Writer {
   std::atomic<Time> began{};  // Zero between two writes.
   std::atomic<Duration> latency{};
   std::atomic<dev_t> device{};
+  std::atomic<bool> failed{};
 };
 
 struct Counters {
@@ -49,14 +50,14 @@ Duration time_without_cpu() {
 }
 
 // Overwriting one block needs no free space, and on most file systems no journal commit. The file
-// is closed each time, so that the file system can be unmounted.
-bool write_block(const std::string& path) {
+// is closed each time, so that the file system can be unmounted. Returns errno, or 0.
+int write_block(const std::string& path) {
   alignas(4096) static std::array<std::int64_t, 512> block{};
   ++block[0];  // ZFS can skip a write that changes nothing.
   const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_DSYNC | O_NOFOLLOW, 0600));
-  if (!file) return false;
+  if (!file) return errno;
   (void)::fcntl(file.get(), F_SETFL, O_DIRECT);  // Not every file system supports it.
-  return ::write(file.get(), block.data(), sizeof block) > 0;
+  return ::write(file.get(), block.data(), sizeof block) < 0 ? errno : 0;
 }
 
 [[noreturn]] void keep_writing(const std::string& directory, Writer& writer) {
@@ -64,8 +65,9 @@ bool write_block(const std::string& path) {
     const Duration waited = time_without_cpu();
     const Time began = writer.began = read_clock();
     if (struct stat found{}; ::stat(directory.c_str(), &found) == 0) writer.device = found.st_dev;
-    const bool is_full =
-        !write_block(directory + "/.probe") && (errno == ENOSPC || errno == EDQUOT);
+    const int error = write_block(directory + "/.probe");
+    const bool is_full = error == ENOSPC || error == EDQUOT;
+    writer.failed = error == EIO || error == EROFS;
     const Duration took = read_clock() - began - (time_without_cpu() - waited);
     writer.latency = is_full ? Duration{} : took;
     writer.began = Time{};
@@ -128,6 +130,7 @@ void add_load(const Drives& before, const Drives& after, DiskReading& reading) {
                             std::to_string(minor(writer.device));
     const Time began = writer.began;
     DiskReading reading{writer.latency, began == Time{} ? Duration{} : read_clock() - began};
+    reading.failed = writer.failed;
     const std::uint64_t total = read_counters(device).writes;
     if (total > 0) reading.writes = total - std::exchange(writes, total);
     const Drives after = read_drives(device);
