@@ -123,6 +123,7 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
   for (const HostFacts& host : hosts) {
     HostView& view = views.emplace_back();
     static_cast<HostFacts&>(view) = host;
+    view.disks_unreadable = poll_error(host.id).disks_unreadable;
     if (const Report* report = of(host.id); report == nullptr) {
       view.hypervisor_error = poll_error(host.id).text;
     } else {

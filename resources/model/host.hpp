@@ -162,7 +162,8 @@ struct HostView : HostFacts, HostInventory {
   // A degraded host is the last choice for anything new. (docs/design/DEGRADED_HOSTS.md)
   std::optional<HostFault::Kind> degraded{};
   DegradedMoves moves = DegradedMoves::none;
-  bool misses_commands = false;  // It is online, but has long failed to acknowledge a command.
+  bool misses_commands = false;   // It is online, but has long failed to acknowledge a command.
+  bool disks_unreadable = false;  // `hypervisor_error` is that of its storage.
 };
 
 // True when the host is so degraded that a sync or a live migration would never end.

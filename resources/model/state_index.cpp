@@ -84,6 +84,7 @@ std::string why_unreachable(const HostView& host) {
     return "host " + host.name + " is unreachable but not yet lost";
   if (host.disk_health.stalled) return "the disk of host " + host.name + " hangs";
   const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
+  if (host.disks_unreadable) return "the storage of host " + host.name + " is unavailable" + why;
   if (!host.hypervisor_answers || !why.empty()) {
     return "the hypervisor of host " + host.name + " is not responding" + why;
   }

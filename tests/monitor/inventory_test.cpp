@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "resources/model/state_index.hpp"
+
 namespace cierzo::inventory_test {
 namespace {
 
@@ -37,6 +39,19 @@ TEST(Inventory, TurnsAgesIntoTheReceiversTime) {
 }
 
 // Rule 18.
+TEST(Inventory, DoesNotBlameTheHypervisorForTheDisk) {
+  for (const bool polled : {false, true}) {
+    Report report = report_of(1);
+    report.polled = polled;
+    report.hypervisor_answers = false;
+    report.disks_unreadable = true;
+    Inventory inventory;
+    inventory.take(report, 0s);
+    const std::string why = why_unreachable(inventory.views({host(1, HostState::online)})[0]);
+    EXPECT_TRUE(why.starts_with("the storage of host")) << why;
+  }
+}
+
 TEST(Inventory, IsUnknownIfTheHostOrItsHypervisorDoesNotRespond) {
   Inventory inventory;
   inventory.take(report_of(1), 0s);
