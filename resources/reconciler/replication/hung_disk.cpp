@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/start.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -55,10 +57,46 @@ std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
   return {};
 }
 
+// A stateless VM may still serve from its memory, so it is killed only if a new one can serve at
+// once. Takes the capacity for that one, or returns why there will be none. (rule 37.6)
+std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& seen) {
+  if (!s.instance.volumes.empty() ||
+      find_by(ctx.index.host(seen.host)->snapshot_holders, &SnapshotHolder::instance, s.name))
+    return "it would lose its volumes or snapshots";
+  if (ctx.mass_failure.on) return "mass-failure protection is active";
+  if (ctx.cluster.losing_quorum) return losing_quorum_text;
+  if (ctx.cluster.releases.contains(s.name)) return "it was stateful until recently";
+  if (find_sent_to<MigrateVm>(ctx, seen) || s.copies.left || seen.arrival != Arrival::no ||
+      !s.copies.arrivals.empty() || !s.copies.disks.empty() || !s.copies.live.empty() ||
+      ctx.index.observed(s.name).size() > s.copies.tried.size() + 1)
+    return "another host may have a copy of it";
+  for (const HostView& host : ctx.cluster.hosts) {
+    const bool is_away = host.state == HostState::lost || host.state == HostState::stopped;
+    if ((!host.inventory_known && !is_away) || &host == s.copies.unfenced)
+      return why_unreachable(host);
+  }
+  Dependencies dependencies(ctx);
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    for (const RoleName& role : s.role(i).after) {
+      if (std::ranges::count(s.instance.roles, role) == 0 &&
+          dependencies.first_not_ready(s.resource, role, s.instance.seat))
+        return "it starts after the role " + role.value + ", which is not ready";
+    }
+  }
+  const HostView* next = place(placement_request(ctx, s), ctx.ledger()).host;
+  if (!next) return "no other host has its image and room for it";
+  if (next->disk_health.recovering || next->disk_health.failing)
+    return "the disk of " + next->name + " has just failed too";
+  ctx.ledger().take(next->id, s.instance);
+  return {};
+}
+
 }  // namespace
 
 Decision leave_hung_disk(Context& ctx, const Subject& s) {
-  if (!storage_traits(s.instance.disk).replicated || s.ensure != Ensure::running)
+  const bool is_replicated = storage_traits(s.instance.disk).replicated;
+  const bool is_replaced = !is_replicated && may_be_replaced(s.instance) && !s.copies.launch;
+  if ((!is_replicated && (!is_replaced || s.copies.unknown.empty())) || s.ensure != Ensure::running)
     return Decision::pass();
   for (const Observed* seen : ctx.index.observed(s.name)) {
     const HostView& host = *ctx.index.host(seen->host);
@@ -74,10 +112,12 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
     const bool is_primary = host.id == record.host && !has_left;
     const bool is_superseded =
         (has_left || seen->incarnation < record.incarnation) && host.id != record.next_host;
-    if (!is_primary && (!is_superseded || s.copies.unknown.empty())) continue;
-    if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);
+    if (is_replicated && !is_primary && (!is_superseded || s.copies.unknown.empty())) continue;
+    if (is_replaced && seen->presence == Presence::absent && !seen->overlay) continue;
     std::string why = why_not_fenced(ctx, s, *seen);
-    if (why.empty() && is_primary) why = promote_from_hung_disk(ctx, s);
+    if (why.empty() && is_replaced) why = reserve_replacement(ctx, s, *seen);
+    if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);
+    if (why.empty() && is_replicated && is_primary) why = promote_from_hung_disk(ctx, s);
     if (why.empty() && ignores_clause(ctx.cluster, 3, 37)) continue;
     if (why.empty())
       return ctx.emit(s.name, host.id, FenceVm{seen->incarnation}, why_unreachable(host));

@@ -4,8 +4,9 @@
 
 namespace cierzo::reconciler {
 
-// Begins the promotion and has the VM fenced. promote_replica() continues from there. The step
-// comes before the wait for commands in flight, because those may hang with the disk.
+// Begins the promotion and has the VM fenced. promote_replica() continues from there, or start_vm()
+// for a stateless VM. The step comes before the wait for commands in flight, because those may hang
+// with the disk.
 Decision leave_hung_disk(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

@@ -212,6 +212,11 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
                ? "replaced because restarts and a reset did not make it healthy"
                : "replaced because it does not start on its disk: " + brief(old_disk->start.error);
   }
+  for (const Observed* seen : ctx.index.observed(s.name)) {
+    const HostView& hung = *ctx.index.host(seen->host);
+    if (may_be_replaced(s.instance) && hung.disk_health.fenced.contains(s.name))
+      return "the disk of host " + hung.name + " hangs";
+  }
   // A stateful instance gets here with a lost host only if it has never had a disk.
   if (!s.copies.lost || has_local_data(s.instance)) return {};
   const std::string host = "host " + s.copies.lost->name;
