@@ -170,6 +170,7 @@ ClusterOptions options_of(const test::Command& command) {
   options.retention.period = parse_duration(command.option("retention", "7d"));
   options.migrates = command.option("migrates") == "yes";
   options.hypervisor.migration = parse_duration(command.option("migration", "4s"));
+  options.evacuates_degraded_hosts = command.option("evacuates") != "no";
   options.replicates = command.option("replicates") == "yes";
   options.hypervisor.replica_sync = parse_duration(command.option("sync", "2s"));
   if (const std::string time = command.option("catch-up"); !time.empty())

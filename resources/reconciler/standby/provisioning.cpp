@@ -156,6 +156,18 @@ class StandbyProvisioning {
            std::ranges::any_of(ctx_.plan.actions, brings_vm);
   }
 
+  // A slow standby is better than none, so it leaves a degraded host only if another host can boot
+  // one now. This reserves that memory. The standby of a replicated disk follows its replica.
+  bool reserve_healthy_host(const Subject& s) {
+    if (needs_replica_host(s.instance) || !why_postponed(s).empty()) return false;
+    const HostView* next = place_standby(ctx_, s).host;
+    if (!next || find_standby_failure(ctx_, s, next->id) ||
+        !next_image_to_copy(*next, s.instance).empty())
+      return false;
+    ctx_.ledger().reserve_for_standby(next->id, s.instance.spec);
+    return true;
+  }
+
   // Removes all standbys but the best usable one. Returns none if the instance needs a new one.
   std::optional<StandbyStatus> keep_one(const Subject& s) {
     std::optional<StandbyStatus> kept, awaited;
@@ -168,6 +180,8 @@ class StandbyProvisioning {
         continue;
       }
       std::string why = kept ? "the instance has another one" : why_unusable(ctx_, s, one);
+      if (why.empty() && host.moves == DegradedMoves::all && reserve_healthy_host(s))
+        why = "host " + host.name + " is degraded";
       std::uint64_t& used = memory_used_kib_[host.id];
       if (why.empty() && used + s.instance.memory_kib > memory_beside_vms(ctx_, host))
         why = "another VM needs its memory";

@@ -228,6 +228,8 @@ ClusterState FakeCluster::cluster() const {
   cluster.unreadable = unreadable;
   cluster.breakers = breakers;
   cluster.recovered = recovered;
+  cluster.backing_up = backing_up;
+  cluster.snapshots = snapshots;
   cluster.in_flight = in_flight;
   cluster.images_awaited = images_awaited;
   cluster.mass_failure_share = mass_failure_share;

@@ -66,6 +66,8 @@ class FakeCluster {
   std::map<CircuitBreakerKey, CircuitBreaker> breakers;
   std::map<InstanceName, DiskRecord> disk_records;
   std::optional<Recovered> recovered;
+  std::set<ResourceName> backing_up;
+  std::shared_ptr<const SnapshotCatalog> snapshots;
   std::map<std::string, Time> images_awaited;
   double mass_failure_share = 0.5;
   bool maintenance = false;

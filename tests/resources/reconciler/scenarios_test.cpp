@@ -104,6 +104,8 @@ class Scenario {
           cluster_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
     else if (keyword == "maintenance")
       cluster_.maintenance = command.words.at(0) == "on";
+    else if (keyword == "backup")
+      cluster_.backing_up = {ResourceName{command.words.at(0)}};
     else if (keyword == "pass")
       cluster_.now += std::chrono::seconds(std::stoi(command.words.at(0)));
     else
@@ -485,6 +487,10 @@ class Scenario {
       else if (name == "hung") {
         host.hypervisor_answers = value == "no";
         host.disk_health = {.stalled = value == "yes", .hung = value == "yes"};
+      } else if (name == "snapshot") {
+        host.snapshot_holders = {{.instance = InstanceName{value}, .snapshots = {{"s1", {}}}}};
+        cluster_.snapshots =
+            std::make_shared<SnapshotCatalog>(SnapshotCatalog{.names = {{"s1", "one"}}});
       } else if (name == "had") {
         host.instances_at_stop.clear();
         for (const std::string& one : split(value))

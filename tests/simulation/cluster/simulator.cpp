@@ -142,6 +142,7 @@ Config Simulator::config(const Host& host) const {
   made.resync_interval = resync_interval;
   made.retention = options_.retention;
   made.mass_failure_share = options_.mass_failure_share;
+  made.evacuates_degraded_hosts = options_.evacuates_degraded_hosts;
   made.hung_disk_timeout = simulated_hung_disk_timeout;
   return made;
 }

@@ -92,6 +92,7 @@ struct ClusterOptions {
   RetentionPolicy retention{};
   bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
+  bool evacuates_degraded_hosts = true;
   bool migrates = false;        // Enables live migration.
   bool arrivals_wait = true;    // False disables rule 24, so migrated VMs resume at once.
   bool replicates = false;      // Enables replicated disks.

@@ -18,7 +18,8 @@ def test_a_vm_fails_over_from_a_hung_disk():
         safe = Instance(cluster, "safe-vm-1")
         with RecordWriter(cluster, ADDRESS) as writer:
             writer.wait_for_writes()
-            replica = safe.wait_until_in_sync().host
+            former = safe.wait_until_in_sync()
+            replica = former.host
             primary = safe.primary()
 
             def hosts():
@@ -31,6 +32,9 @@ def test_a_vm_fails_over_from_a_hung_disk():
                 writer.wait_for_writes()
                 assert safe.wait_until_in_sync().host is not primary
                 assert replica in safe.hosts()
+                # The old QEMU's pending writes must find no server when its disk wakes up.
+                assert former.server not in replica.processes()
+                assert safe.servers(replica) == {}
                 assert primary.run("ip", "tuntap", "list").strip() == ""
             wait_until(lambda: "storage is" not in hosts(), 30, "the disk works again")
             wait_until(lambda: not safe.disk_file(primary).exists(), 60, "the old disk is retained")

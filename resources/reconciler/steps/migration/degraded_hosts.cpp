@@ -17,6 +17,11 @@ bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
   return !find_snapshots_on(ctx.cluster, copies, host, std::nullopt).only_there.empty();
 }
 
+// A move would cancel the backup, which may have taken hours.
+bool move_awaits_backup(const Context& ctx, const Subject& s, const HostView& from) {
+  return ctx.cluster.backing_up.contains(s.instance.resource) && !from.disk_health.failing;
+}
+
 bool is_among_degraded_moves(const Context& ctx, const Subject& s) {
   const HostView* host = s.vm ? ctx.index.host(s.vm->host) : nullptr;
   return host && host->moves == DegradedMoves::all;
@@ -28,13 +33,19 @@ std::string why_vm_stays_degraded(const Context& ctx, const Subject& s) {
     return "the fault of its host would stall a live migration";
   if (const Failure& failure = s.vm->leave.failure; failure.count >= automatic_migrations_max)
     return "live migration failed " + counted(failure.count, "time") + ": " + brief(failure.error);
+  if (move_awaits_backup(ctx, s, *ctx.index.host(s.vm->host)) &&
+      !ctx.index.in_flight<MigrateVm>(s.name))
+    return "waiting for the end of a backup; see: agentctl jobs";
   return has_sole_snapshots(ctx, s, s.vm->host) ? "it would leave snapshots behind" : "";
 }
 
 }  // namespace
 
 bool replica_leaves_degraded_host(const Context& ctx, const Subject& s, const HostView& host) {
-  return host.moves != DegradedMoves::none && !has_sole_snapshots(ctx, s, host.id);
+  if (host.moves == DegradedMoves::none || has_sole_snapshots(ctx, s, host.id)) return false;
+  const bool has_begun =
+      std::ssize(ctx.record(s).replication.replicas) >= s.instance.replication.copies;
+  return has_begun || !move_awaits_backup(ctx, s, host);
 }
 
 bool vm_leaves_degraded_host(const Context& ctx, const Subject& s) {
