@@ -53,15 +53,19 @@ std::string source_of(const std::string& kind, xml_node source) {
   return describe_device(kind, source);
 }
 
+bool is_writable_device(xml_node device) {
+  return !device.child("readonly") && !device.child("transient") &&
+         !has_value(device, "device", "cdrom");
+}
+
 void add_devices(xml_node devices, std::vector<ExternalDisk>& disks) {
   const xml_node own = own_disk(devices);
   for (const xml_node device : devices.children()) {
-    if (device == own || device.child("readonly") || device.child("transient")) continue;
+    if (device == own || !is_writable_device(device)) continue;
     const std::string_view name = device.name();
     const std::string type = value_of(device, "type");
     ExternalDisk disk{{}, static_cast<bool>(device.child("shareable"))};
-    if ((name == "disk" && value_of(device, "device") != "cdrom") ||
-        (name == "hostdev" && type.starts_with("scsi"))) {
+    if (name == "disk" || (name == "hostdev" && type.starts_with("scsi"))) {
       disk.source = source_of(type, device.child("source"));
     } else if (name == "filesystem" && type != "ram") {
       // The host's file system serializes the writes of several guests to one directory.
@@ -116,6 +120,29 @@ std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
   add_devices(document.document_element().child("devices"), disks);
   add_command_line(document.document_element(), disks);
   return disks;
+}
+
+void use_direct_io(xml_node domain, Disk root_kind) {
+  const xml_node devices = domain.child("devices"), own = own_disk(devices);
+  for (const xml_node disk : devices.children("disk")) {
+    if (disk == own && storage_traits(root_kind).managed) continue;
+    // Another process opens the medium of a vhost-user disk, so libvirt refuses a cache mode.
+    if (!is_writable_device(disk) || !disk.child("source").first_attribute() ||
+        has_value(disk, "type", "vhostuser")) {
+      continue;
+    }
+    const xml_node driver = child(disk, "driver");
+    const std::string mode = value_of(driver, "cache");
+    // A guest that sees no write cache sends no flushes.
+    const bool is_synchronous = mode == "writethrough" || mode == "directsync";
+    set_attribute(driver, "cache", is_synchronous ? "directsync" : "none");
+  }
+  for (const xml_node argument : domain.child("qemu:commandline").children("qemu:arg")) {
+    const std::string option = value_of(argument.previous_sibling("qemu:arg"), "value");
+    const std::string value = value_of(argument, "value");
+    if ((option == "-drive" || option == "-blockdev") && !read_drive(value).source.empty())
+      set_attribute(argument, "value", value + ",cache.direct=on");
+  }
 }
 
 }  // namespace cierzo

@@ -11,6 +11,7 @@
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/devices/padding.hpp"
+#include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/port_filter.hpp"
@@ -296,11 +297,9 @@ void attach_firmware_volume(xml_node domain, const DomainInput& input) {
   const xml_node disk = add_firmware_disk(domain, input.firmware_monitor);
   set_medium(disk, file->path, file->format);
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, {});
-  // libvirt judges by the cache mode whether shared storage is safe for a live migration.
-  if (const auto cache = own_disk(domain.child("devices")).child("driver").attribute("cache");
-      cache.value() == std::string_view("none")) {
+  // The volume of a shared disk lies beside it. (use_direct_io())
+  if (!storage_traits(input.instance.disk).managed)
     set_attribute(disk.child("driver"), "cache", "none");
-  }
 }
 
 // Returns the root disk and the volumes, if they are files.
@@ -524,6 +523,7 @@ std::string domain_xml(const DomainInput& input) {
   set_working_files(domain, input.nvram_path);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
+  use_direct_io(domain, input.instance.disk);
   if (input.instance.scsi_disks == ScsiDisks::all) move_to_scsi(devices, own_disk(devices));
   add_volumes(devices, input);
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);

@@ -368,6 +368,26 @@ TEST(ForeignTemplates, NothingDependsOnAReplacedSetting) {
   EXPECT_EQ(found_in(input, "(average|/forward)"), (Texts{"average", "/forward"}));
 }
 
+TEST(DirectIo, NoTemplateGivesAnExternalDiskThePageCache) {
+  const std::string modes = "cache=\"(\\w+)";
+  const auto disk = [](const std::string& mode, const std::string& more = {}) {
+    return "<disk><driver cache='" + mode + "'/><source file='/nfs/a'/>" + more + "</disk>";
+  };
+  DomainInput input = with_template(disk("writeback") + disk("unsafe") + disk("writethrough") +
+                                    disk("writeback", "<readonly/>"));
+  input.disk_path = "/nfs/root";
+  EXPECT_EQ(found_in(input, modes), (Texts{"writeback", "none", "directsync", "writeback"}));
+  input.instance.disk = Disk::shared;
+  EXPECT_EQ(found_in(input, modes), (Texts{"none", "none", "directsync", "writeback"}));
+  input.instance.domain_template.clear();
+  input.volumes = {{firmware_volume, "/nfs/root.firmware", "raw"}};
+  EXPECT_EQ(found_in(input, modes), (Texts{"none", "none"}));
+  input = with_template("",
+                        "<qemu:commandline><qemu:arg value='-drive'/>"
+                        "<qemu:arg value='file=/nfs/b'/></qemu:commandline>");
+  EXPECT_EQ(found_in(input, "file=/nfs/b([^\"]*)"), Texts{",cache.direct=on"});
+}
+
 TEST(Discard, OnlyALocalDiskLetsItsTemplateTurnItOff) {
   const std::string discard = "discard=\"(\\w+)";
   DomainInput input = with_template("");

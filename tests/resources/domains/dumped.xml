@@ -40,6 +40,7 @@
     <disk type="file" device="disk">
       <source file="/data/second.qcow2" />
       <target dev="vdb" bus="virtio" />
+      <driver cache="none" />
     </disk>
     <interface type="bridge">
       <source bridge="br0" />

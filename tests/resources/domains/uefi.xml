@@ -58,7 +58,7 @@
       <address type="drive" controller="0" bus="0" target="0" unit="0" />
     </disk>
     <disk type="file" device="disk">
-      <driver name="qemu" type="qcow2" discard="unmap" />
+      <driver name="qemu" type="qcow2" discard="unmap" cache="none" />
       <source file="/data/second.qcow2" />
       <target dev="vda" bus="virtio" />
       <address type="pci" domain="0x0000" bus="0x05" slot="0x00" function="0x0" />
