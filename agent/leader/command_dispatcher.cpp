@@ -96,14 +96,21 @@ void CommandDispatcher::issue(const Action& action) {
   pending_[action.on][header.number] = {command, deps_.executor.now(), deps_.executor.now()};
   const bool sets_checks = std::holds_alternative<SetHealthChecks>(action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
+  // A start that is repeated until a lock ends is reported once, and does not back off.
+  const auto failed = failures_.find(action_key(action.instance, action.on, action.work));
+  const bool awaits_lock = starts && failed != failures_.end() &&
+                           std::ranges::any_of(report->instances, [&](const Observed& seen) {
+                             return seen.start.locked && seen.name == action.instance;
+                           });
+  if (awaits_lock) failed->second = {1, deps_.executor.now(), failed->second.error};
   // A drain script is polled every few seconds, and "not drained yet" is no failure.
-  const bool polls = script != nullptr && script->kind == ScriptKind::drain;
+  const bool polls = awaits_lock || (script != nullptr && script->kind == ScriptKind::drain);
   if (!polls) remember(action.on, header.number, command.action);
   if (!polls && !sets_checks && !std::holds_alternative<SetGuarding>(action.work)) {
     deps_.events.add(starts ? "start" : "action", action.instance.value,
                      to_string(action, leader_.host_name(action.on)));
   }
-  deps_.observer.action_issued(command.action);
+  if (!awaits_lock) deps_.observer.action_issued(command.action);
   // The destination must know of the migration before the source contacts it. (rule 24)
   if (migrate != nullptr) deps_.peers.send(migrate->to, command);
   deps_.peers.send(action.on, command);

@@ -34,6 +34,7 @@ void describe(Table<Failure>& table) {
   table.add("last", &Failure::last, age);
   table.add("error", &Failure::error);
   table.add("timed_out", &Failure::timed_out);
+  table.add("locked", &Failure::locked);
 }
 
 void describe(Table<RoleObserved>& table) {

@@ -54,6 +54,9 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     // Success clears the count only once the VM has lived for a while: see note_end().
     if (!outcome.ok() || early_ends == 0) note(start);
     start.timed_out = outcome.kind == FailureKind::timeout;
+    // A lock ends by itself. A longer backoff, another host or a new disk would not help.
+    start.locked = outcome.kind == FailureKind::locked;
+    if (start.locked) start.count = 1;
     if (outcome.ok()) {
       started = now;
       forced_off = expects_end = false;

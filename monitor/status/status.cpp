@@ -246,13 +246,16 @@ class Reporter {
           copies.unknown.empty() ? state_of_absent(ensure, copies) : InstanceState::unknown;
     }
     const Action* stop = index_.in_flight<StopVm>(instance.name);
-    if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
+    const Action* start = index_.in_flight<StartVm>(instance.name);
+    const Failure* lock = start && !copy ? find_recent_lock(copies, start->on) : nullptr;
+    if (start && !lock) {
       status.state = InstanceState::starting;
       status.host = start->on;
     } else if (stop && copy && stop->on == copy->host) {  // Not the stop of a duplicate.
       status.state = InstanceState::stopping;
     }
     status.reason = reason_of(desired, which, copy, planned_for(status));
+    if (lock) status.reason = {ReasonCode::disk_conflict, describe_lock(*lock)};
     if (copy && copy->run == RunState::running && ensure == Ensure::running) {
       add_network_fault(reconciler::describe_network_fault(cluster_, index_, instance, *copy),
                         status);
@@ -337,6 +340,16 @@ class Reporter {
   [[nodiscard]] bool lacks_replica(const InstanceStatus& instance) const {
     return instance.redundancy && instance.redundancy->blocked &&
            out_of_sync_.contains(instance.name.value);
+  }
+
+  // Returns the host's failed start if the next one most likely only finds the same lock. The state
+  // would otherwise change twice with each attempt.
+  [[nodiscard]] const Failure* find_recent_lock(const Copies& copies, HostId host) const {
+    for (const Observed* seen : copies.tried) {
+      const bool is_recent = cluster_.now < due(seen->start) + restart_backoff.first;
+      if (seen->host == host && seen->start.locked && is_recent) return &seen->start;
+    }
+    return nullptr;
   }
 
   static InstanceState state_of_absent(Ensure ensure, const Copies& copies) {

@@ -14,6 +14,7 @@ enum class FailureKind {
   frozen,   // The guest's file systems are frozen, so it runs no command.
   unfit,    // The disk is damaged or outdated.
   damaged,  // A backup or its repository is damaged.
+  locked,   // Another process, perhaps on another host, has locked an external disk.
   other
 };
 

@@ -43,6 +43,7 @@ struct Failure {
   Time last{};  // Hosts send an age, which the leader converts to its own clock.
   std::string error;
   bool timed_out = false;  // The last attempt did not end in time. It is set only for starts.
+  bool locked = false;     // The last start found an external disk locked. `count` is then 1.
   bool operator==(const Failure&) const = default;
 };
 

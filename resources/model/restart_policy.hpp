@@ -14,6 +14,7 @@
 #pragma once
 
 #include "resources/common/backoff.hpp"
+#include "resources/common/text.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
@@ -57,6 +58,13 @@ inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 // minutes, so it gets no second attempt. If it ends after all, its VM stays paused. (rule 17)
 [[nodiscard]] inline bool needs_other_host(const Failure& start) {
   return start.count >= starts_before_other_host || start.timed_out;
+}
+
+// Explains the wait after a start that has found an external disk locked.
+[[nodiscard]] inline std::string describe_lock(const Failure& start) {
+  return brief(start.error) +
+         ". The VM starts when the lock ends. NFSv4 keeps the locks of a lost host for about 90 s, "
+         "and NFSv3 until that host has booted again";
 }
 
 // Returns when a failed operation may be retried.

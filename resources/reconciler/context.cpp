@@ -196,6 +196,7 @@ Decision Context::hold_failover(const Subject& s) {
 Decision Context::back_off(const InstanceName& instance, const std::string& what,
                            const Failure& failure) {
   if (!requeue_retry(failure)) return Decision::pass();
+  if (failure.locked) return wait(instance, ReasonCode::disk_conflict, describe_lock(failure));
   return wait(instance, ReasonCode::backoff, describe_retry(what, failure));
 }
 

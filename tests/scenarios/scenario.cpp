@@ -460,7 +460,8 @@ std::string Scenario::inject_fault(const test::Command& command) {
       {"fail-starts",
        [&] {
          return fault::FailStarts{on(), static_cast<int>(number(command, "times", "1")),
-                                  command.option("timeout") == "yes"};
+                                  command.option("timeout") == "yes",
+                                  command.option("locked") == "yes"};
        }},
       {"fail-migrations",
        [&] {

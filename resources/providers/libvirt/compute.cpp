@@ -16,6 +16,7 @@
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/resize/growth.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 
 namespace cierzo::libvirt {
@@ -356,6 +357,7 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start) {
     hypervisor_.block_jobs.release_disks(name, "the start");
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.image_to_start(start.instance);
+    require_usable_external_disks(start.instance, image);
     storage.prepare(start, image);
     std::optional<firmware::Stored> stored;
     try {

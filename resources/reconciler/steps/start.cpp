@@ -164,6 +164,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   }
   if (ctx.requeue_retry(disk.start)) {
     if (disk.disk_unfit) return report_unfit_disk(ctx, s, disk);
+    if (disk.start.locked) return ctx.back_off(s.name, "start on " + host, disk.start);
     return ctx.wait(
         s.name, ReasonCode::backoff,
         ctx.describe_retry("start on " + host, disk.start) + older_disk_advice(ctx, s, disk));

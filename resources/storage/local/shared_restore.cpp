@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "resources/model/resource.hpp"
+#include "resources/os/disk_lock.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -26,20 +27,11 @@ std::string shared_disk_of(const RetentionArea& retention, const InstanceName& n
   return disk;
 }
 
-// QEMU locks byte 101 of each file that it may write to (block/file-posix.c).
-bool has_writer(const std::string& disk) {
-  const UniqueFd file(::open(disk.c_str(), O_RDONLY | O_CLOEXEC));
-  struct flock lock {};
-  lock.l_type = F_WRLCK;
-  lock.l_start = 101;
-  lock.l_len = 1;
-  return file && ::fcntl(file.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-}
-
 void keep_replaced_disk(const std::string& disk, const std::string& restored,
                         const std::string& id) {
   // The lock reveals a VM that this cluster does not know.
-  if (has_writer(disk)) refuse(disk + " is in use: a QEMU process has it open for writing");
+  if (has_writer(UniqueFd(::open(disk.c_str(), O_RDONLY | O_CLOEXEC))))
+    refuse(disk + " is in use: a QEMU process has it open for writing");
   struct stat old {};
   if (::stat(disk.c_str(), &old) != 0) refuse_errno(disk);
   // A server that maps root to another user refuses this, and then the mode has to suffice.

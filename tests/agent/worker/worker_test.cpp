@@ -16,6 +16,16 @@ TEST_F(WorkerTest, DoesNotReportAnImageBeforeCheckingIt) {
   EXPECT_EQ(worker_->report().images_asked, (std::vector<std::string>{"/var/tmp/a.img"}));
 }
 
+TEST_F(WorkerTest, StartsThatFindADiskLockedDoNotAddUp) {
+  provider_.fail_next("create", {FailureKind::locked, "it is locked"}, 3);
+  for (std::uint64_t number = 1; number <= 4; ++number) {
+    worker_->command(command(number, start_vm(number)));
+    executor_.run_for(1s);
+    EXPECT_EQ(seen()->start.locked, number < 4);
+    EXPECT_EQ(seen()->start.count, number < 4 ? 1 : 0);
+  }
+}
+
 TEST_F(WorkerTest, StartsAVmAndReportsWhenItsGuestAnswers) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(1s);

@@ -194,8 +194,8 @@ class Draw {
         now(fault::StopHypervisor{host});
         return then(fault::StartHypervisor{host});
       case 2:
-        return now(
-            fault::FailStarts{host, static_cast<int>(1 + random_.below(5)), random_.chance(0.3)});
+        return now(fault::FailStarts{host, static_cast<int>(1 + random_.below(5)),
+                                     random_.chance(0.3), host.value % 3 == 0});
       default:
         now(fault::SlowDisk{host, random_.between(50ms, 1500ms)});
         return then(fault::SlowDisk{host, 0ms});

@@ -89,7 +89,9 @@ struct Describe {
   }
   std::string operator()(const fault::FailStarts& it) const {
     return "the next " + std::to_string(it.times) + " starts on " + who(it.host) +
-           (it.time_out ? " time out" : " fail");
+           (it.time_out ? " time out"
+            : it.locked ? " find a disk locked"
+                        : " fail");
   }
   std::string operator()(const fault::FailMigrations& it) const {
     return "the next " + std::to_string(it.times) + " migrations from " + who(it.host) +

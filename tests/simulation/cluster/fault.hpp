@@ -108,6 +108,7 @@ struct FailStarts {  // The next `times` VMs cannot be created on the host.
   HostId host;
   int times = 0;
   bool time_out = false;
+  bool locked = false;  // As by an NFS server that keeps the locks of a lost host.
 };
 struct FailMigrations {  // The next `times` migrations from the host fail.
   HostId host;           // With `unacknowledged`, the VM arrives but also keeps running here.

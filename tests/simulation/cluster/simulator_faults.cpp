@@ -411,6 +411,7 @@ void Simulator::inject(const Fault& ordered) {
       cluster.host_of(it.host).hypervisor->fail_next(
           "create",
           it.time_out ? Outcome{FailureKind::timeout, "creating the VM timed out"}
+          : it.locked ? Outcome{FailureKind::locked, "its disk is locked by another host"}
                       : Outcome{FailureKind::other, "cannot set up its cgroup"},
           it.times);
     }

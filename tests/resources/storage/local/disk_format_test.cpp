@@ -5,8 +5,10 @@
 
 #include <filesystem>
 
+#include "resources/os/disk_lock.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo::disk_format_test {
@@ -45,6 +47,20 @@ TEST_F(DiskFormatTest, ARawDiskStaysRawUnderEveryName) {
   EXPECT_EQ(start().format, "raw");
   EXPECT_TRUE(start().backing.empty());
   EXPECT_EQ(format_of(directory_ + "/link.qcow2"), "raw");
+}
+
+TEST_F(DiskFormatTest, ADiskWithAWriterIsLockedUnlessItIsShareable) {
+  const auto check = [&](bool shareable) {
+    instance_.external_disks = {{instance_.image, shareable}};
+    return guarded([&] { require_usable_external_disks(instance_, start()); }).kind;
+  };
+  EXPECT_EQ(check(false), FailureKind::none);
+  const UniqueFd writer(::open(instance_.image.c_str(), O_RDONLY | O_CLOEXEC));
+  struct flock whole_file {};
+  whole_file.l_type = F_RDLCK;
+  ASSERT_EQ(::fcntl(writer.get(), F_OFD_SETLK, &whole_file), 0);
+  EXPECT_EQ(check(false), FailureKind::locked);
+  EXPECT_EQ(check(true), FailureKind::none);
 }
 
 TEST_F(DiskFormatTest, TheManifestDecidesForADiskThatWasForgedEarlier) {

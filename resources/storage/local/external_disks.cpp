@@ -1,0 +1,27 @@
+#include "resources/storage/local/external_disks.hpp"
+
+#include <cerrno>
+#include <filesystem>
+
+#include "resources/os/disk_lock.hpp"
+#include "resources/os/error.hpp"
+
+namespace cierzo {
+
+void require_usable_external_disks(const Instance& instance, const Image& image) {
+  for (const ExternalDisk& disk : instance.external_disks) {
+    const std::string& path = disk.source == instance.image ? image.path : disk.source;
+    if (!path.starts_with('/')) continue;
+    std::error_code error;
+    const auto status = std::filesystem::status(path, error);
+    if (!is_regular_file(status) && !is_block_file(status)) continue;
+    const UniqueFd file(::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC | O_NONBLOCK));
+    // The other sources include files that QEMU only maps, such as that of an NVDIMM.
+    if (!file && errno == EINVAL && path == image.path)
+      refuse(path + " needs direct I/O; move it to a file system that supports O_DIRECT");
+    if (!disk.shareable && has_writer(file))
+      refuse(FailureKind::locked, path + " is locked by another host or process");
+  }
+}
+
+}  // namespace cierzo
