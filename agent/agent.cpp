@@ -260,7 +260,6 @@ void Agent::received(HostId from, PeerMessage message) {
     if (leader != nullptr) leader->result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
     if (node_.leader() && node_.leader()->owner == from) take_shared_state(request->shared);
-    worker_.ask_images(request->images);
     worker_.ask_originals(request->originals);
     worker_.storage().watch(*request);
     reports_.send_to(from);

@@ -84,7 +84,7 @@ struct CommandResult {
 // Leader to host: requests a new report, because the leader's copy is outdated or it needs
 // information about further images or storage.
 struct ReportRequest {
-  std::vector<std::string> images;     // Absolute paths, inside or outside the image directory.
+  std::vector<std::string> images;     // Absolute paths, also in the image directory; sorted.
   std::vector<std::string> storage{};  // Sources to identify, sorted.
   // The sources that the catalog declares as external disks. Only these get a marker file, because
   // a reader can make the leader ask about any path.

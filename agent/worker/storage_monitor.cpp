@@ -38,6 +38,7 @@ StorageMonitor::StorageMonitor(Executor& executor, const HostDrivers& drivers, H
     : executor_(executor),
       storage_(drivers.storage),
       compute_(drivers.compute),
+      images_(drivers.images),
       host_(host),
       host_name_(std::move(host_name)),
       policy_(policy),
@@ -51,6 +52,7 @@ void StorageMonitor::watch(const ReportRequest& request) {
   for (const Requirement& one : request.requirements)
     grouped[one.is_path() ? strand_of(one.name) : "storage requirements"].requirements.push_back(
         one);
+  for (const std::string& path : request.images) grouped[strand_of(path)].images.push_back(path);
   if (grouped == questions_) return;
   questions_ = std::move(grouped);
   const auto keep_only = [&](auto& answers, const auto& asked) {
@@ -61,7 +63,17 @@ void StorageMonitor::watch(const ReportRequest& request) {
   };
   keep_only(answers_.identities, request.storage);
   keep_only(answers_.requirements, request.requirements);
+  keep_only(answers_.images, request.images);
   identify();
+}
+
+void StorageMonitor::add_images(HostInventory& report) const {
+  for (const auto& [path, problem] : answers_.images) {
+    report.images_asked.push_back(path);
+    if (report.images.contains(path)) continue;  // It is in the image directory.
+    if (!problem) report.images[path] = path;
+    if (problem && !problem->empty()) report.contents[path].problem = *problem;
+  }
 }
 
 void StorageMonitor::identify() {
@@ -72,7 +84,7 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
   if (!identifying_.insert(strand).second) return;
   offload<Answers>(
       executor_, {Pool::storage, strand}, identify_deadline,
-      [&storage = storage_, &compute = compute_, questions, host = host_] {
+      [&storage = storage_, &compute = compute_, &images = images_, questions, host = host_] {
         Answers found;
         for (const auto& [source, mark] : questions.sources) {
           std::string& identity = found.identities[source] = storage.identify(source, mark);
@@ -82,6 +94,10 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
         }
         for (const Requirement& one : questions.requirements)
           found.requirements[one] = compute.check_requirement(one);
+        for (const std::string& path : questions.images) {
+          found.images[path] =
+              images.has_path(path) ? std::nullopt : std::optional(images.path_problem(path));
+        }
         return found;
       },
       lifetime_.bind([this, strand, questions](std::optional<Answers> found) {
@@ -89,8 +105,12 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
         const auto wanted = questions_.find(strand);
         if (wanted == questions_.end()) return;
         if (wanted->second != questions) return identify(strand, wanted->second);
-        if (!found) found.emplace();  // After a timeout, each answer is the empty one.
         const Answers before = answers_;
+        for (const std::string& path : questions.images) {
+          answers_.images[path] =
+              found ? found->images[path] : "its storage does not respond. Check its server";
+        }
+        if (!found) found.emplace();  // After a timeout, each other answer is the empty one.
         for (const auto& [source, mark] : questions.sources)
           answers_.identities[source] = found->identities[source];
         for (const Requirement& one : questions.requirements)

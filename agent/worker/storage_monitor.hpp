@@ -1,9 +1,11 @@
 // Monitors this host's storage: identifies the sources of external disks, and deletes retained
 // disks by the retention policy. It needs no leader, so space is freed during a partition too. It
-// also checks the requirements of domain templates, most of which are files. Main loop only.
+// also checks the images with absolute paths and the requirements of domain templates, so that a
+// mount that hangs does not stop the host's poll. Main loop only.
 #pragma once
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -23,7 +25,7 @@ class StorageMonitor {
   StorageMonitor(Executor& executor, const HostDrivers& drivers, HostId host, std::string host_name,
                  RetentionPolicy policy, ReportTrigger& trigger, EventSink& events);
 
-  // Sets the sources and the requirements that the monitor reports on from now on.
+  // Sets the sources, images and requirements that the monitor reports on from now on.
   void watch(const ReportRequest& request);
   // Takes the disks that a poll has listed. Polls must be passed in their order.
   void update(const DiskInventory& disks);
@@ -31,6 +33,8 @@ class StorageMonitor {
   void purge(const InstanceName& instance, const std::string& id,
              std::function<void(const Outcome&)> done);
 
+  // Adds the images that have been checked. The others are unknown, not absent.
+  void add_images(HostInventory& report) const;
   [[nodiscard]] const StorageIdentities& identities() const { return answers_.identities; }
   [[nodiscard]] const auto& requirements() const { return answers_.requirements; }
   [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
@@ -39,11 +43,14 @@ class StorageMonitor {
   struct Questions {
     std::map<std::string, bool> sources;  // The value says whether it gets a marker.
     std::vector<Requirement> requirements;
+    std::vector<std::string> images;
     bool operator==(const Questions&) const = default;
   };
   struct Answers {
     StorageIdentities identities;
     std::map<Requirement, RequirementAnswer> requirements;
+    // By path: none for a usable image, and otherwise ImageStore::path_problem().
+    std::map<std::string, std::optional<std::string>> images;
     bool operator==(const Answers&) const = default;
   };
 
@@ -58,6 +65,7 @@ class StorageMonitor {
   Executor& executor_;
   HostStorage& storage_;
   ComputeDriver& compute_;
+  const ImageStore& images_;
   const HostId host_;
   const std::string host_name_;
   const RetentionPolicy policy_;

@@ -441,28 +441,17 @@ void Worker::poll() {
   const unsigned number = ++polls_;
   offload<HostPoll>(
       deps_.executor, {Pool::poll, poll_strand}, poll_deadline,
-      [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_,
-       originals = originals_asked_] {
+      [drivers = deps_.drivers, &guard = deps_.guard, originals = originals_asked_] {
         const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();
         if (poll.outcome.ok() && register_with_guard(poll, guard)) guard.set_complete(mapping_id);
         if (poll.outcome.ok()) poll.host.originals = drivers.compute.hold_originals(originals);
         if (poll.outcome.ok() && drivers.snapshots != nullptr)
           poll.host.snapshot_holders = drivers.snapshots->list(poll);
-        for (const std::string& path : asked) {
-          if (poll.images.digests.contains(path)) continue;
-          if (drivers.images.has_path(path)) {
-            poll.images.digests[path] = path;
-          } else if (std::string problem = drivers.images.path_problem(path); !problem.empty()) {
-            poll.images.contents[path].problem = std::move(problem);
-          }
-        }
         return poll;
       },
-      lifetime_.bind([this, number, asked = images_asked_](std::optional<HostPoll> poll) {
-        if (poll && poll->outcome.ok()) images_looked_for_ = asked;
-        take_poll(std::move(poll), number);
-      }));
+      lifetime_.bind(
+          [this, number](std::optional<HostPoll> poll) { take_poll(std::move(poll), number); }));
 }
 
 void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
@@ -658,13 +647,6 @@ void Worker::report_soon() {
   }));
 }
 
-void Worker::ask_images(std::vector<std::string> paths) {
-  std::sort(paths.begin(), paths.end());
-  if (paths == images_asked_) return;
-  images_asked_ = std::move(paths);
-  poll_soon();
-}
-
 void Worker::ask_originals(std::vector<std::string> uuids) {
   if (uuids == originals_asked_) return;
   originals_asked_ = std::move(uuids);
@@ -727,8 +709,8 @@ Report Worker::report() const {
   report.guard_error = deps_.guard.error(now);
   report.capacity = reported_capacity(poll);
   report.images = poll.images.digests;
-  report.images_asked = images_looked_for_;
   report.contents = poll.images.contents;
+  storage_.add_images(report);
   report.copies = copier_.copies();
   for (const NetworkConfig& network : config_.networks) {
     if (!network.cidr.empty() && !poll.bridges_missing.contains(network.bridge))

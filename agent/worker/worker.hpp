@@ -101,8 +101,6 @@ class Worker final : private MigratorOwner {
   void guard_changed();
   // Refuses all further commands, and closes the cloud gateway, because the agent is stopping.
   void retire();
-  // Sets the absolute paths of further images that the report should cover.
-  void ask_images(std::vector<std::string> paths);
   // Sets the originals of imported VMs that the host holds and reports on.
   void ask_originals(std::vector<std::string> uuids);
   // Sets Report::shared_digest.
@@ -193,9 +191,6 @@ class Worker final : private MigratorOwner {
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;
   HostPoll last_poll_;
-  // The images that the leader asked for, and those that the last poll checked. Both are sorted. An
-  // image that was not checked is unknown, not absent.
-  std::vector<std::string> images_asked_, images_looked_for_;
   std::vector<std::string> originals_asked_;
   std::string shared_digest_;
   std::string failovers_;  // Report::failovers

@@ -10,10 +10,23 @@ using test::WorkerTest;
 const Term term = test::worker_term;
 
 TEST_F(WorkerTest, DoesNotReportAnImageBeforeCheckingIt) {
-  worker_->ask_images({"/var/tmp/a.img"});
+  worker_->storage().watch({.images = {"/var/tmp/a.img"}});
   EXPECT_TRUE(worker_->report().images_asked.empty());
   executor_.run_for(1s);
   EXPECT_EQ(worker_->report().images_asked, (std::vector<std::string>{"/var/tmp/a.img"}));
+}
+
+TEST_F(WorkerTest, AMountThatHangsAffectsOnlyItsOwnImages) {
+  const std::string hung = "/shared/dead/a.img", other = "/shared/live/b.img";
+  executor_.hanging = {"storage /shared/dead"};
+  worker_->storage().watch({.images = {hung, other}});
+  executor_.run_for(10s);
+  const Report report = worker_->report();
+  EXPECT_TRUE(report.images.contains(other));
+  EXPECT_FALSE(report.images.contains(hung));
+  EXPECT_NE(report.contents.at(hung).problem.find("does not respond"), std::string::npos);
+  executor_.hanging.clear();
+  EXPECT_TRUE(executor_.run_until([&] { return worker_->report().images.contains(hung); }, 30s));
 }
 
 TEST_F(WorkerTest, StartsThatFindADiskLockedDoNotAddUp) {
