@@ -22,10 +22,14 @@ bool is_agent_channel(pugi::xml_node device) {
          has_value(device.child("target"), "name", "org.qemu.guest_agent.0");
 }
 
+std::string path_of_layer(pugi::xml_node layer) {
+  return value_of(layer.child("source"), has_value(layer, "type", "block") ? "dev" : "file");
+}
+
 // An external snapshot puts another file on top of the disk.
 bool has_file(pugi::xml_node disk, const std::string& path) {
   for (pugi::xml_node layer = disk; layer; layer = layer.child("backingStore")) {
-    if (layer.child("source").attribute("file").value() == path) return true;
+    if (path_of_layer(layer) == path) return true;
   }
   return false;
 }
@@ -72,7 +76,7 @@ BackupTargets backup_targets(const std::string& xml, const VmMetadata& metadata,
     const std::string name = disk.child("source").attribute("name").value();
     const BackupTarget target{disk.child("target").attribute("dev").value(),
                               disk.child("source").attribute("index").value(),
-                              name.empty() ? disk.child("source").attribute("file").value() : name};
+                              name.empty() ? path_of_layer(disk) : name};
     if (volume != metadata.volumes.end()) {
       targets[volume->first] = target;
     } else if (root_path.empty() ? name.find("." + metadata.instance.value + ".") != name.npos

@@ -95,6 +95,7 @@ void set_disk(xml_node devices, const DomainInput& input) {
   xml_node disk = own_disk(devices);
   if (!disk) disk = devices.append_child("disk");
   set_medium(disk, input.disk_path, input.disk_format);
+  if (input.is_block_device) convert_to_block_device(disk);
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, input.backing);
   if (!disk.child("target")) add_child(disk, "target", {{"dev", "vda"}, {"bus", "virtio"}});
 }

@@ -44,6 +44,7 @@ struct DomainInput {
   std::vector<std::string> cdroms{};   // The paths of VmSettings::cdroms; "" is an empty drive.
   std::string firmware_monitor{};      // See add_firmware_disk().
   unsigned long qemu_version = 0;      // As libvirt reports it: 7002022 is 7.2.22. 0 is unknown.
+  bool is_block_device = false;        // Of `disk_path`.
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

@@ -93,6 +93,11 @@ void set_backing_chain(xml_node disk, const std::vector<BackingFile>& chain) {
   }
 }
 
+void convert_to_block_device(xml_node disk) {
+  set_attribute(disk, "type", "block");
+  disk.child("source").attribute("file").set_name("dev");
+}
+
 bool is_volume_disk(xml_node disk, const std::string& name, const Volume& volume) {
   return volume.target.empty() ? volume_serial(name, volume) == disk.child_value("serial")
                                : has_value(disk.child("target"), "dev", volume.target);

@@ -44,6 +44,9 @@ pugi::xml_node own_disk(pugi::xml_node devices);
 // Names every file below a disk and ends the chain, so that libvirt reads no header to find them.
 void set_backing_chain(pugi::xml_node disk, const std::vector<BackingFile>& chain);
 
+// Makes a disk whose source is a file name the block device with that path.
+void convert_to_block_device(pugi::xml_node disk);
+
 // True if the disk of a running domain is that volume.
 [[nodiscard]] bool is_volume_disk(pugi::xml_node disk, const std::string& name,
                                   const Volume& volume);

@@ -23,6 +23,7 @@ struct Image {
   std::string path, format;  // The format is "qcow2", or "raw" for anything else.
   std::optional<DirectKernel> kernel;
   std::vector<BackingFile> backing{};  // The files below it, nearest first.
+  bool is_block_device = false;        // Only a shared disk can be one.
 
   // Returns the backing chain of an overlay of this image.
   [[nodiscard]] std::vector<BackingFile> chain() const {

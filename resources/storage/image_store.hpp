@@ -32,7 +32,7 @@ class ImageStore {
 
   // Lists the images of the image directory.
   [[nodiscard]] virtual ImageInventory list() const = 0;
-  // True when there is an image at this absolute path, which may be outside that directory.
+  // True when there is an image or a block device at this absolute path, in any directory.
   [[nodiscard]] virtual bool has_path(const std::string& path) const = 0;
   // Returns why no VM can use the file at this path, and what to do. Empty if it is missing.
   [[nodiscard]] virtual std::string path_problem(const std::string& path) const = 0;

@@ -66,6 +66,7 @@ void remove_own_disks(xml_node devices, const DomainInput& input) {
     input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, chain);
   };
   complete(expect(input.disk_path, input.disk_format), input.backing);
+  if (input.is_block_device) convert_to_block_device(expected.first_child());
   for (const VolumeDisk& volume : input.volumes) complete(expect(volume.path, volume.format), {});
   expect(input.seed_path, "raw").append_child("readonly");
   for (const std::string& path : input.cdroms) expect(path, "raw").append_child("readonly");

@@ -215,6 +215,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   input.new_disk = disk.fresh;
   input.disk_path = disk.path;
   input.disk_format = disk.format;
+  input.is_block_device = image.is_block_device;
   input.backing = disk.backing;
   input.volumes = disk.volumes;
   input.ceph = disk.ceph;

@@ -9,6 +9,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/disk_format.hpp"
+#include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
@@ -93,7 +94,8 @@ BackupSource LocalStorage::backup_source(const Instance& instance) const {
     });
     return source;
   }
-  const Image image = disks_.find(instance.image, instance.disk_format);
+  const auto device = find_block_device(instance.image, instance.disk_format);
+  const Image image = device ? *device : disks_.find(instance.image, instance.disk_format);
   source.root_file = image.path;
   source.shared_format = image.format;
   return source;
@@ -131,6 +133,11 @@ void LocalStorage::adopt(const Instance& instance, const std::string& id, const 
   } else {
     // The disk may be a symbolic link, which must stay one.
     const std::string shared = std::filesystem::weakly_canonical(disks_.image_path(instance.image));
+    // A restore keeps the disk that it replaces. The path of a copy's device does not exist yet.
+    if (find_block_device(shared) || shared.starts_with("/dev/")) {
+      refuse("a restore does not overwrite the block device " + instance.image +
+             "; set `image` to a file on shared storage, apply that, and restore again");
+    }
     // The disk keeps its format, because the record cannot change together with the file.
     std::string format =
         instance.disk_format.empty() ? recorded_format(shared) : instance.disk_format;

@@ -5,8 +5,20 @@
 
 #include "resources/os/disk_lock.hpp"
 #include "resources/os/error.hpp"
+#include "resources/storage/local/disk_format.hpp"
+#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
+
+std::optional<Image> find_block_device(const std::string& path, const std::string& format) {
+  std::error_code error;
+  if (!path.starts_with('/') || !std::filesystem::is_block_file(path, error)) return std::nullopt;
+  if (format == "qcow2") require_standalone(path, format, path);
+  return Image{.path = path,
+               .format = format == "qcow2" ? "qcow2" : "raw",
+               .kernel = read_sidecar(path + ".yaml"),
+               .is_block_device = true};
+}
 
 void require_usable_external_disks(const Instance& instance, const Image& image) {
   for (const ExternalDisk& disk : instance.external_disks) {

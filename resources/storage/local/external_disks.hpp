@@ -1,10 +1,19 @@
 // The checks of external disks on this host. They throw Refused, may be called from any thread, and
 // hang as long as the storage does. (docs/design/STORAGE.md, "External disks")
 #pragma once
+#include <optional>
+#include <string>
+
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
 
 namespace cierzo {
+
+// Describes a shared disk if `path` is absolute and leads to a block device. No record of its
+// format can lie beside a device, so its header never decides: it is raw unless `format` is
+// "qcow2".
+[[nodiscard]] std::optional<Image> find_block_device(const std::string& path,
+                                                     const std::string& format = {});
 
 // Refuses with `locked` if another QEMU process writes to one of the instance's external disks, and
 // with `other` if its shared disk lacks direct I/O. QEMU would refuse too, but libvirt passes on

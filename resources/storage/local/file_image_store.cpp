@@ -15,6 +15,7 @@
 #include "manifests/print.hpp"
 #include "resources/os/files.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/external_disks.hpp"
 
 namespace cierzo {
 namespace {
@@ -178,7 +179,9 @@ ImageInventory FileImageStore::list() const {
 }
 
 bool FileImageStore::has_path(const std::string& path) const {
-  return path.starts_with('/') && guarded([&] { (void)disks_.find(path); }).ok();
+  return path.starts_with('/') && guarded([&] {
+                                    if (!find_block_device(path)) (void)disks_.find(path);
+                                  }).ok();
 }
 
 std::string FileImageStore::path_problem(const std::string& path) const {

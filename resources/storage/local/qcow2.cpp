@@ -17,6 +17,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
@@ -146,7 +147,8 @@ std::string image_file_problem(const std::string& path) {
     return format_problem(detect_image_format(first_bytes(path, image_header_bytes)), path);
   }
   if (fs::is_block_file(status))
-    return "it is a block device, not a file. Copy it with: " + import_command(path);
+    return "it is a block device, not a file. Name its path with disk: shared, or copy it with: " +
+           import_command(path);
   if (fs::exists(status)) return "it is not a regular file. Name the disk file itself";
   if (status.type() != fs::file_type::not_found)
     return "it cannot be examined: " + error.message() + ". Check its file system";
@@ -279,6 +281,11 @@ Image Disks::find_shared(const Instance& instance) const {
   const std::string& name = instance.image;
   const std::string path = image_path(name);
   const std::string& declared = instance.disk_format;
+  if (const auto device = find_block_device(name, declared)) {
+    if (!instance.volumes.contains(firmware_volume)) return *device;
+    refuse("the block device " + name +
+           " has no place for UEFI variables or a TPM; use a file on shared storage");
+  }
   if (declared == "raw" || declared == "qcow2") {
     const Image image = find(name, declared);  // It needs the previous record.
     // The record only serves other uses of the file, so a read-only directory is no obstacle.

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "resources/providers/libvirt/backup/capture.hpp"
+#include "resources/storage/local/external_disks.hpp"
 
 namespace cierzo::libvirt {
 
@@ -22,7 +23,8 @@ class LibvirtBackup final : public BackupDriver {
     return capturer_.capture(instance, running, scripts, tracking, directory, control);
   }
   Image find_image(const std::string& name) const override {
-    return storage_.of(Disk::local).find_image(name);
+    const auto device = find_block_device(name);
+    return device ? *device : storage_.of(Disk::local).find_image(name);
   }
   void install_image(const std::string& name, const Image& files, std::uint32_t mode,
                      TaskControl& control) override;

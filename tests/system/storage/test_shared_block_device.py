@@ -1,0 +1,42 @@
+"""A VM with `disk: shared` on a block device, as a SAN provides it."""
+
+import pathlib
+import shutil
+
+import pytest
+
+from harness import backups, samples
+from harness.network import run
+from harness.replication import Instance
+
+
+@pytest.fixture(name="device")
+def device_fixture(cluster):
+    """A link to a block device with the mini image, as LVM names a volume."""
+    image, raw, link = samples.shared_image(cluster), cluster.directory / "lun.raw", \
+        cluster.directory / "lun"
+    run("qemu-img", "convert", "-O", "raw", image, str(raw))
+    shutil.copy(f"{image}.yaml", f"{link}.yaml")
+    link.symlink_to(run("losetup", "--find", "--show", str(raw)).strip())
+    with open(link, "rb"):
+        run("losetup", "--detach", str(link.resolve()))  # It takes effect at the last close.
+        yield link
+
+
+def test_the_vm_is_backed_up_and_fails_over_with_its_data(cluster, device):
+    cluster.start_agents()
+    cluster.wait_until_online()
+    samples.apply(cluster, cluster.leader(), samples.manifest(
+        "generic", "san", {"vm": "10.77.2.1"}, disk="shared", image=str(device)))
+    vm = Instance(cluster, "san-vm-1")
+    vm.shell("echo kept >/data/mark && sync")
+    assert "cache='none'" in vm.primary().virsh("dumpxml", vm.name)
+
+    backups.add_repository(cluster, "vault", cluster.directory / "vault")
+    backups.create(cluster, "san")
+    assert "does not overwrite the block device" in backups.failure(cluster, "restore", "san", "--yes")
+
+    vm.primary().power_cut()
+    assert vm.shell("cat /data/mark") == "kept"
+    assert device.is_block_device()
+    assert not list(pathlib.Path("/dev").glob(f"{device.resolve().name}.*"))
