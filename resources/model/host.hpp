@@ -116,6 +116,13 @@ enum class FencingStatus {
 // evacuates only those that keep their disk.
 enum class HostDrain { no, keep_disks, all };
 
+// A drain that a user or an upgrade has ordered.
+struct DrainOrder {
+  HostDrain vms = HostDrain::no;
+  bool for_reboot = false;  // The host keeps its replicas. It is false without a drain.
+  bool operator==(const DrainOrder&) const = default;
+};
+
 // A host as the election and the catalog see it.
 struct HostFacts {
   HostId id;
@@ -162,13 +169,26 @@ struct HostView : HostFacts, HostInventory {
   // A degraded host is the last choice for anything new. (docs/design/DEGRADED_HOSTS.md)
   std::optional<HostFault::Kind> degraded{};
   DegradedMoves moves = DegradedMoves::none;
-  bool misses_commands = false;   // It is online, but has long failed to acknowledge a command.
-  bool disks_unreadable = false;  // `hypervisor_error` is that of its storage.
+  bool misses_commands = false;     // It is online, but has long failed to acknowledge a command.
+  bool disks_unreadable = false;    // `hypervisor_error` is that of its storage.
+  bool drained_for_reboot = false;  // DrainOrder::for_reboot
+  bool may_be_rebooting = false;    // From its orderly shutdown until shortly after its return.
+
+  void set_drain(DrainOrder order) {
+    drain = order.vms;
+    drained_for_reboot = order.for_reboot;
+  }
 };
 
 // True when the host is so degraded that a sync or a live migration would never end.
 [[nodiscard]] inline bool stalls_transfers(const HostView& host) {
   return host.degraded == HostFault::Kind::mtu || host.degraded == HostFault::Kind::hung_disk;
+}
+
+// True when the host's drain moves its replicas too. A host that is shutting down keeps them until
+// it is off, because the VMs' own hosts may be next.
+[[nodiscard]] inline bool gives_up_replicas(const HostView& host) {
+  return host.drain != HostDrain::no && !host.drained_for_reboot && !host.shutdown_at;
 }
 
 // Says why a host with a `drain` gets no VMs, as a phrase that follows its name.

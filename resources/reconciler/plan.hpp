@@ -44,6 +44,8 @@ struct Leaving {
   bool live = false;        // It is live-migrated.
   ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
   bool has_turn = false;  // Its live migration begins once the VM is guarded. (rule 35.5)
+  // No replica's host can take the VM, so a full copy replaces its replicated disk on this host.
+  bool replaces_copy = false;
 };
 
 // The redundancy of an instance with `disk: replicated`, once it has a disk.

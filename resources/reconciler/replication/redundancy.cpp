@@ -8,6 +8,7 @@
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/replication/reboot.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
@@ -15,6 +16,7 @@
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/storage/promotion.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -52,11 +54,10 @@ bool is_leaving(const Context& ctx, const Subject& s) {
          vm_leaves_degraded_host(ctx, s);
 }
 
-// A replica stays until its host is off, because the VM's own host may be next.
 bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& replica) {
   const HostView* host = ctx.index.host(replica.host);
-  return host && ((host->drain != HostDrain::no && !host->shutdown_at) ||
-                  !pool_rank(s.instance, *host) || replica_leaves_degraded_host(ctx, s, *host));
+  return host && (gives_up_replicas(*host) || !pool_rank(s.instance, *host) ||
+                  replica_leaves_degraded_host(ctx, s, *host));
 }
 
 // True when a disk that lacks a copy is better off with a full sync to another host. A large disk
@@ -81,10 +82,11 @@ std::vector<const HostView*> find_awaited_hosts(const Context& ctx, const Subjec
     if (!host || host->id == s.vm->host || !pool_rank(s.instance, *host)) continue;
     if (is_poor_sync_target(s, *host)) continue;
     // After a boot, the agent reports before the guard and the bridges are ready.
-    const bool is_away =
-        !could_ever_take(*host, s.instance) || host->shutdown_at || host->maintenance;
-    const bool is_drained = host->drain != HostDrain::no && !host->shutdown_at && !host->vacated;
-    if (is_away && !is_drained && (!host->confirmed_lost || host->vacated)) hosts.push_back(host);
+    const bool is_away = !could_ever_take(*host, s.instance) ||
+                         find_unreported(s.instance, *host) || host->shutdown_at ||
+                         host->maintenance;
+    if (is_away && !gives_up_replicas(*host) && (!host->confirmed_lost || host->vacated))
+      hosts.push_back(host);
   }
   return hosts;
 }
@@ -289,9 +291,15 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   for (const Observed* disk : s.copies.disks) note_copy(disk->host);
   // A host whose copy can catch up gets a second chance, because the alternative is a full copy.
   const int tolerated = request.reusable.contains(record.failed) ? 1 : 0;
-  if (s.vm && (s.vm->replication.count > tolerated ||
-               ctx_.cluster.failure_of(s.name, record.failed, Replicate{ReplicaStep::serve}) ||
-               ctx_.cluster.failure_of(s.name, primary, Replicate{ReplicaStep::copy}))) {
+  const HostView* failed = ctx_.index.host(record.failed);
+  if (s.vm && tolerated > 0 && failed && (failed->drained_for_reboot || failed->may_be_rebooting)) {
+    // Each reboot breaks a link, and may interrupt a step.
+    if (s.vm->replication.count > step_failures_max || find_repeated_failure(ctx_, s, failed->id))
+      request.avoid = record.failed;
+  } else if (s.vm &&
+             (s.vm->replication.count > tolerated ||
+              ctx_.cluster.failure_of(s.name, record.failed, Replicate{ReplicaStep::serve}) ||
+              ctx_.cluster.failure_of(s.name, primary, Replicate{ReplicaStep::copy}))) {
     request.avoid = record.failed;
   }
   // A replica keeps its capacity for good, so a VM that is down comes first.
@@ -476,6 +484,15 @@ Decision Redundancy::drop_lost_replicas(const Subject& s) {
   return must_detach(ctx_.record(s).replication, *s.vm) ? detach(s) : Decision::pass();
 }
 
+bool Redundancy::restores_replica_first(const Subject& s) {
+  if (missing_replicas(s) <= 0 || ctx_.record(s).replication.former.empty()) return false;
+  const HostView* host = place(s, s.vm->host).host;
+  // A shutdown has time for a catch-up, but not for a host that is away.
+  return host &&
+         (!ctx_.index.host(s.vm->host)->shutdown_at ||
+          (host->drain == HostDrain::no && find_reusable_copy(ctx_, s, host->id).has_bitmap));
+}
+
 std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) {
   current_.destination = to.id;
   if (replica_on(ctx_.record(s).replication, to.id)) return {};
@@ -488,15 +505,23 @@ std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) 
 Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& there) {
   const bool has_all =
       std::ssize(ctx_.record(s).replication.replicas) + 1 >= s.instance.replication.copies;
+  const bool needs_full_copy =
+      !there.host || find_reusable_copy(ctx_, s, there.host->id).generation == 0;
+  if (needs_full_copy && !has_all) {
+    if (Reason why = await_former_primary(ctx_, s); !why.empty()) return why;
+  }
   // A replica stays on a drained host while no other host can take it.
   if (!there.host) return {has_all ? ReasonCode::none : ReasonCode::replica_missing, there.problem};
   if (Reason why = await_mtu_repair(ctx_, *s.vm); !why.empty()) return why;
-  if (current_.destination || find_reusable_copy(ctx_, s, there.host->id).generation != 0)
-    return {};
+  if (current_.destination || !needs_full_copy) return {};
   const std::vector<const HostView*> awaited = find_awaited_hosts(ctx_, s);
   Time until = s.vm->primary.since + replica_timeout_of(s);
   if (!s.instance.replication.timeout) {  // Not even a small disk is copied for a glitch. (rule 33)
-    for (const HostView* host : awaited) until = std::max(until, awaited_until(ctx_, s, *host));
+    for (const HostView* host : awaited) {
+      until = std::max(until, awaited_until(ctx_, s, *host));
+      if (awaits_reboot(ctx_, s, *host, s.vm->primary.layout.used_bytes < small_disk_bytes))
+        until = std::max(until, s.vm->primary.since + replica_timeout_max);
+    }
   }
   if (std::ssize(awaited) < missing_replicas(s) || until <= ctx_.cluster.now) return {};
   ctx_.requeue(until);
@@ -605,7 +630,10 @@ bool Redundancy::needs_disk_on(const Subject& s, HostId host) const {
   // The sync would wait for the removal, which a degraded host is slow to finish.
   if (syncing)
     return syncing->host == host || ctx_.index.host(host)->degraded || missing_replicas(s) > 0;
-  return current_.pending.code == ReasonCode::replica_sync || ctx_.index.host(host)->shutdown_at;
+  const HostView& view = *ctx_.index.host(host);
+  return current_.pending.code == ReasonCode::replica_sync || view.shutdown_at ||
+         ((view.drained_for_reboot || view.may_be_rebooting) && !current_.pending.empty() &&
+          std::ranges::count(find_awaited_hosts(ctx_, s), &view) > 0);
 }
 
 Decision Redundancy::report(const Subject& s) {

@@ -29,6 +29,9 @@ class Redundancy {
   // The part of maintain() without which the VM could not write. It is all that a quarantined
   // instance gets.
   Decision drop_lost_replicas(const Subject& s);
+  // True when the disk lacks a replica, and a former copy is to get its chance before the VM
+  // chooses the destination of its live migration.
+  [[nodiscard]] bool restores_replica_first(const Subject& s);
   // Makes rebuild() provide a replica on the destination of a live migration, and no other.
   // Returns why that host cannot keep one; empty if it can, or has one.
   [[nodiscard]] std::string prepare_migration(const Subject& s, const HostView& to);

@@ -444,6 +444,10 @@ class Scenario {
                                              : HostDrain::all;
       else if (name == "maintenance")
         host.maintenance = value == "yes";
+      else if (name == "for-reboot")
+        host.drained_for_reboot = value == "yes";
+      else if (name == "rebooting")
+        host.may_be_rebooting = value == "yes";
       else if (name == "maintained")
         host.maintenance_ended = cluster_.now;
       else if (name == "shutdown")
@@ -574,6 +578,8 @@ class Scenario {
         set_answers(copy, false);
       } else if (name == "suspect") {
         copy.reachability = {value, "", true};
+      } else if (name == "relinked") {
+        copy.primary.since = cluster_.now;
       } else if (name == "used") {
         copy.primary.layout.used_bytes = std::stoull(value) << 30;
         copy.primary.layout.allocated[""] = copy.primary.layout.used_bytes;

@@ -6,8 +6,10 @@
 #include "resources/desired/interfaces.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/replication/reboot.hpp"
 #include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
@@ -100,6 +102,25 @@ void prefer_replica(Context& ctx, const Subject& s, PlacementRequest& request) {
       request.towards = replica.host;
     }
   }
+}
+
+// Returns the entry of a VM that does not migrate to `to` yet, because a reboot of its host is not
+// worth a full copy. A VM that clients cannot reach does not wait.
+std::optional<Leaving> avoid_full_copy(Context& ctx, Redundancy& redundancy, const Subject& s,
+                                       const HostView& to) {
+  const HostView& home = *ctx.index.host(s.vm->host);
+  if ((!home.drained_for_reboot && !home.shutdown_at) || find_migration_request(ctx, s) ||
+      has_lost_uplink(ctx, s) || replica_on(ctx.record(s).replication, to.id) ||
+      find_reusable_copy(ctx, s, to.id).has_bitmap) {
+    return std::nullopt;
+  }
+  if (!redundancy.restores_replica_first(s)) return wait_for_replica_host(ctx, s);
+  return Leaving{s.name,
+                 home.id,
+                 Leaving::State::waiting,
+                 false,
+                 "waiting until its disk has a replica again; see: agentctl disk list",
+                 true};
 }
 
 // Returns what the replica on the destination still lacks; empty when the VM can arrive on it. No
@@ -301,11 +322,18 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   }
   if (needs_replica_host(s.instance)) prefer_replica(ctx_, s, request);
   const Placement there = place(request, ctx_.ledger());
+  Leaving leaving{s.name, vm.host, Leaving::State::waiting, false, {}, true};
   if (there.host && needs_replica_host(s.instance)) {
+    if (auto held = avoid_full_copy(ctx_, redundancy_, s, *there.host)) {
+      ctx_.plan.leaving.push_back(std::move(*held));
+      return {Decision::pass()};
+    }
+    const ReplicationRecord& record = ctx_.record(s).replication;
+    const auto others = std::ssize(record.replicas) - (replica_on(record, there.host->id) ? 1 : 0);
+    leaving.replaces_copy = others + 1 >= s.instance.replication.copies;
     if (std::string why = redundancy_.prepare_migration(s, *there.host); !why.empty())
       return {std::nullopt, std::move(why)};
   }
-  Leaving leaving{s.name, vm.host, Leaving::State::waiting, false, {}, true};
   Decision decision = Decision::pass();
   if (!there.host) {
     decision = images_.send_ahead(s, request, leaving);
