@@ -133,7 +133,8 @@ HostMaintenance maintenance_of(const election::Catalog& catalog) {
   HostMaintenance maintenance;
   std::string error;
   for_hosts(catalog, drain_prefix, [&](HostId host, const std::string& bytes) {
-    maintenance.drained[host] = decode_drain(bytes, error).value_or(HostDrain::keep_disks);
+    maintenance.drained[host] =
+        decode_drain(bytes, error).value_or(DrainOrder{HostDrain::keep_disks});
   });
   for_hosts(catalog, maintenance_prefix, [&](HostId host, const std::string& bytes) {
     maintenance.maintenance[host] =

@@ -7,7 +7,7 @@
 //   outputs/INSTANCE/ROLE  the outputs that the role published
 //   stopped/ID             the host is stopped (rule 14)
 //   stopped-instances/ID   the instances that the stopped host had
-//   drained/ID             HostDrain
+//   drained/ID             DrainOrder
 //   degraded/ID            DegradedRecord
 //   was-degraded/ID        the same after the host's return, to count its relapses
 //   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
@@ -88,7 +88,7 @@ inline constexpr const char* was_degraded_prefix = "was-degraded/";
 // The drains, shutdowns, maintenance modes and the move that an administrator has ordered. An
 // unreadable drain or maintenance entry counts as set, which is the safe choice.
 struct HostMaintenance {
-  std::map<HostId, HostDrain> drained;
+  std::map<HostId, DrainOrder> drained;
   std::map<HostId, MaintenanceRecord> maintenance;  // HostId{} is the whole cluster.
   std::optional<Move> move;                         // From `agentctl rebalance`.
   std::map<HostId, HostShutdownRecord> shutdowns;

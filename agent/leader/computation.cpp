@@ -51,7 +51,8 @@ bool is_still_valid(const ClusterState& then, const ClusterState& now) {
     return std::ranges::equal(one, other, {}, key, key);
   };
   const auto host_state = [](const HostView& host) {
-    return std::tuple(host.id, host.state, host.drain, host.maintenance, StateIndex::answers(host));
+    return std::tuple(host.id, host.state, host.drain, host.drained_for_reboot, host.maintenance,
+                      StateIndex::answers(host));
   };
   return stored(then) == stored(now) &&
          has_same(then.desired, now.desired, &DesiredResource::resource) &&

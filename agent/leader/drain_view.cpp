@@ -69,6 +69,26 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
   return row;
 }
 
+// Names the replicated disks that the drain copies, and those that it leaves with one copy.
+void add_copy_forecast(const ClusterState& cluster, const Plan& plan, HostId host,
+                       api::DrainView& view) {
+  for (const DiskRedundancy& disk : plan.redundancy) {
+    std::set<HostId> holders(disk.in_sync.begin(), disk.in_sync.end());
+    holders.insert({disk.primary, disk.replica, disk.target});
+    holders.erase(HostId{});
+    if (holders.erase(host) == 0) continue;
+    const Leaving* leaving = find_by(plan.leaving, &Leaving::instance, disk.instance);
+    if (leaving && leaving->host != host) leaving = nullptr;
+    if (!view.for_reboot() || (leaving && leaving->replaces_copy)) {
+      const DesiredResource* desired = find_declaring_resource(cluster, disk.instance);
+      if (desired && cluster.ensure_of(*desired, disk.instance) == Ensure::running)
+        view.add_full_copy(disk.instance.value);
+    } else if (holders.size() == 1 || (holders.empty() && leaving)) {
+      view.add_single_copy(disk.instance.value);
+    }
+  }
+}
+
 // The disk of a stopped resource stays, and so do its snapshots.
 void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainView& view) {
   if (!cluster.snapshots || cluster.snapshots->names.empty()) return;
@@ -77,7 +97,10 @@ void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainV
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
-      if (cluster.stopped.contains(instance.name)) continue;
+      const bool keeps_copy = view.for_reboot() &&
+                              records.of(instance).replication.state != ReplicationState::none &&
+                              std::ranges::count(view.full_copy(), instance.name.value) == 0;
+      if (keeps_copy || cluster.stopped.contains(instance.name)) continue;
       const SnapshotsOnHost found = find_snapshots_on(
           cluster, find_snapshot_copies(cluster, index, instance, records.of(instance)), host);
       const std::string& name = instance.name.value;
@@ -204,6 +227,7 @@ class DrainedDisks {
         return make_row(api::Evacuation::syncing,
                         disk.reason.empty() ? "moving its replica" : disk.reason);
       }
+      if (host_.drained_for_reboot && !disk.blocked) return {};  // See DrainView.single_copy.
       return make_row(api::Evacuation::replica_only, stopped        ? describe_stop(desired)
                                                      : disk.blocked ? disk.reason
                                                                     : "no other host can take it");
@@ -257,6 +281,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   if (const HostView* one = find_by(cluster.hosts, &HostView::id, host)) {
     view.set_host(one->name);
     view.set_drain(drain_mode(one->drain));
+    view.set_for_reboot(one->drained_for_reboot);
     // The catalog has the instances of a stopped host, and those of a lost one fail over.
     view.set_unreported(!one->inventory_known && one->state != HostState::stopped &&
                         one->state != HostState::lost);
@@ -285,6 +310,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   for (const DiskRedundancy& disk : plan.redundancy) disks.add(disk, view);
   disks.add_quarantined(view);
   disks.add_surplus(view);
+  add_copy_forecast(cluster, plan, host, view);
   add_snapshot_warnings(cluster, host, view);
   return view;
 }

@@ -102,8 +102,9 @@ void EventRecorder::record_maintenance() {
   for (const auto& [host, drain] : now.drained) {
     const auto known = before.drained.find(host);
     if (known != before.drained.end() && known->second == drain) continue;
-    emit(host, drain == HostDrain::all ? "is drained"
-                                       : "is drained, except for VMs that would lose their disks");
+    emit(host,
+         std::string(drain.for_reboot ? "is drained for a reboot" : "is drained") +
+             (drain.vms == HostDrain::all ? "" : ", except for VMs that would lose their disks"));
   }
   for (const auto& [host, drain] : before.drained) {
     if (!now.drained.contains(host)) emit(host, "is no longer drained");

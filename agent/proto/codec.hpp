@@ -86,8 +86,8 @@ struct ClusterShutdownRecord {
 };
 
 // The drain mode of a host.
-[[nodiscard]] std::string encode_drain(HostDrain drain);
-[[nodiscard]] std::optional<HostDrain> decode_drain(std::string_view bytes, std::string& error);
+[[nodiscard]] std::string encode_drain(DrainOrder drain);
+[[nodiscard]] std::optional<DrainOrder> decode_drain(std::string_view bytes, std::string& error);
 
 // The maintenance of a host or of the whole cluster.
 struct MaintenanceRecord {

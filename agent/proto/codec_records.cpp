@@ -5,12 +5,13 @@
 
 namespace cierzo::codec {
 
-// These two records have a single value.
+// These two records have another form in memory.
 struct TypeRecord {
   TypeFiles files;
 };
 struct DrainRecord {
   bool keep_disks = false;
+  bool for_reboot = false;
 };
 
 static_assert(has_same_order(ReplicationState::promoting, wire::ReplicationState_MAX));
@@ -20,7 +21,10 @@ static_assert(has_same_order(DegradedMoves::all, wire::DegradedRecord::Moves_MAX
 
 void describe(Table<TypeRecord>& table) { table.add("files", &TypeRecord::files, required); }
 
-void describe(Table<DrainRecord>& table) { table.add("keep_disks", &DrainRecord::keep_disks); }
+void describe(Table<DrainRecord>& table) {
+  table.add("keep_disks", &DrainRecord::keep_disks);
+  table.add("for_reboot", &DrainRecord::for_reboot);
+}
 
 void describe(Table<Revision>& table) {
   table.add("number", &Revision::number, required);
@@ -283,13 +287,15 @@ std::optional<TypeFiles> decode_type_files(std::string_view bytes, std::string& 
   return record ? std::optional(std::move(record->files)) : std::nullopt;
 }
 
-std::string encode_drain(HostDrain drain) {
-  return codec::encode_as<wire::DrainRecord>(codec::DrainRecord{drain == HostDrain::keep_disks});
+std::string encode_drain(DrainOrder drain) {
+  return codec::encode_as<wire::DrainRecord>(
+      codec::DrainRecord{drain.vms == HostDrain::keep_disks, drain.for_reboot});
 }
-std::optional<HostDrain> decode_drain(std::string_view bytes, std::string& error) {
+std::optional<DrainOrder> decode_drain(std::string_view bytes, std::string& error) {
   const auto record = codec::decode_as<wire::DrainRecord, codec::DrainRecord>(bytes, error);
   if (!record) return std::nullopt;
-  return record->keep_disks ? HostDrain::keep_disks : HostDrain::all;
+  return DrainOrder{record->keep_disks ? HostDrain::keep_disks : HostDrain::all,
+                    record->for_reboot};
 }
 
 }  // namespace cierzo

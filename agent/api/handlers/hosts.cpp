@@ -88,16 +88,17 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   }
   // The planner's view of a host that is shutting down has a drain that the catalog lacks.
   const HostMaintenance& stored = leader.desired().maintenance();
-  const HostDrain before = stored.drained.contains(host->id) ? there->drain : HostDrain::no;
+  const DrainOrder before = value_or(stored.drained, host->id);
   const bool ends_shutdown = request.undo() && stored.shutdowns.contains(host->id);
-  there->drain = request.undo()         ? HostDrain::no
-                 : request.keep_disks() ? HostDrain::keep_disks
-                                        : HostDrain::all;
-  const bool is_same = there->drain == before && !ends_shutdown && changes.empty();
+  DrainOrder order;
+  if (!request.undo())
+    order = {request.keep_disks() ? HostDrain::keep_disks : HostDrain::all, request.for_reboot()};
+  there->set_drain(order);
+  const bool is_same = order == before && !ends_shutdown && changes.empty();
   std::optional<std::string> mark;
-  if (!request.undo()) mark = encode_drain(there->drain);
+  if (!request.undo()) mark = encode_drain(order);
   auto make_view = [then = std::move(cluster), id = host->id,
-                    not_drained = request.dry_run() && before == HostDrain::no] {
+                    not_drained = request.dry_run() && before.vms == HostDrain::no] {
     DrainView view = drain_view(then, cierzo::plan(then), id);
     view.set_not_drained(not_drained);
     return to_json(view);

@@ -42,18 +42,20 @@ api::NetworkRow network_row(const NetworkConfig& network) {
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
                      const std::string& upgrade) {
   const HostId host{row.id()};
-
-  row.set_drain(drain_mode(value_or(maintenance.drained, host, HostDrain::no)));
+  const DrainOrder order = value_or(maintenance.drained, host);
+  const std::string drained = order.for_reboot ? "drained for a reboot" : "drained";
+  row.set_drain(drain_mode(order.vms));
+  row.set_drained_for_reboot(order.for_reboot);
   if (maintenance.drained.contains(host) && upgrade.empty() &&
       row.state() == api::HostState::lost) {
     // An undrain does not help a lost host, so it must not displace the advice for the loss.
     const bool has_advice = row.reason_has_advice();
-    add_reason(row, api::HostReason::drained, "drained");
+    add_reason(row, api::HostReason::drained, drained);
     row.set_reason_has_advice(has_advice);
   } else if (maintenance.drained.contains(host)) {
     add_reason(row, api::HostReason::drained,
                upgrade.empty()
-                   ? "drained; to accept VMs again, run: agentctl undrain " + row.name()
+                   ? drained + "; to accept VMs again, run: agentctl undrain " + row.name()
                    : "drained for its upgrade, job " + upgrade + "; see: agentctl jobs");
   }
   if (maintenance.shutdowns.contains(host) && row.state() == api::HostState::online) {

@@ -13,17 +13,22 @@ namespace {
 
 struct DrainOptions : WaitOptions {
   std::string host;
-  bool keep_disks = false, dry_run = false, yes = false;
+  bool for_reboot = false, keep_disks = false, dry_run = false, yes = false;
 };
 
 // How long to wait for free capacity when none of the remaining VMs can be evacuated.
 constexpr Duration stuck_timeout = std::chrono::seconds(5);
 constexpr Duration sync_report_interval = std::chrono::seconds(10);
 
+std::string drain_words(const DrainOptions& options) {
+  return "drain " + quote_argument(options.host) + (options.for_reboot ? " --for-reboot" : "");
+}
+
 std::string body_of(const DrainOptions& options, bool dry_run) {
   api::DrainRequest request;
   request.set_host(options.host);
   request.set_keep_disks(options.keep_disks);
+  request.set_for_reboot(options.for_reboot);
   request.set_dry_run(dry_run);
   return api::to_request_json(request);
 }
@@ -45,7 +50,7 @@ bool is_in_progress(const api::EvacuationRow& row) {
 }
 
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
-  const std::string command = command_hint(context, "drain " + quote_argument(options.host));
+  const std::string command = command_hint(context, drain_words(options));
   std::vector<std::string> details;
   for (const api::EvacuationRow& row : view.instances()) {
     if (will_lose_disk(row))
@@ -92,7 +97,8 @@ int report_incomplete_drain(Context& context, const api::DrainView& view, const 
                           "you shut down the host; their disks stay on it. A replicated disk gets "
                           "a second copy only while its VM runs\n"
                         : "the evacuation continues; to see the progress, run: agentctl drain " +
-                              view.host() + " --dry-run\n");
+                              view.host() + (view.for_reboot() ? " --for-reboot" : "") +
+                              " --dry-run\n");
   print(context, view, {});
   return exit_failed;
 }
@@ -158,9 +164,14 @@ int run_drain(Context& context, const DrainOptions& given) {
   if (std::ranges::any_of(preview.instances(), &api::EvacuationRow::live) &&
       is_listed_as_degraded(context, options.host))
     context.err << "warning: " << options.host << " is degraded; its fault may stall migrations\n";
+  if (!options.for_reboot && !preview.full_copy().empty()) {
+    context.err << "note: each replica that moves is copied in full; if " << options.host
+                << " only reboots, add --for-reboot\n";
+  }
   if (options.dry_run) {
     return print_answer(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
   }
+  context.err << show_drained_copies(preview);
   const auto& rows = preview.instances();
   if (!options.yes && std::ranges::any_of(rows, will_lose_disk)) {
     if (!context.interactive) throw needs_yes(context, options, preview);
@@ -173,9 +184,9 @@ int run_drain(Context& context, const DrainOptions& given) {
     options.keep_disks = true;
   }
   if (!options.yes && !preview.snapshots_left_behind().empty()) {
-    require_terminal(context, " because snapshots would be left behind",
-                     "drain " + quote_argument(options.host) +
-                         (options.keep_disks ? " --keep-disks --yes" : " --yes"));
+    require_terminal(
+        context, " because snapshots would be left behind",
+        drain_words(options) + (options.keep_disks ? " --keep-disks --yes" : " --yes"));
     require_confirmation(context, "Leave these snapshots behind?");
   }
   api::DrainView view = request_drain(context, options, false);
@@ -196,13 +207,15 @@ int run_undrain(Context& context, const DrainOptions& options) {
 }
 
 std::vector<Option> declare_drain(DrainOptions& options) {
-  return {Option("HOST", &options.host, "Host name").require(),
-          Option("--keep-disks", &options.keep_disks,
-                 "Leave VMs in place if they would lose their disks"),
-          dry_run_option(options.dry_run),
-          yes_option(options.yes),
-          no_wait_option(options),
-          timeout_option(options)};
+  return {
+      Option("HOST", &options.host, "Host name").require(),
+      Option("--for-reboot", &options.for_reboot, "Leave replicas and their snapshots in place"),
+      Option("--keep-disks", &options.keep_disks,
+             "Leave VMs in place if they would lose their disks"),
+      dry_run_option(options.dry_run),
+      yes_option(options.yes),
+      no_wait_option(options),
+      timeout_option(options)};
 }
 
 const Registration drain_subcommand({.name = "drain",
@@ -219,8 +232,13 @@ Snapshots that only this host has are left behind, which needs confirmation too.
 Replicas move to other hosts too, and the drain waits until the disks are in
 sync. It fails while the host has the only current copy of a replicated disk,
 and it names each disk that is left without redundancy.
+
+With --for-reboot, replicas and their snapshots stay on the host, and get only
+the changes when it is back. The command first names the disks that have one
+copy meanwhile. Undrain the host before you drain the next one.
 )",
-                                     .examples = {"agentctl drain node2"}},
+                                     .examples = {"agentctl drain node2",
+                                                  "agentctl drain node2 --for-reboot"}},
                                     declare_drain, run_drain);
 
 std::vector<Option> declare_undrain(DrainOptions& options) {

@@ -132,6 +132,7 @@ const Registration host_upgrade_subcommand(
 Each host is drained, runs /etc/cierzo/upgrade, reboots if /run/reboot-required
 exists, and is undrained. The next host begins when all disks are in sync. Root
 installs that program on every host; /usr/share/cierzo/upgrade-apt runs apt.
+Replicas and their snapshots stay in place, so a disk may lack a copy meanwhile.
 
 A step that would cost quorum or the only current copy of a replicated disk is
 refused. So is a host with a VM that cannot leave it: stop that VM first, or

@@ -383,6 +383,19 @@ std::string describe_evacuation(const api::EvacuationRow& row) {
          prefixed(": ", row.reason());
 }
 
+std::string show_drained_copies(const api::DrainView& view) {
+  std::string out;
+  if (!view.single_copy().empty()) {
+    out = "these disks have one copy and cannot fail over while " + view.host() +
+          " is down: " + manifests::join(view.single_copy(), ", ") + "\n";
+  }
+  if (view.for_reboot() && !view.full_copy().empty()) {
+    out += "these disks are copied in full, because their replicas' hosts cannot take their VMs: " +
+           manifests::join(view.full_copy(), ", ") + "\n";
+  }
+  return out;
+}
+
 std::string show_drain(const api::DrainView& view) {
   if (view.drain() == api::DrainMode::no) {
     return view.host() + " accepts VMs again; to move VMs back, run: agentctl rebalance\n";
@@ -392,9 +405,14 @@ std::string show_drain(const api::DrainView& view) {
     (is_on_host(row) ? out : disks) +=
         "  " + row.instance() + " " + describe_evacuation(row) + "\n";
   }
+  disks += show_drained_copies(view);
   const bool syncs = std::ranges::any_of(
       view.instances(), [](const auto& row) { return row.state() == api::Evacuation::syncing; });
   if (!out.empty() || syncs) return view.host() + ":\n" + out + disks;
+  if (view.for_reboot()) {
+    return view.host() + " runs no VMs and can be rebooted; afterward, run: agentctl undrain " +
+           view.host() + "\n" + disks;
+  }
   return view.host() + " runs no VMs and can be shut down\n" + disks;
 }
 

@@ -25,6 +25,8 @@ struct Style {
 [[nodiscard]] std::string leader_line(const api::StatusView& view);
 [[nodiscard]] std::string show_hosts(const api::StatusView& view, bool color);
 [[nodiscard]] std::string show_drain(const api::DrainView& view);
+// The part of show_drain() that says what a drain for a reboot means for replicated disks.
+[[nodiscard]] std::string show_drained_copies(const api::DrainView& view);
 [[nodiscard]] std::string show_rebalance(const api::RebalanceView& view);
 [[nodiscard]] std::string show_disks(const api::DisksView& view);
 [[nodiscard]] std::string show_images(const api::ImagesView& view);

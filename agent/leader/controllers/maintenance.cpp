@@ -24,7 +24,7 @@ void MaintenanceController::observe(ClusterState& cluster) const {
       (network_end_ != Time{} && deps_.executor.now() < network_end_ + network_recovery_time);
   cluster.move = declared.move;
   for (HostView& host : cluster.hosts) {
-    host.drain = value_or(declared.drained, host.id, host.drain);
+    if (const DrainOrder* order = find_value(declared.drained, host.id)) host.set_drain(*order);
     // A guest whose disk has waited for the network looks hung.
     host.maintenance_ended = std::max(host.maintenance_ended, network_end_);
     for (const HostId id : {host.id, HostId{}}) {

@@ -15,6 +15,8 @@ namespace {
 constexpr Duration shutdown_settle_time = std::chrono::seconds(2);
 // An agent that was stopped without its host may only be restarting, as during an upgrade.
 constexpr Duration agent_restart_time = std::chrono::seconds(10);
+// A host is online before its hypervisor, its guard and its bridges are ready.
+constexpr Duration host_startup_time = std::chrono::minutes(2);
 
 class ShutdownController final : public Controller {
  public:
@@ -22,6 +24,9 @@ class ShutdownController final : public Controller {
       : context_(context), leader_(leader) {}
 
   void catalog_changed(const election::Catalog& /*catalog*/) override {
+    for (const auto& [host, progress] : shutdowns_) {
+      if (!records().contains(host)) starting_until_[host] = now() + host_startup_time;
+    }
     std::erase_if(shutdowns_, [&](const auto& one) { return !records().contains(one.first); });
     for (const auto& [host, record] : records()) {
       // An earlier leader may have stopped VMs already, which must not start on that host again.
@@ -38,6 +43,7 @@ class ShutdownController final : public Controller {
     cluster.shutting_down = leader_.desired().maintenance().cluster_shutdown.has_value();
     cluster.losing_quorum = is_losing_quorum();
     for (HostView& host : cluster.hosts) {
+      host.may_be_rebooting = shutdowns_.contains(host.id) || starting_until_.contains(host.id);
       if (host.vacated && hosts_had_time_) observe_vacated(host, cluster);
       // A host that went off before its agent had reported the stop may be rebooting too.
       if (const auto found = shutdowns_.find(host.id);
@@ -159,7 +165,8 @@ class ShutdownController final : public Controller {
 
   // Returns true if time alone has changed the planner's input.
   bool update() {
-    bool changed = false;
+    bool changed =
+        std::erase_if(starting_until_, [this](const auto& one) { return one.second <= now(); }) > 0;
     const bool begins = std::ranges::any_of(shutdowns_, [this](const auto& one) {
       return is_announced(one.first) &&
              (one.second.begun || now() >= one.second.seen + shutdown_settle_time);
@@ -211,8 +218,9 @@ class ShutdownController final : public Controller {
   // A new leader gives every host one leader lease to answer. A stopped host may be back already.
   bool hosts_had_time_ = false;
   bool has_started_ = false;
-  std::map<HostId, Progress> shutdowns_;  // One for each record.
-  std::map<HostId, Stop> stops_;          // The stopped hosts.
+  std::map<HostId, Progress> shutdowns_;   // One for each record.
+  std::map<HostId, Stop> stops_;           // The stopped hosts.
+  std::map<HostId, Time> starting_until_;  // The hosts whose records have just ended.
 };
 
 }  // namespace

@@ -8,14 +8,13 @@
 #include "manifests/join.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/model/state_index.hpp"
-#include "resources/reconciler/snapshots/copies.hpp"
-#include "resources/storage/records.hpp"
 
 namespace cierzo::upgrade {
 namespace {
 
 // The planner retries forever if a VM has no other way to leave.
 constexpr int failed_migrations_max = 3;
+constexpr int named_disks_max = 30;  // In one warning, which the job's record stores.
 
 std::string with_reason(const std::string& text, const std::string& reason) {
   return reason.empty() ? text : text + ": " + reason;
@@ -133,34 +132,18 @@ void check_vms(const std::vector<InstanceStatus>& instances, const jobs::Upgrade
   }
 }
 
-// A drain replaces one copy of a disk by a replica without snapshots. Returns a text for each
-// instance whose snapshots survive this host's drain, but not those of the remaining hosts.
-std::vector<std::string> find_snapshots_lost_later(const ClusterState& cluster,
-                                                   const jobs::Upgrade& upgrade, HostId host) {
-  const StateIndex index(cluster);
-  const DiskRecords records(cluster, index);
-  const auto stays = [&](const SnapshotCopy& copy) {
-    return copy.is_current() && std::count(upgrade.hosts().begin() + upgrade.done(),
-                                           upgrade.hosts().end(), copy.host->id.value) == 0;
+void warn_of_copies(const api::DrainView& drain, Findings& found) {
+  const auto warn = [&](const std::string& text, const auto& names) {
+    if (names.empty()) return;
+    const std::vector first(names.begin(), names.begin() + std::min(names.size(), named_disks_max));
+    found.warnings.push_back(text + ": " + manifests::join(first, ", "));
+    if (names.size() > named_disks_max)
+      found.warnings.back() +=
+          " and more; see: agentctl drain --for-reboot --dry-run " + drain.host();
   };
-  std::vector<std::string> texts;
-  for (const DesiredResource& desired : cluster.desired) {
-    for (const Instance& instance : desired.instances) {
-      const auto is_eligible = [&](const HostView& other) {
-        return other.drain == HostDrain::no && pool_rank(instance, other).has_value();
-      };
-      if (cluster.ensure_of(desired, instance.name) != Ensure::running ||
-          std::ranges::count_if(cluster.hosts, is_eligible) < instance.replication.copies)
-        continue;
-      const auto copies = find_snapshot_copies(cluster, index, instance, records.of(instance));
-      const auto names = find_snapshots_on(cluster, copies, host).elsewhere_too;
-      if (names.empty() || std::ranges::any_of(copies, stays)) continue;
-      texts.push_back(instance.name.value +
-                      " leaves these snapshots behind, because all copies of its disk move: " +
-                      manifests::join(names, ", "));
-    }
-  }
-  return texts;
+  warn("these disks have one copy while " + drain.host() + " is down", drain.single_copy());
+  warn("these disks are copied in full, because their replicas' hosts cannot take their VMs",
+       drain.full_copy());
 }
 
 }  // namespace
@@ -218,8 +201,8 @@ Faults find_host_deficits(const ClusterState& cluster, HostId id) {
   return found;
 }
 
-HostDrain drain_of(const jobs::Upgrade& upgrade) {
-  return upgrade.options().new_disks() ? HostDrain::all : HostDrain::keep_disks;
+DrainOrder drain_of(const jobs::Upgrade& upgrade) {
+  return {upgrade.options().new_disks() ? HostDrain::all : HostDrain::keep_disks, true};
 }
 
 Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host) {
@@ -236,12 +219,12 @@ Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& h
   for (const std::uint32_t id : upgrade.hosts()) {
     if (id == host.id.value) break;
     HostView* earlier = find_by(then.hosts, &HostView::id, HostId{id});
-    if (earlier && facts.find(id)->is_drained_by_upgrade) earlier->drain = HostDrain::no;
+    if (earlier && facts.find(id)->is_drained_by_upgrade) earlier->set_drain({});
   }
   if (host.is_drained && !host.is_drained_by_upgrade) {
     found.warnings.push_back(host.name + " was drained before the upgrade, and stays drained");
   } else {
-    view->drain = drain_of(upgrade);
+    view->set_drain(drain_of(upgrade));
   }
   if (!view->foreign_vms.empty()) {
     found.warnings.push_back("a reboot of " + host.name +
@@ -252,10 +235,8 @@ Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& h
     found.warnings.push_back("if " + host.name +
                              " runs Ceph daemons, its program must wait for Ceph");
   const api::DrainView drain = check_drain(then, plan(then), host, found);
-  std::vector<std::string> lost;
-  if (!drain.snapshots_weakened().empty()) lost = find_snapshots_lost_later(then, upgrade, host.id);
-  for (const std::string& text : drain.snapshots_left_behind()) lost.push_back(text);
-  for (const std::string& text : lost) {
+  if (drain.for_reboot()) warn_of_copies(drain, found);
+  for (const std::string& text : drain.snapshots_left_behind()) {
     if (upgrade.options().abandon_snapshots()) {
       found.warnings.push_back(text);
     } else {

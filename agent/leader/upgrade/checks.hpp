@@ -64,7 +64,7 @@ using Faults = std::map<std::string, std::string>;
 [[nodiscard]] Faults find_host_deficits(const ClusterState& cluster, HostId id);
 
 // Returns how the upgrade drains a host.
-[[nodiscard]] HostDrain drain_of(const jobs::Upgrade& upgrade);
+[[nodiscard]] DrainOrder drain_of(const jobs::Upgrade& upgrade);
 
 // Checks whether the host could be drained and upgraded, once those before it are undrained. It has
 // no `waits`. This and the following functions each compute a plan.

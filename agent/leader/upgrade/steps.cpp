@@ -183,7 +183,7 @@ class Round {
     Findings found;
     if (std::string fault = find_regression(); !fault.empty()) found.waits.push_back(fault);
     if (!await_settled(found, state_.options().reboot_seconds())) return;
-    if (host_.is_drained_by_upgrade) decision_.drain = HostDrain::no;
+    if (host_.is_drained_by_upgrade) decision_.drain = DrainOrder{};
     enter(Upgrade::RESYNC);
   }
 
@@ -292,7 +292,7 @@ class Round {
   void fail(const std::string& why) {
     std::string hint = describe_host();
     if (host_.is_drained_by_upgrade && may_take_vms()) {
-      decision_.drain = HostDrain::no;
+      decision_.drain = DrainOrder{};
       hint += " The host takes VMs again.";
     } else if (host_.is_drained && state_.step() != Upgrade::CHECK) {
       hint += " The host stays drained (agentctl undrain " + host_.name + ").";

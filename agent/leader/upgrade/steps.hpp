@@ -18,8 +18,8 @@ struct Timers {
 struct Decision {
   // The new record, if it changes. It may have ended, and is stored together with `drain`.
   std::optional<jobs::Job> job{};
-  HostId host{};                     // The subject of `drain` and `action`.
-  std::optional<HostDrain> drain{};  // Its new drain.
+  HostId host{};                      // The subject of `drain` and `action`.
+  std::optional<DrainOrder> drain{};  // Its new drain.
   jobs::UpgradeOrder::Action action = jobs::UpgradeOrder::INSPECT;
   std::string note{}, progress{};  // As in JobCoordinator::Live.
 };

@@ -157,7 +157,7 @@ void Upgrades::advance(JobRound& round, jobs::Job job) {
   jobs_.live(job).note = decision.note;
   jobs_.live(job).progress = decision.progress;
   if (decision.action != jobs::UpgradeOrder::INSPECT && deps_.may_act()) send_orders(job, decision);
-  if (decision.drain == HostDrain::no) {
+  if (decision.drain == DrainOrder{}) {
     round.changes[drain_key(decision.host)] = std::nullopt;
   } else if (decision.drain) {
     round.changes[drain_key(decision.host)] = encode_drain(*decision.drain);

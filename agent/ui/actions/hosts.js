@@ -8,7 +8,8 @@ export const host_actions = {
 
   drain: {label: "Drain", dialog: (host) => ({
     text: "The VMs leave the host, and it accepts none until you undrain it.",
-    fields: checkbox("keep_disks", "Move only the VMs that keep their disks"),
+    fields: [checkbox("for_reboot", "Only for a reboot: leave replicas and their snapshots in place", true),
+      checkbox("keep_disks", "Move only the VMs that keep their disks")],
     preview: (values) => post("v1/hosts/drain", {host, ...values, dry_run: true}),
     show: show_drain,
     name: (view) => (view.unreported || view.snapshots_left_behind.length > 0 || view.instances.some((row) => row.loses_disk)) && host,
@@ -62,7 +63,7 @@ export const host_actions = {
   })},
 
   upgrade: {label: "Upgrade", role: "admin", dialog: (host) => ({
-    text: "The host is drained, runs its upgrade program, reboots if it needs to, and is undrained.",
+    text: "The host is drained, runs its upgrade program, reboots if it needs to, and is undrained. Its replicas stay in place.",
     fields: [checkbox("new_disks", "Restart stateless VMs on empty disks if they cannot migrate (--new-disks)"),
       checkbox("abandon_snapshots", "Give up snapshots that cannot move (--abandon-snapshots)")],
     preview: (values) => post_until_answered("v1/hosts/upgrade", {hosts: [host], ...values, dry_run: true}),

@@ -24,11 +24,14 @@ export function show_answer({message, changes = [], actions = [], blocked = [], 
 
 const how_it_moves = (row) => (row.loses_disk ? "restarts on an empty disk" : row.live ? "is live-migrated" : "moves to another host");
 
-export function show_drain({instances, unreported, snapshots_left_behind, snapshots_weakened}) {
+export function show_drain({host, instances, unreported, single_copy, full_copy, snapshots_left_behind, snapshots_weakened}) {
   const phrases = {blocked: "cannot be evacuated", disk_only: "only its disk is here", replica_only: "its replica stays here",
     syncing: "waits for its replica", degraded: "is left without a replica"};
+  const disks = (names, text) => (names.length ? [`these disks ${text}: ${names.join(", ")}`] : []);
   return [bullets(instances.map((row) => named(row.instance, phrases[row.state] || how_it_moves(row), row.reason))) || note("No VM has to move."),
-    warnings([...snapshots_left_behind, ...snapshots_weakened, ...(unreported ? ["the host has not reported, so it may have more VMs"] : [])])];
+    warnings([...disks(single_copy, `have one copy and cannot fail over while ${host} is down`),
+      ...disks(full_copy, "are copied in full if another host can take them"),
+      ...snapshots_left_behind, ...snapshots_weakened, ...(unreported ? ["the host has not reported, so it may have more VMs"] : [])])];
 }
 
 export const show_rebalance = ({moves, reason, pinned}) => [

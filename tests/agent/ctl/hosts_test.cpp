@@ -221,6 +221,16 @@ TEST_F(Ctl, TimingIsShownAndChanged) {
   EXPECT_EQ(run({"cluster", "timing", "host_lease"}), exit_usage);
 }
 
+TEST_F(Ctl, DrainForARebootNamesTheDisksWithOneCopyBeforeItBegins) {
+  api::DrainView view = draining({});
+  view.set_for_reboot(true);
+  view.add_single_copy("db-1");
+  script("POST /v1/hosts/drain", {{200, api::to_json(view)}, api::refused("not now", {})});
+  EXPECT_EQ(run({"drain", "node2", "--for-reboot"}), exit_failed);
+  EXPECT_NE(err_.find("while node2 is down: db-1"), std::string::npos) << err_;
+  EXPECT_NE(last_request().body.find(R"("for_reboot":true)"), std::string::npos);
+}
+
 TEST_F(Ctl, DrainDoesNotTakeAHostWithoutAReportForEmpty) {
   api::DrainView view = draining({});
   view.set_unreported(true);

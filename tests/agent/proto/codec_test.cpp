@@ -143,7 +143,8 @@ TEST(Codec, every_field_of_the_other_records_is_stored) {
   expect_round_trip<CloudIdentity>();
   expect_round_trip<CloudLaunch>();
   std::string error;
-  for (const HostDrain drain : {HostDrain::keep_disks, HostDrain::all})
+  for (const DrainOrder drain :
+       {DrainOrder{HostDrain::keep_disks}, DrainOrder{HostDrain::all, true}})
     EXPECT_EQ(decode_drain(encode_drain(drain), error), drain);
 }
 

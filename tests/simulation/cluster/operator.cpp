@@ -115,7 +115,9 @@ void Operator::add(HostId spare) {
 
 void Operator::drain(HostId host, bool drained) {
   drained_[host] = drained;
-  const auto wanted = test::make<api::DrainRequest>(node_name(host), !drained, false, false);
+  auto wanted = test::make<api::DrainRequest>(node_name(host), !drained, false, false);
+  wanted.set_for_reboot(host.value % 2 ==
+                        0);  // The schedules draw the host, and so get both kinds.
   (void)ask(
       [&](HostId at) {
         return cluster_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted));

@@ -16,6 +16,7 @@ import pytest
 from harness import enclosure, samples
 from harness.cluster import Cluster, CommandFailed
 from harness.replication import Instance
+from harness.snapshots import listed, places, snapshot
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
 
 ADDRESS = "10.77.9.1"
@@ -97,6 +98,8 @@ def test_no_write_is_lost_through_restarts_reboots_and_a_power_cut(cluster):
                                                     pool=["node1", "node3", "node2"]))
     db = Instance(cluster, "db-vm-1")
     db.wait_until_in_sync()
+    db.shell("true")  # The snapshot freezes the guest, which must have booted.
+    snapshot(cluster, "create", "db", "precious")
 
     def restart_agent_in_program(host, number):
         cluster.wait_until(lambda: has(host, "upgrading"), 120, f"{host.name} runs its program")
@@ -136,6 +139,7 @@ def test_no_write_is_lost_through_restarts_reboots_and_a_power_cut(cluster):
 
         output = client.communicate(timeout=30)[0]  # It has ended with its host.
         print(output)
+        assert "one copy while node3 is down: db-vm-1" in output
         job = re.search(r"agentctl job wait (\w+)", output)[1]
         assert "upgraded 3 hosts" in cluster.agentctl(second, "job", "wait", job, seconds=120)
         assert db.disk()["state"] == "in_sync" and drained(cluster) == []
@@ -145,7 +149,6 @@ def test_no_write_is_lost_through_restarts_reboots_and_a_power_cut(cluster):
     assert runs.read_text(encoding="utf-8").split() == ["node2", "node3", "node1"]
 
 
-def test_the_loss_of_a_snapshot_is_refused_before_the_first_drain(cluster):
-    cluster.agentctl(cluster.leader(), "snapshot", "create", "db", "precious")
-    assert "all copies of its disk move: precious" in refusal(cluster, "--yes")
-    cluster.agentctl(cluster.leader(), "host", "upgrade", "--dry-run", "--abandon-snapshots")
+def test_both_copies_still_have_the_snapshot(cluster):
+    assert {host for _, host in places(cluster, "db", "precious")} == {"node1", "node3"}
+    assert listed(cluster, "db")["precious"]["survives_failover"]
