@@ -1,0 +1,63 @@
+"""Measures `patch_share` for tests/bench/storage."""
+
+import os
+import shutil
+import signal
+import types
+
+from bench_harness import log
+from harness import samples
+from harness.replication import Instance, Traffic
+from harness.writers import RAW_DISK, RecorderConnection, recorder_manifest
+
+ADDRESS = "10.77.9.9"
+SECONDS = 900
+MEMORY_BYTES = 128 << 20  # That of recorder_manifest().
+
+
+def measure_patch_share(cluster, mib):
+    """Returns the bytes sent while all hosts are drained and rebooted in turn, over those of a full
+    copy of `mib` of data, and the samples.
+
+    The guest changes 1 % of its data while each host is off. All traffic counts, except the memory
+    of a migrating VM: what its host sends during the drain, up to the size of that memory.
+    """
+    def agentctl(*words):
+        cluster.agentctl(cluster.leader(), *words, seconds=SECONDS)
+
+    def write(command):
+        with RecorderConnection(ADDRESS, reply_seconds=SECONDS) as recorder:
+            recorder.ask(command, RAW_DISK, mib)
+
+    def answers():
+        with RecorderConnection(ADDRESS, connect_seconds=1):
+            return True
+
+    samples.apply(cluster, cluster.leader(),
+                  recorder_manifest("patched", ADDRESS, stateful=True, disk="replicated"))
+    vm = Instance(cluster, "patched-vm-1")
+    cluster.wait_until(answers, samples.BOOT_SECONDS, f"{vm.name} has booted")
+    replica = vm.wait_until_in_sync()
+    write("fill")
+    with Traffic(cluster) as full:
+        shutil.rmtree(replica.directory)
+        os.kill(replica.server, signal.SIGKILL)
+        cluster.wait_until(lambda: vm.wait_until_in_sync() != replica, SECONDS, "a new replica")
+    vm.wait_until_flushed()
+    sent, memory = {}, 0
+    for host in cluster.hosts:
+        migrates = vm.primary() is host
+        with Traffic(cluster) as traffic:
+            with Traffic(types.SimpleNamespace(hosts=[host])) as from_host:
+                agentctl("drain", "--for-reboot", host.name)
+            cluster.shut_down(host)
+            write("change")
+            cluster.boot(host)
+            cluster.wait_until_online()
+            agentctl("undrain", host.name)
+            vm.wait_until_in_sync()
+        sent[host.name] = traffic.bytes
+        memory += min(from_host.bytes, MEMORY_BYTES) if migrates else 0
+    found = {"full_bytes": full.bytes, "bytes": sent, "memory_bytes": memory}
+    log(f"patching: {found}")
+    return round((sum(sent.values()) - memory) / full.bytes, 3), found
