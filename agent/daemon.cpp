@@ -86,6 +86,7 @@ LibvirtConfig provider_config(const Config& config) {
   made.capacity = config.capacity;
   made.virtualization = config.virtualization;
   made.shared_storage = config.shared_storage;
+  made.storage_classes = config.storage_classes;
   made.replication = config.replication;
   const std::string listens_on = host_of(endpoint_of(config.listen.front()).value_or(""));
   // A replica's server has a single address, and must be reachable over every link.

@@ -20,6 +20,7 @@
 #include "resources/model/network/network.hpp"
 #include "resources/model/storage/disk_health.hpp"
 #include "resources/model/storage/replication.hpp"
+#include "resources/model/storage/storage_class.hpp"
 #include "resources/storage/ceph_config.hpp"
 #include "resources/storage/retention.hpp"
 
@@ -65,6 +66,7 @@ struct Config {
   RetentionPolicy retention;
   ReplicationConfig replication;            // Without its address, which follows from `listen`.
   std::vector<std::string> shared_storage;  // Sources that are the same storage on every host.
+  ClassDirectories storage_classes{};       // Without the default class.
   std::string state;                        // A directory.
   std::string socket;                       // Path of the control socket.
   // The groups that have each role on the control socket (authorization.hpp).

@@ -1,8 +1,10 @@
 // Parses and formats single values of the configuration.
 #include <algorithm>
+#include <array>
+#include <cmath>
+#include <filesystem>
 #include <sstream>
 
-#include <cmath>
 #include "agent/config/keys.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
@@ -171,6 +173,31 @@ std::map<std::string, std::string> Field::mapping() const {
   for (const manifests::YamlEntry& entry : node_.entries) {
     const Field one(path_ + "." + entry.key, entry.value, errors_);
     if (auto text = one.text()) all[entry.key] = std::move(*text);
+  }
+  return all;
+}
+
+ClassDirectories Field::class_directories() const {
+  // agentd.service makes these read-only, and libvirt's AppArmor helper refuses most of them.
+  constexpr std::array closed = {"/boot/", "/etc/", "/home/", "/root/", "/usr/"};
+  ClassDirectories all;
+  if (node_.kind != YamlNode::Kind::mapping) refuse("a mapping of names to directories");
+  for (const manifests::YamlEntry& entry : node_.entries) {
+    const Field one(path_ + "." + entry.key, entry.value, errors_);
+    if (!is_class_name(entry.key) || entry.key == default_class_name) {
+      errors_.push_back(manifests::error_at(
+          entry.at, one.path_,
+          std::string("expected a name other than 'default', of ") + class_name_rule));
+    }
+    const auto given = one.absolute_path();
+    if (!given) continue;
+    std::string path = std::filesystem::path(*given + "/").lexically_normal();
+    if (std::ranges::any_of(closed, [&](const char* top) { return path.starts_with(top); }))
+      one.refuse("a directory outside /boot, /etc, /home, /root and /usr");
+    path.pop_back();
+    if (std::ranges::count(all, path, &ClassDirectories::value_type::second) > 0)
+      one.refuse("a directory that no other class has");
+    all[entry.key] = path;
   }
   return all;
 }

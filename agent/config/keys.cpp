@@ -373,6 +373,10 @@ const std::vector<Key>& keys() {
          ReplicationConfig& to = d.config.replication;
          if (const auto range = f.port_range()) std::tie(to.first_port, to.last_port) = *range;
        }},
+      {"storage.classes", "none",
+       "Further places for disks, as a mapping of the names of storage classes to mount points, "
+       "such as `{hdd: /mnt/hdd}`.",
+       [](Draft& d, const Field& f) { d.config.storage_classes = f.class_directories(); }},
       {"storage.shared", "none",
        "A device, file or directory, or a list of them, that is the same storage on every host. "
        "Set it where Cierzo cannot detect this, for example for DRBD.",

@@ -50,6 +50,7 @@ class Field {
   [[nodiscard]] std::vector<std::string> addresses() const;  // Like texts(), but at least one.
   // A mapping of names to single values.
   [[nodiscard]] std::map<std::string, std::string> mapping() const;
+  [[nodiscard]] ClassDirectories class_directories() const;
 
  private:
   // Calls `parser` with the text of a scalar and an empty optional, which it sets on success.

@@ -159,6 +159,11 @@ void describe(Table<RollBackDisk>& table) {
   table.add("takes_over", &RollBackDisk::takes_over);
 }
 
+void describe(Table<MoveDisk>& table) {
+  table.add("storage_class", &MoveDisk::storage_class);
+  table.add("retained", &MoveDisk::retained);
+}
+
 void describe(Table<RestoreDisk>& table) {
   table.add("id", &RestoreDisk::id);
   table.add("incarnation", &RestoreDisk::incarnation, required);
@@ -303,6 +308,7 @@ void describe(Table<Replicate>& table) {
   table.add("reuses", &Replicate::reuses);
   table.add("reuses_disk", &Replicate::reuses_disk);
   table.add("lacks_space", &Replicate::lacks_space);
+  table.add("storage_class", &Replicate::storage_class);
 }
 
 void describe(Table<GatewayPeer>& table) {

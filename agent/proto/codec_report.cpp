@@ -157,6 +157,15 @@ void describe(Table<Observed>& table) {
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);
+  table.add("storage_class", &Observed::storage_class);
+  table.add("moved_percent", &Observed::moved_percent);
+}
+
+void describe(Table<ClassCapacity>& table) {
+  table.add("name", &ClassCapacity::name);
+  table.add("total_bytes", &ClassCapacity::total_bytes);
+  table.add("free_bytes", &ClassCapacity::free_bytes);
+  table.add("problem", &ClassCapacity::problem);
 }
 
 void describe(Table<HostCapacity>& table) {
@@ -168,6 +177,7 @@ void describe(Table<HostCapacity>& table) {
   table.add("cpus_free", &HostCapacity::cpus_free);
   table.add("disk_total_bytes", &HostCapacity::disk_total_bytes);
   table.add("disk_free_bytes", &HostCapacity::disk_free_bytes);
+  table.add("classes", &HostCapacity::classes);
 }
 
 void describe(Table<ImageCopy>& table) {
@@ -200,6 +210,7 @@ void describe(Table<RetainedDisk>& table) {
   table.add("spare", &RetainedDisk::spare);
   table.add("outdated_replica", &RetainedDisk::outdated_replica);
   table.add("only_volumes", &RetainedDisk::only_volumes);
+  table.add("storage_class", &RetainedDisk::storage_class);
 }
 
 void describe(Table<Replica>& table) {
@@ -219,6 +230,7 @@ void describe(Table<Replica>& table) {
   table.add("hashing_bytes", &Replica::hashing_bytes);
   table.add("hashed", &Replica::hashed);
   table.add("unverified", &Replica::unverified);
+  table.add("storage_class", &Replica::storage_class);
 }
 
 void describe(Table<PoolContents>& table) {
@@ -286,6 +298,7 @@ void describe(Table<DiskHealth>& table) {
   table.add("fenced", &DiskHealth::fenced);
   table.add("recovering", &DiskHealth::recovering);
   table.add("failing", &DiskHealth::failing);
+  table.add("working_classes", &DiskHealth::working_classes);
 }
 
 void describe(Table<HostInventory>& table) {

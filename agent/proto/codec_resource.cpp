@@ -74,6 +74,7 @@ void describe(Table<VmSettings>& table) {
   table.add("display", &VmSettings::display);
   table.add("cdroms", &VmSettings::cdroms);
   table.add("failover_delay", &VmSettings::failover_delay, duration);
+  table.add("storage_class", &VmSettings::storage_class);
 }
 
 void describe(Table<Interface>& table) {

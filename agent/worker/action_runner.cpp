@@ -22,6 +22,7 @@ constexpr Duration resize_deadline = 120s;  // Ceph rewrites the object map of e
 // The instance gets no other command meanwhile, and its VM may be waiting for one.
 constexpr Duration snapshot_deletion_deadline = 60s;
 constexpr Duration rollback_deadline = 24h;  // The drivers have lower limits for each disk.
+constexpr Duration move_deadline = 15min;    // For a minute of copying, and deleting the old files.
 // How often to check whether a guest has shut down. Each check polls the whole host.
 constexpr Duration shutdown_poll = 250ms, slow_shutdown_poll = 1s, shutdown_is_slow_after = 10s;
 constexpr Duration press_every = 3s;        // A booting guest ignores the power button.
@@ -151,6 +152,10 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const StopVm& stop);
   void begin(const RemoveDisk& remove) { remove_disk(remove); }
   void begin(const RestoreDisk& restore);
+  void begin(const MoveDisk& move) {
+    call(strand(Pool::snapshot), "moving the disk", move_deadline,
+         on_vm(&ComputeDriver::move_disk, move), finisher());
+  }
   void begin(const DeleteSnapshot& deletion) {
     change_snapshots(snapshot_deletion_deadline, &SnapshotDriver::remove, deletion);
   }

@@ -212,6 +212,10 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
   };
   Observed seen;
   seen.overlay = overlay.has_value();
+  if (overlay) {
+    seen.storage_class = overlay->storage_class;
+    seen.moved_percent = overlay->moved_percent;
+  }
   seen.start = aged(start);
   seen.configure = aged(configure);
   if (leave != nullptr) {

@@ -122,6 +122,12 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
 // Returns the retained disks with their `expires_at`.
 std::vector<RetainedDisk> StorageMonitor::time_retention(const DiskInventory& disks) {
   std::vector<RetainedDisk> timed = disks.retained;
+  // The disks of an unavailable class stay listed, or a restore of one would count as finished.
+  for (const RetainedDisk& disk : retained_) {
+    if (!disk.pooled && !value_or(disks.classes, disk.storage_class).problem.empty() &&
+        !find_by(timed, &RetainedDisk::id, disk.id))
+      timed.push_back(disk);
+  }
   const PoolAccess pool = disks.pool.access;
   timers_.update(timed, pool == PoolAccess::none || pool == PoolAccess::usable,
                  disks.retention_ages, disks.wall_time, executor_.now());
@@ -137,8 +143,9 @@ void StorageMonitor::update(const DiskInventory& disks) {
   identify();
   std::set<std::string> known, still_listed;
   for (const RetainedDisk& disk : retained_) known.insert(disk.id);
+  std::vector<RetainedDisk> timed = time_retention(disks);
   retained_.clear();
-  for (RetainedDisk& disk : time_retention(disks)) {
+  for (RetainedDisk& disk : timed) {
     if (deleted_.contains(disk.id)) {
       still_listed.insert(disk.id);
       continue;
@@ -154,19 +161,25 @@ void StorageMonitor::update(const DiskInventory& disks) {
   listed_ = true;
   deleted_ = std::move(still_listed);
   // A poll that lists a deleted disk has also measured the free space before the deletion.
-  if (deleted_.empty() && !evicting_) evict(disks);
+  for (const auto& [name, usage] : disks.classes) {
+    if (deleted_.empty() && !evicting_ && usage.problem.empty()) evict(disks, name);
+  }
 }
 
-void StorageMonitor::evict(const DiskInventory& disks) {
+void StorageMonitor::evict(const DiskInventory& disks, const std::string& storage_class) {
+  const DiskSpace& space = disks.classes.at(storage_class).space;
   std::erase_if(retry_at_, [&](const auto& entry) { return entry.second <= executor_.now(); });
   std::vector<RetainedDisk> candidates = retained_;
+  std::erase_if(candidates,
+                [&](const RetainedDisk& disk) { return disk.storage_class != storage_class; });
+  const bool has_own = std::ranges::count(candidates, false, &RetainedDisk::pooled) > 0;
   std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
-  const auto next = next_eviction(candidates, policy_, disks.space, disks.wall_time);
-  const std::string free = "only " + format_bytes(disks.space.free) + " are free";
+  const auto next = next_eviction(candidates, policy_, space, disks.wall_time);
+  const std::string free =
+      "only " + format_bytes(space.free) + " are free" + in_class(storage_class);
   if (!next) {
-    const bool is_short = std::ranges::count(retained_, false, &RetainedDisk::pooled) > 0 &&
-                          is_short_of_space(policy_, disks.space);
-    if (!std::exchange(shortage_reported_, is_short) && is_short) {
+    const bool is_short = has_own && is_short_of_space(policy_, space);
+    if (!std::exchange(shortage_reported_[storage_class], is_short) && is_short) {
       events_.add("disk", {},
                   "warning: " + free + " for disks on " + host_name_ +
                       ". Retained stateful disks are never deleted early. To free space, use "

@@ -57,7 +57,7 @@ class StorageMonitor {
   void identify();
   void identify(const std::string& strand, const Questions& questions);
   [[nodiscard]] std::vector<RetainedDisk> time_retention(const DiskInventory& disks);
-  void evict(const DiskInventory& disks);
+  void evict(const DiskInventory& disks, const std::string& storage_class);
   void remove(const RetainedDisk& disk, const std::string& why,
               std::function<void(const Outcome&)> done);
   [[nodiscard]] std::string describe(const RetainedDisk& disk) const;
@@ -78,7 +78,8 @@ class StorageMonitor {
   std::vector<RetainedDisk> retained_;
   std::set<std::string> deleted_;  // IDs that a poll from before their deletion may still list.
   std::map<std::string, Time> retry_at_;  // By ID, after a deletion has failed.
-  bool listed_ = false, evicting_ = false, shortage_reported_ = false;
+  bool listed_ = false, evicting_ = false;
+  std::map<std::string, bool> shortage_reported_;  // By storage class.
   Lifetime lifetime_;
 };
 

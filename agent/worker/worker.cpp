@@ -35,13 +35,17 @@ HostCapacity reported_capacity(const HostPoll& poll) {
   capacity.memory_returning_kib = rounded(capacity.memory_returning_kib);
   capacity.cpus_free = capacity.cpus_total - poll.cpus_used;
   // Guests write all the time, so the exact figure would make every poll a new report.
-  const DiskSpace& space = poll.disks.space;
-  const std::uint64_t step =
-      std::clamp<std::uint64_t>(std::bit_floor(space.total / 256), 1 << 20, 1 << 30);
-  const std::uint64_t unused = space.free + spare_bytes(poll.disks.retained);
-  const std::uint64_t free = unused - std::min(unused, poll.disks.promised_bytes);
-  capacity.disk_total_bytes = space.total;
-  capacity.disk_free_bytes = free - free % step;
+  for (const auto& [name, usage] : poll.disks.classes) {
+    const DiskSpace& space = usage.space;
+    const std::uint64_t step =
+        std::clamp<std::uint64_t>(std::bit_floor(space.total / 256), 1 << 20, 1 << 30);
+    const std::uint64_t unused = space.free + spare_bytes(poll.disks.retained, name);
+    const std::uint64_t free = unused - std::min(unused, usage.promised_bytes);
+    capacity.classes.push_back({name, space.total, free - free % step, usage.problem});
+  }
+  capacity.disk_total_bytes = capacity.space_of("").total_bytes;
+  capacity.disk_free_bytes = capacity.space_of("").free_bytes;
+  if (capacity.classes.size() == 1 && !capacity.has_unavailable_class()) capacity.classes.clear();
   return capacity;
 }
 
@@ -461,6 +465,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   disks_unreadable_ = poll ? poll->disks_unreadable
                            : disk_.has_stalled_since(deps_.executor.now() - disk_probe_interval);
   disk_.note_unreadable(poll && poll->disks_unreadable);
+  if (poll && poll->disks_known) disk_.note_classes(poll->disks.classes);
   const Outcome timeout{FailureKind::timeout, disks_unreadable_ ? slow_disk_error : no_reply};
   note_poll_outcome(poll ? poll->outcome : timeout, number);
   if (hypervisor_answers_) {

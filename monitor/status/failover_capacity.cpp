@@ -449,7 +449,7 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     ledger_.take(capacity.host->id, *instance);
     capacity.memory_free_kib = before.memory_free_kib;  // The replica has reserved all three.
     capacity.cpus_free = before.cpus_free;
-    capacity.disk_free_bytes = before.disk_free_bytes;
+    capacity.disk_taken_bytes = before.disk_taken_bytes;
   }
   for (const auto& [placed, at] : waiting) {
     if (!cluster_.desired[placed.resource].resource->any_role(&RoleSpec::has_rules)) continue;

@@ -72,6 +72,12 @@ struct ActionWording {
     return {"restore-disk", "restoring its disk on " + host,
             "restore disk " + restore.id + " of " + vm_on_host};
   }
+  ActionTexts operator()(const MoveDisk& move) const {
+    const std::string to = " to the storage class " + print_class(move.storage_class);
+    return {"move-disk", "moving its disk on " + host + to,
+            "move " + (move.retained.empty() ? "the disk" : "disk " + move.retained) + " of " +
+                vm_on_host + to};
+  }
   ActionTexts operator()(const DeleteSnapshot& deletion) const {
     return {"delete-snapshot", "deleting a snapshot on " + host,
             "delete snapshot " + deletion.id + " of " +
@@ -170,6 +176,8 @@ std::string key_detail(const ActionSpec& work) {
     return sizes;
   }
   if (const auto* restore = std::get_if<RestoreDisk>(&work)) return restore->id;
+  if (const auto* move = std::get_if<MoveDisk>(&work))
+    return move->retained.empty() ? move->storage_class : move->retained;
   if (const auto* deletion = std::get_if<DeleteSnapshot>(&work)) return deletion->id;
   if (const auto* rollback = std::get_if<RollBackDisk>(&work)) return rollback->rollback;
   if (const auto* copy = std::get_if<CopyImage>(&work)) return copy->image;

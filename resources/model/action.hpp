@@ -15,6 +15,7 @@
 #include "resources/model/instance.hpp"
 #include "resources/model/storage/replication.hpp"
 #include "resources/model/storage/snapshot.hpp"
+#include "resources/model/storage/storage_class.hpp"
 
 namespace cierzo {
 
@@ -237,7 +238,7 @@ using ActionSpec =
     std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                  SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate,
                  PauseVm, SetGateway, DeleteSnapshot, RollBackDisk, ResizeVm, CancelMigration,
-                 StartStandby, StopStandby, SetGuarding, FenceVm>;
+                 StartStandby, StopStandby, SetGuarding, FenceVm, MoveDisk>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

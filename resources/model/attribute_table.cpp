@@ -11,6 +11,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/image.hpp"
+#include "resources/model/storage/storage_class.hpp"
 
 namespace cierzo {
 namespace {
@@ -50,6 +51,16 @@ AttributeAccess<VmSettings> any_text(Member member) {
             return ValueError{};
           },
           [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
+}
+
+AttributeAccess<VmSettings> name_of_class() {
+  return {[](const VmSettings& from) { return print_class(from.storage_class); },
+          [](VmSettings& to, const std::string& text) -> ValueError {
+            if (!is_class_name(text)) return std::string("expected a name of ") + class_name_rule;
+            to.storage_class = parse_class(text);
+            return {};
+          },
+          copy_of(&VmSettings::storage_class)};
 }
 
 // The row of a Secret, which fits no other kind of row. `member` returns a reference to it.
@@ -390,6 +401,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "volumes", .summary = "Data volumes: `{NAME: {size: 20G, mount: PATH}}`",
        .vm = {.print = print_volumes, .copy = copy_of(&VmSettings::volumes)},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes"},
+      {.name = "storage_class", .summary = "Storage class of the root disk and the volumes",
+       .vm = name_of_class(), .restart_key = "storage_class"},
       {.name = "backup", .summary = "Backup policy: `{to: REPOSITORY, every: 1h}`",
        .resource = {print_backup},
        .if_empty = "none"},

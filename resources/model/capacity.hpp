@@ -4,6 +4,9 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <vector>
+
+#include "resources/model/storage/storage_class.hpp"
 
 namespace cierzo {
 
@@ -24,9 +27,22 @@ struct HostCapacity {
   std::uint64_t memory_returning_kib = 0;
   int cpus_total = 0;
   int cpus_free = 0;  // Negative only after the configured capacity was lowered.
-  // The file system of the disks. A total of 0 means unknown, and refuses no VM. The free space
-  // excludes what is promised to declared sizes but not yet allocated, and is rounded down.
-  std::uint64_t disk_total_bytes = 0, disk_free_bytes = 0;
+  std::uint64_t disk_total_bytes = 0, disk_free_bytes = 0;  // The default class; see ClassCapacity.
+  std::vector<ClassCapacity> classes{};  // All storage classes, or none if it has only the default.
+
+  [[nodiscard]] bool has_class(const std::string& name) const {
+    return name.empty() || std::ranges::count(classes, name, &ClassCapacity::name) > 0;
+  }
+  [[nodiscard]] ClassCapacity space_of(const std::string& name) const {
+    const auto found = std::ranges::find(classes, name, &ClassCapacity::name);
+    if (found != classes.end()) return *found;
+    return name.empty() ? ClassCapacity{name, disk_total_bytes, disk_free_bytes}
+                        : ClassCapacity{name};
+  }
+  // True when the host may have replicas and retained disks that it does not report.
+  [[nodiscard]] bool has_unavailable_class() const {
+    return std::ranges::any_of(classes, [](const auto& one) { return !one.problem.empty(); });
+  }
 };
 
 // CPUs are overcommitted because VMs are mostly idle. Otherwise two cores would run only two VMs

@@ -104,6 +104,8 @@ struct Leave {
 struct DiskUse {
   Incarnation last;     // Zero if it is unknown or the disk is unused.
   bool unused = false;  // No VM has run on the disk.
+  std::string storage_class{};
+  int moved_percent = 0;  // The progress of a MoveDisk.
   bool operator==(const DiskUse&) const = default;
 };
 
@@ -161,6 +163,8 @@ struct Observed {
   Guarding guarding = Guarding::none;  // Read from the guard for each report. (rule 35)
   bool crashed = false;                // The last VM has ended, although no command was to end it.
   std::string watchdog_reset{};  // The ID of a reset by the VM's watchdog in the last minutes.
+  std::string storage_class{};   // These two are as in DiskUse, if there is an `overlay`.
+  int moved_percent = 0;
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

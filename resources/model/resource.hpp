@@ -164,6 +164,7 @@ struct VmSettings {
   std::vector<std::string> cdroms{};         // The names of ISO images in the image directory.
   bool standby = false;                      // Each instance has a second, booted VM (standby.hpp).
   std::optional<Duration> failover_delay{};  // None selects the cluster's. (rule 33)
+  std::string storage_class{};  // Of the root disk and all volumes. Empty is the default class.
   bool operator==(const VmSettings&) const = default;
 };
 

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -98,9 +99,11 @@ class BackupDriver {
   // Thaws the guests and ends the captures that an earlier process or a failed call has left, and
   // deletes the work directories of an earlier process. Call it periodically. It does not throw.
   virtual void recover() = 0;
-  // Creates an empty directory on the file system of the disks. The caller removes it. Refuses
-  // while another task has a directory of that name.
-  [[nodiscard]] virtual std::string make_work_directory(const std::string& name) = 0;
+  // Creates an empty directory in that storage class if it is available, and otherwise in the one
+  // with the most space. The caller removes it. Refuses while another task has a directory of that
+  // name.
+  [[nodiscard]] virtual std::string make_work_directory(
+      const std::string& name, const std::optional<std::string>& storage_class) = 0;
 
   // Captures the disks of a running VM, or the local disks of a stopped one. When it returns or
   // throws, the guest is thawed and the scripts `after` have run; otherwise recover() does that.

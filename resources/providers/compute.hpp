@@ -193,12 +193,13 @@ class ComputeDriver {
                                             const Incarnation& incarnation,
                                             const std::string& address) = 0;
 
-  // These two are StorageDriver::remove() and restore(), but they refuse while a VM of that name
-  // exists. Only the compute driver can check that.
+  // These are StorageDriver::remove(), restore() and move(), but they refuse while a VM of that
+  // name exists. Only the compute driver can check that.
   [[nodiscard]] virtual Outcome remove_disk(const InstanceName& name, Disposal disposal,
                                             const RetentionReason& reason) = 0;
   [[nodiscard]] virtual Outcome restore_disk(const InstanceName& name,
                                              const RestoreDisk& restore) = 0;
+  [[nodiscard]] virtual Outcome move_disk(const InstanceName& name, const MoveDisk& move) = 0;
 
   // Answers whether the host meets the requirement. For a file it hangs as long as the storage
   // does.

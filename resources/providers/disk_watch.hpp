@@ -1,6 +1,8 @@
 // The calls that must work while the file system of the host's disks hangs. They use neither that
 // file system nor the hypervisor, and do not throw. (rule 37)
 #pragma once
+#include <map>
+#include <string>
 #include <vector>
 
 #include "resources/model/storage/disk_health.hpp"
@@ -8,12 +10,14 @@
 
 namespace cierzo {
 
+using ClassReadings = std::map<std::string, std::vector<DiskReading>>;  // For every storage class.
+
 class DiskWatch {
  public:
   virtual ~DiskWatch() = default;
 
   // Returns the readings since the last call, the oldest first. Main loop only; it does not block.
-  [[nodiscard]] virtual std::vector<DiskReading> take_readings() = 0;
+  [[nodiscard]] virtual ClassReadings take_readings() = 0;
   // Sends SIGKILL to the VM's process and disconnects its interfaces. It does not wait for the
   // process to end, and succeeds if it has ended. Any thread may call it.
   [[nodiscard]] virtual Outcome fence(const PolledVm& vm) = 0;

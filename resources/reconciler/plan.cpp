@@ -39,6 +39,7 @@
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
+#include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/reconciler/steps/storage/failover_images.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
@@ -156,6 +157,7 @@ constexpr Step step_table[] = {
     // The VM is stopped or made to run.
     {When::unwanted, stop_unwanted},
     {When::unwanted, [](Steps& x, auto& s) { return await_termination(x.ctx, s.name); }},
+    {When::unwanted, stateless<move_stopped_disk>},
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
     {When::settled, [](Steps& x, auto& s) { return follow_request(x.ctx, x.migrations, s); }},

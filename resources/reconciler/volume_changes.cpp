@@ -5,12 +5,14 @@
 #include <algorithm>
 #include <set>
 
+#include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/scheduler/replica_placement.hpp"
 
 namespace cierzo {
 namespace {
@@ -131,6 +133,44 @@ std::string grown_field(const Instance* was, const Instance& now) {
   return "disk_size";
 }
 
+// Returns an error unless a host of the pool has the instance's class, or may be about to report
+// it.
+std::string find_unknown_class(const Instance& instance, const ClusterState& cluster) {
+  std::set<std::string> known{default_class_name};
+  for (const HostView& host : cluster.hosts) {
+    if (!pool_rank(instance, host)) continue;
+    if (host.state == HostState::online && !host.inventory_known) return {};
+    for (const ClassCapacity& one : host.capacity.classes) known.insert(print_class(one.name));
+  }
+  if (known.contains(print_class(instance.storage_class))) return {};
+  return fmt::format(
+      "unknown storage class '{}' (the hosts of its pool have: {}). Correct it, or add it to "
+      "storage.classes in agentd.yaml",
+      instance.storage_class, manifests::join(known, ", "));
+}
+
+// Takes the space that an existing disk needs in its new class. Returns why it cannot get there.
+// The hosts of its replicas need the class too, or the VM could not fail over in the meantime.
+std::string take_space_for_move(const Instance& now, const Observed& disk, CapacityLedger& ledger) {
+  if (disk.storage_class == now.storage_class || storage_traits(now.disk).survives_host_loss)
+    return {};
+  std::vector<HostId> hosts;
+  if (storage_traits(now.disk).replicated) hosts = ledger.replica_hosts(now, nullptr);
+  hosts.insert(hosts.begin(), disk.host);
+  const std::uint64_t bytes = space_for_replica(now, disk.primary.layout);
+  for (const HostId id : hosts) {
+    const HostView& host = *ledger.of(id)->host;
+    if (!StateIndex::answers(host)) continue;
+    Reason why = storage_class_problem(host, now.storage_class);
+    if (why.empty()) why = disk_space_problem(*ledger.of(id), now.storage_class, bytes);
+    if (!why.empty())
+      return "its disks cannot be moved, because " + host.name + " " + why.text +
+             ". Correct that, or first move the VM and its replicas to other hosts";
+    ledger.take_disk_space(id, now.storage_class, bytes);
+  }
+  return {};
+}
+
 // Takes the space that the change needs for one instance. Returns why it is not there.
 std::string take_disk_space(const Instance* was, const Instance& now, const StateIndex& index,
                             CapacityLedger& ledger) {
@@ -144,12 +184,12 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
     hosts.insert(hosts.begin(), (copies.live.empty() ? copies.disks : copies.live)[0]->host);
     for (const HostId host : hosts) {
       FreeCapacity& home = *ledger.of(host);
-      if (!disk_space_problem(home, after - before).empty()) {
+      if (!disk_space_problem(home, now.storage_class, after - before).empty()) {
         return fmt::format("its disks would grow by {}, but {} has {} of free disk space",
                            print_disk_space(after - before), home.host->name,
-                           print_disk_space(home.disk_free_bytes));
+                           print_disk_space(home.disk_free_bytes(now.storage_class)));
       }
-      home.disk_free_bytes -= std::min(home.disk_free_bytes, after - before);
+      ledger.take_disk_space(host, now.storage_class, after - before);
     }
     return {};
   }
@@ -157,16 +197,21 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
   for (const FreeCapacity& capacity : ledger.all()) {
     const HostView& host = *capacity.host;
     if (!pool_rank(now, host) || host.state == HostState::lost) continue;
-    if (!StateIndex::answers(host) || host.capacity.disk_total_bytes == 0) return {};
-    if (!best || capacity.disk_free_bytes > best->disk_free_bytes) best = &capacity;
+    if (!StateIndex::answers(host)) return {};
+    if (!host.capacity.has_class(now.storage_class)) continue;
+    if (host.capacity.space_of(now.storage_class).total_bytes == 0) return {};
+    if (!best ||
+        capacity.disk_free_bytes(now.storage_class) > best->disk_free_bytes(now.storage_class))
+      best = &capacity;
   }
   if (!best) return {};
-  if (best->disk_free_bytes < after) {
+  if (best->disk_free_bytes(now.storage_class) < after) {
     return fmt::format("its disks need {}, but no host in its pool has more than {} left ({})",
-                       print_disk_space(after), print_disk_space(best->disk_free_bytes),
+                       print_disk_space(after),
+                       print_disk_space(best->disk_free_bytes(now.storage_class)),
                        best->host->name);
   }
-  ledger.of(best->host->id)->disk_free_bytes -= after;
+  ledger.take_disk_space(best->host->id, now.storage_class, after);
   return {};
 }
 
@@ -210,13 +255,24 @@ std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>
     const DesiredResource* before = cluster.find_desired(after.resource->name);
     std::set<RoleName> reported;
     for (const Instance& now : after.instances) {
-      if (declared_disk_bytes(now) == 0 || needs_cloud(*after.resource, now)) continue;
+      if (needs_cloud(*after.resource, now)) continue;
       const Instance* was = before ? find_declared(*before, now.name) : nullptr;
+      if (now.storage_class != (was ? was->storage_class : "")) {
+        const Copies copies = index.copies(now);
+        const auto& disks = copies.live.empty() ? copies.disks : copies.live;
+        std::string error = find_unknown_class(now, cluster);
+        if (error.empty() && !disks.empty()) error = take_space_for_move(now, *disks[0], ledger);
+        if (!error.empty() && reported.insert(now.roles.front()).second)
+          errors.push_back(
+              place_of_setting(value_or(places, after.resource->name.value), now, "storage_class") +
+              now.name.value + ": " + error);
+        if (!disks.empty()) continue;
+      }
       const std::string why = take_disk_space(was, now, index, ledger);
       if (why.empty() || !reported.insert(now.roles.front()).second) continue;
       errors.push_back(place_of_setting(value_or(places, after.resource->name.value), now,
                                         grown_field(was, now)) +
-                       now.name.value + ": " + why +
+                       now.name.value + ": " + why + in_class(now.storage_class) +
                        ". Declare smaller sizes, or free space; see: agentctl hosts");
     }
   }

@@ -26,7 +26,8 @@ namespace cierzo {
 
 // One error for each role whose declared sizes exceed the free space: of its hosts for a disk that
 // grows, and of every host in its pool for a new disk. A host that has not reported may have the
-// space. `changed` are the resources of one request, which compete for the space.
+// space. A storage class that those hosts lack is an error too. `changed` are the resources of one
+// request, which compete for the space.
 [[nodiscard]] std::vector<std::string> find_space_shortages(
     const std::vector<DesiredResource>& changed, const ClusterState& cluster,
     const std::map<std::string, Places>& places = {});

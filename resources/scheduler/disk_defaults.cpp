@@ -37,6 +37,9 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
   std::size_t members = 0;
   for (const HostView& host : cluster.hosts) {
     if (!pool_rank(instance, host)) continue;
+    if (host.inventory_known && host.hypervisor_answers &&
+        !host.capacity.has_class(instance.storage_class))
+      continue;
     ++members;
     if (host.supports(Capability::replication) || (!is_unable(host) && unknown_count)) {
       pool.hosts.push_back(&host);
@@ -46,6 +49,8 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
   }
   if (members < 2) {
     pool.shortage = members == 0 ? "its pool has no host" : "its pool has only one host";
+    if (!instance.storage_class.empty())
+      pool.shortage += " with the storage class " + instance.storage_class;
   } else if (pool.hosts.size() < 2) {
     pool.shortage = "its pool lacks two hosts that can replicate";
     if (!unable->problem_with(Capability::replication).empty()) {
@@ -156,8 +161,9 @@ std::string take_replica_space(const Instance& instance, const ReplicationPool& 
   }
   std::vector<const HostView*> hosts;
   for (const HostView* host : pool.hosts) {
-    if (host->capacity.disk_total_bytes == 0) return {};
-    free.emplace(host->id, host->capacity.disk_free_bytes);
+    const ClassCapacity space = host->capacity.space_of(instance.storage_class);
+    if (space.total_bytes == 0) return {};
+    free.emplace(host->id, space.free_bytes);
     if (host->id != primary) hosts.push_back(host);
   }
   std::ranges::stable_sort(hosts, std::greater{},
@@ -245,7 +251,7 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   const Resource& resource = *after.resource;
   std::vector<ReplicationProblem> problems;
   if (resource.ensure == Ensure::absent) return problems;
-  std::map<HostId, std::uint64_t> free;
+  std::map<std::string, std::map<HostId, std::uint64_t>> free;  // By storage class.
   for (const RoleDisk& role : disks) {
     for (const Instance* vm : vms_of_role(resource, role.role, after.instances)) {
       const Instance* earlier =
@@ -262,9 +268,11 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
       if (!needs_replica_host(*vm)) continue;
       std::string why = pool.shortage.empty() ? find_image_mismatch(*vm, pool)
                                               : pool.shortage + ". Add a host to the pool";
-      if (why.empty() && is_new) why = take_replica_space(*vm, pool, cluster, free);
+      if (why.empty() && is_new)
+        why = take_replica_space(*vm, pool, cluster, free[vm->storage_class]);
       if (why.empty()) continue;
-      const bool is_changed = is_new || earlier->pool != vm->pool || earlier->image != vm->image;
+      const bool is_changed = is_new || earlier->pool != vm->pool || earlier->image != vm->image ||
+                              earlier->storage_class != vm->storage_class;
       problems.push_back(
           {subject + ": its disks cannot be replicated: " + why + ", or set disk: local",
            role.declared && is_changed});

@@ -68,6 +68,11 @@ Reason image_problem(const HostView& host, const std::string& image) {
           "has no image " + image};
 }
 
+Reason declared_class_problem(const HostView& host, const Instance& instance) {
+  if (storage_traits(instance.disk).survives_host_loss) return {};
+  return storage_class_problem(host, instance.storage_class);
+}
+
 std::string network_problem(const HostView& host, const Instance& instance) {
   if (!instance.interfaces.empty()) return {};  // They are among its requirements.
   if (host.networks.empty() || cidr_of(host.networks, instance.address)) return {};
@@ -191,9 +196,11 @@ Reason space_problem(const PlacementRequest& request, const CapacityLedger& ledg
           request.live_from ? ledger.data_to_migrate(*request.instance, host.id) : 0) {
     // A migration is canceled when its destination reports no free space, and a host rounds that
     // figure down by up to this much.
-    bytes += data + std::min<std::uint64_t>(host.capacity.disk_total_bytes / 256, 1 << 30);
+    bytes += data + std::min<std::uint64_t>(
+                        host.capacity.space_of(request.instance->storage_class).total_bytes / 256,
+                        1 << 30);
   }
-  return disk_space_problem(capacity, bytes);
+  return disk_space_problem(capacity, request.instance->storage_class, bytes);
 }
 
 // Builds the sentence that names every host and what it lacks.
@@ -279,11 +286,26 @@ void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
   cpus_free += cpus;
 }
 
-Reason disk_space_problem(const FreeCapacity& capacity, std::uint64_t bytes) {
-  if (capacity.host->capacity.disk_total_bytes == 0 || bytes <= capacity.disk_free_bytes) return {};
-  return {ReasonCode::insufficient_capacity, "has " + print_disk_space(capacity.disk_free_bytes) +
-                                                 " of free disk space but the VM needs " +
-                                                 print_disk_space(bytes)};
+std::uint64_t FreeCapacity::disk_free_bytes(const std::string& storage_class) const {
+  return host->capacity.space_of(storage_class).free_bytes -
+         value_or(disk_taken_bytes, storage_class);
+}
+
+Reason disk_space_problem(const FreeCapacity& capacity, const std::string& storage_class,
+                          std::uint64_t bytes) {
+  const std::uint64_t free = capacity.disk_free_bytes(storage_class);
+  if (bytes <= free || capacity.host->capacity.space_of(storage_class).total_bytes == 0) return {};
+  return {ReasonCode::insufficient_capacity, "has " + print_disk_space(free) +
+                                                 " of free disk space" + in_class(storage_class) +
+                                                 " but the VM needs " + print_disk_space(bytes)};
+}
+
+Reason storage_class_problem(const HostView& host, const std::string& storage_class) {
+  if (!host.capacity.has_class(storage_class))
+    return ineligible("has no storage class " + storage_class);
+  const std::string problem = host.capacity.space_of(storage_class).problem;
+  if (problem.empty()) return {};
+  return ineligible("cannot use its storage class " + print_class(storage_class) + ": " + problem);
 }
 
 FreeCapacity for_return(FreeCapacity capacity) {
@@ -303,7 +325,6 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
     capacity.memory_returning_kib =
         std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
     capacity.cpus_free = host.capacity.cpus_free;
-    capacity.disk_free_bytes = host.capacity.disk_free_bytes;
     for (const Standby& standby : host.standbys) reserve_for_standby(host.id, standby.spec);
   }
   for (const InFlight& command : cluster.in_flight) {
@@ -326,7 +347,8 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
                seen.host == migrate->to && seen.name == command.action.instance;
       });
       if (!there) take(migrate->to, migrate->instance);
-      take_disk_space(migrate->to, data_to_migrate(migrate->instance, migrate->to));
+      take_disk_space(migrate->to, migrate->instance.storage_class,
+                      data_to_migrate(migrate->instance, migrate->to));
     }
   }
   if (!cluster.disk_records.empty()) reserve_for_promotions(cluster, index);
@@ -368,7 +390,8 @@ void CapacityLedger::reserve_unreported_replica(const Instance& instance,
   if (!planned || find_replica(index_, instance.name, *planned)) return;
   for (const Observed* seen : index_.observed(instance.name)) {
     if (seen->host == record.host && seen->presence == Presence::present)
-      take_disk_space(planned->host, space_for_replica(instance, seen->primary.layout));
+      take_disk_space(planned->host, instance.storage_class,
+                      space_for_replica(instance, seen->primary.layout));
   }
 }
 
@@ -452,16 +475,18 @@ std::uint64_t CapacityLedger::data_to_migrate(const Instance& instance, HostId h
   return all - arrived;
 }
 
-void CapacityLedger::take_disk_space(HostId id, std::uint64_t bytes) {
-  if (FreeCapacity* capacity = of(id))
-    capacity->disk_free_bytes -= std::min(capacity->disk_free_bytes, bytes);
+void CapacityLedger::take_disk_space(HostId id, const std::string& storage_class,
+                                     std::uint64_t bytes) {
+  if (FreeCapacity* capacity = of(id); capacity && bytes > 0)
+    capacity->disk_taken_bytes[storage_class] +=
+        std::min(capacity->disk_free_bytes(storage_class), bytes);
 }
 
 void CapacityLedger::take(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   capacity->take(instance.memory_kib, instance.vcpus);
-  take_disk_space(id, disk_needed(instance, id));
+  take_disk_space(id, instance.storage_class, disk_needed(instance, id));
   affinity_.put(id, instance);
 }
 
@@ -469,8 +494,8 @@ void CapacityLedger::give_back(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   capacity->give_back(instance.memory_kib, instance.vcpus);
-  capacity->disk_free_bytes = std::min(capacity->disk_free_bytes + disk_needed(instance, id),
-                                       capacity->host->capacity.disk_free_bytes);
+  if (std::uint64_t* taken = find_value(capacity->disk_taken_bytes, instance.storage_class))
+    *taken -= std::min(*taken, disk_needed(instance, id));
   affinity_.remove(id, instance);
 }
 
@@ -503,7 +528,8 @@ Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool 
   const HostView& host = *capacity.host;
   // Copying the image would not help a host that lacks something else.
   const bool may_run = state_problem(host).empty() && name_problem(host, instance).empty() &&
-                       requirement_problem(host, instance).empty();
+                       requirement_problem(host, instance).empty() &&
+                       declared_class_problem(host, instance).empty();
   Reason problem = may_run ? image_problem(host, instance.image) : Reason{};
   if (!problem.empty()) return problem;
   return cannot_take_with_image(capacity, instance, beside_kept);
@@ -517,6 +543,7 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
     return problem;
   if (Reason problem = ineligible(name_problem(host, instance)); !problem.empty()) return problem;
   if (Reason problem = requirement_problem(host, instance); !problem.empty()) return problem;
+  if (Reason problem = declared_class_problem(host, instance); !problem.empty()) return problem;
   return capacity_problem(capacity, instance, beside_kept);
 }
 
@@ -574,6 +601,7 @@ std::string name_problem(const HostView& host, const Instance& instance) {
 bool could_ever_take(const HostView& host, const Instance& instance) {
   return state_problem(host).empty() && network_problem(host, instance).empty() &&
          name_problem(host, instance).empty() && requirement_problem(host, instance).empty() &&
+         declared_class_problem(host, instance).empty() &&
          instance.memory_kib <= host.capacity.memory_total_kib &&
          instance.vcpus <= host.capacity.cpus_total;
 }

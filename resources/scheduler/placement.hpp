@@ -26,18 +26,23 @@ struct FreeCapacity {
   // The part of the free capacity that waiting instances protect from their dependents.
   std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;
-  std::uint64_t memory_returning_kib = 0;  // See HostCapacity.
-  std::uint64_t disk_free_bytes = 0;       // Meaningless if the host's disk_total_bytes is 0.
-  int cpus_for_promotions = 0;             // Already subtracted from cpus_free.
+  std::uint64_t memory_returning_kib = 0;                   // See HostCapacity.
+  std::map<std::string, std::uint64_t> disk_taken_bytes{};  // By storage class.
+  int cpus_for_promotions = 0;                              // Already subtracted from cpus_free.
   // The part of the free memory that standbys without a replica use. Only new VMs must leave it.
   std::uint64_t memory_for_standbys_kib = 0;
 
+  // It is meaningless if the size of the class is unknown.
+  [[nodiscard]] std::uint64_t disk_free_bytes(const std::string& storage_class) const;
   void take(std::uint64_t memory_kib, int cpus);
   void give_back(std::uint64_t memory_kib, int cpus);
 };
 
 // Returns why the host has no space for `bytes` more; empty if it has, or if its space is unknown.
-[[nodiscard]] Reason disk_space_problem(const FreeCapacity& capacity, std::uint64_t bytes);
+[[nodiscard]] Reason disk_space_problem(const FreeCapacity& capacity,
+                                        const std::string& storage_class, std::uint64_t bytes);
+// Returns why the host cannot store a disk in that class, whatever its size is; empty if it can.
+[[nodiscard]] Reason storage_class_problem(const HostView& host, const std::string& storage_class);
 
 // Returns the capacity for a VM that restarts on its host, which may use what is reserved.
 [[nodiscard]] FreeCapacity for_return(FreeCapacity capacity);
@@ -63,7 +68,7 @@ class CapacityLedger {
   [[nodiscard]] std::uint64_t disk_needed(const Instance& instance, HostId host) const;
   // The thin_data_bytes() that a live migration has yet to copy to the host.
   [[nodiscard]] std::uint64_t data_to_migrate(const Instance& instance, HostId host) const;
-  void take_disk_space(HostId id, std::uint64_t bytes);
+  void take_disk_space(HostId id, const std::string& storage_class, std::uint64_t bytes);
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Undoes take().
   // Keeps the instance's memory and vCPUs free on the host of its replica. A VM that starts on its

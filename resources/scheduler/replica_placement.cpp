@@ -14,8 +14,9 @@ constexpr std::size_t replica_refusals_max = 8;  // Further hosts are left out o
 // True when the replica does not fit, even after the host has freed `reclaimed` bytes.
 bool lacks_replica_space(const ReplicaRequest& request, const FreeCapacity& capacity,
                          std::uint64_t reclaimed) {
-  return capacity.host->capacity.disk_total_bytes != 0 &&
-         capacity.disk_free_bytes + reclaimed < request.bytes;
+  return !disk_space_problem(capacity, request.instance->storage_class,
+                             request.bytes - std::min(request.bytes, reclaimed))
+              .empty();
 }
 
 std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger& ledger,
@@ -40,14 +41,16 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   }
   std::uint64_t outdated = 0;
   for (const Replica& replica : host.replicas) {
-    if (replica.instance == instance.name) outdated += replica.bytes;
+    if (replica.instance == instance.name && replica.storage_class == instance.storage_class)
+      outdated += replica.bytes;
   }
   // The size of a former primary's disk is not reported. A copy can only grow if the host has
   // space.
   if (is_reusable) outdated = request.bytes - std::min(request.bytes, replica_headroom_bytes);
   if (!lacks_replica_space(request, capacity, outdated)) return {};
-  return "has " + print_disk_space(capacity.disk_free_bytes) +
-         " of free disk space but the replica needs " + print_disk_space(request.bytes);
+  return "has " + print_disk_space(capacity.disk_free_bytes(instance.storage_class)) +
+         " of free disk space" + in_class(instance.storage_class) + " but the replica needs " +
+         print_disk_space(request.bytes);
 }
 
 }  // namespace

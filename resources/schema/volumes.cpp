@@ -146,6 +146,11 @@ std::string find_disk_error(const ResourceContext& context, const std::vector<Ro
         "the disk yourself, and attach further disks with vm_domain",
         storage_traits(vm.disk).name);
   }
+  if (!vm.storage_class.empty() && storage_traits(vm.disk).survives_host_loss) {
+    field = ".storage_class";
+    return fmt::format("cannot be combined with `disk: {}`, which is not stored on the hosts",
+                       storage_traits(vm.disk).name);
+  }
   if (vm.volumes.size() > volumes_max) {
     return fmt::format("a VM can have at most {} volumes, got {}", volumes_max, vm.volumes.size());
   }

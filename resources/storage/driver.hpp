@@ -13,6 +13,7 @@
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/storage/disk.hpp"
+#include "resources/model/storage/storage_class.hpp"
 #include "resources/storage/disk_rules.hpp"
 #include "resources/storage/retention.hpp"
 
@@ -24,13 +25,19 @@ class TaskControl;
 // names of one file on one host, but no VM is started on it.
 inline constexpr const char* unmarked_identity = "unmarked:";
 
+struct ClassUsage {
+  DiskSpace space{};
+  std::uint64_t promised_bytes = 0;  // The part of `space.free` that declared sizes may still take.
+  // Why the class is unavailable; usually empty. Only its current disks are listed then.
+  std::string problem{};
+};
+using ClassUsages = std::map<std::string, ClassUsage>;  // By storage class.
+
 struct DiskInventory {
   std::map<InstanceName, DiskUse> overlays;  // The managed disks, with or without a VM.
   std::vector<RetainedDisk> retained;        // `expires_at` is not filled in.
-  DiskSpace space;
+  ClassUsages classes;
   std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
-  // The part of `space.free` that disks of a declared size may still allocate. Drivers add to it.
-  std::uint64_t promised_bytes = 0;
   PoolContents pool{};
   RetentionAges retention_ages{};  // From the last HostStorage::store_retention_ages().
 };
@@ -138,7 +145,7 @@ class StorageDriver : public HostStorage {
   }
   // Records durably that this incarnation is about to write to the disk.
   virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
-  // Called when a running VM has got or lost its `disk_size`. See DiskInventory::promised_bytes.
+  // Called when a running VM has got or lost its `disk_size`. See ClassUsage::promised_bytes.
   virtual void promise_root_size(const InstanceName& /*name*/, bool /*is_promised*/) {}
   // Called when the instance's VM has just been stopped. It does not throw.
   virtual void note_stop(const InstanceName& /*name*/) {}
@@ -149,6 +156,8 @@ class StorageDriver : public HostStorage {
                       const RetentionReason& reason) = 0;
   // Exchanges the disk for a retained one. Refuses with `not_found` when that is not this driver's.
   virtual void restore(const InstanceName& name, const RestoreDisk& restore) = 0;
+  // Continues a move to another storage class. A driver without classes does nothing.
+  virtual void move(const InstanceName& /*name*/, const MoveDisk& /*move*/) {}
 
   // Returns the files of a retained disk, or refuses like restore(). A driver without files
   // returns none.

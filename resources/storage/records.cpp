@@ -237,6 +237,9 @@ void DiskRecords::end_finished_steps(DiskRecord& record) const {
     const HostView* host = index_.host(record.restore_host);
     const Failure* failure =
         cluster_.failure_of(record.instance, record.restore_host, RestoreDisk{record.restore, {}});
+    if (!failure)
+      failure =
+          cluster_.failure_of(record.instance, record.restore_host, MoveDisk{{}, record.restore});
     const bool failed = host == nullptr || host->state == HostState::lost ||
                         (failure && failure->count >= restore_attempts);
     const bool done = answers(host) && !find_retained(host, record.restore);
@@ -262,7 +265,7 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
   record.restore_host = no_host;
   const auto is_unreachable = [&](HostId id) {
     const HostView* host = index_.host(id);
-    return host != nullptr && !answers(host);
+    return host != nullptr && (!answers(host) || host->capacity.has_unavailable_class());
   };
   const auto reports = index_.observed(record.instance);
   const bool exists = std::any_of(reports.begin(), reports.end(), [](const Observed* seen) {
@@ -418,8 +421,10 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
   };
   if (std::any_of(copies.disks.begin(), copies.disks.end(), is_current)) return std::nullopt;
   if (host == nullptr) return AwaitedDisk{on_host, record.host};
-  return AwaitedDisk{"its disk is missing on " + host->name, record.host,
-                     find_recorded_disk(*host, record)};
+  return AwaitedDisk{
+      "its disk is missing on " + host->name +
+          (host->capacity.has_unavailable_class() ? ", where a storage class is unavailable" : ""),
+      record.host, find_recorded_disk(*host, record)};
 }
 
 }  // namespace cierzo

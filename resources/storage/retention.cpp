@@ -47,9 +47,11 @@ bool awaits_first_use(const RetainedDisk& disk) {
 
 }  // namespace
 
-std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks) {
+std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks,
+                          const std::string& storage_class) {
   std::uint64_t bytes = 0;
-  for (const RetainedDisk& disk : disks) bytes += disk.spare ? disk.bytes : 0;
+  for (const RetainedDisk& disk : disks)
+    bytes += disk.spare && disk.storage_class == storage_class ? disk.bytes : 0;
   return bytes;
 }
 

@@ -60,7 +60,8 @@ class RetentionTimers {
 inline constexpr std::size_t spares_max = 3;
 
 // The space of the spare copies. It counts as free, because they are deleted when it is needed.
-[[nodiscard]] std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks);
+[[nodiscard]] std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks,
+                                        const std::string& storage_class = {});
 
 struct Eviction {
   RetainedDisk disk;

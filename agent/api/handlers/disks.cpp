@@ -127,6 +127,7 @@ DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& 
     row.set_host(disk->pooled ? "Ceph" : host->name);
     row.set_image(disk->image);
     row.set_stateful(disk->stateful);
+    if (!disk->storage_class.empty()) row.set_storage_class(disk->storage_class);
     row.set_bytes(to_number(disk->bytes));
     row.set_retained_at(format_wall_time(disk->retained_at));
     row.set_expires_at(format_wall_time(disk->expires_at));

@@ -26,6 +26,8 @@ void get_local_host(const Call& call) {
   view.set_name(config.name);
   view.set_images(config.images);
   view.set_state(config.state);
+  view.mutable_storage_classes()->insert(config.storage_classes.begin(),
+                                         config.storage_classes.end());
   view.set_hypervisor(config.hypervisor);
   view.set_shutdown_migration_seconds(
       std::chrono::duration<double>(config.shutdown_migration_time).count());

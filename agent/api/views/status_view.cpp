@@ -201,6 +201,16 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_memory_reserved_kib(api::to_number(report->capacity.memory_reserved_kib));
   row.set_disk_total_bytes(api::to_number(report->capacity.disk_total_bytes));
   row.set_disk_free_bytes(api::to_number(report->capacity.disk_free_bytes));
+  for (const ClassCapacity& one : report->capacity.classes) {
+    api::StorageClassRow& shown = *row.add_storage_classes();
+    shown.set_name(print_class(one.name));
+    shown.set_total_bytes(api::to_number(one.total_bytes));
+    shown.set_free_bytes(api::to_number(one.free_bytes));
+    shown.set_problem(one.problem);
+    if (one.problem.empty()) continue;
+    add_reason(row, api::HostReason::storage_unavailable,
+               "its storage class " + shown.name() + " is unavailable: " + one.problem);
+  }
   row.set_cpus_total(report->capacity.cpus_total);
   row.set_cpus_free(report->capacity.cpus_free);
   return row;

@@ -277,7 +277,7 @@ void PendingImports::copy(const Import& import, const InstanceName& instance) {
   const std::string image = imported_image(resource), id = imported_disk_id(resource, image);
   StepPrinter printer(context_);
   std::string subject = resource.imported_from;
-  const SpaceGuard space(context_, host_);
+  const SpaceGuard space(context_, host_, imported_settings(resource).storage_class);
   const auto observer = [&](const std::string& step, const std::string& done) {
     space.check();
     printer.print(subject + ": " + step, done);
@@ -315,7 +315,7 @@ void PendingImports::copy(const Import& import, const InstanceName& instance) {
   const bool has_image = !known.empty() && directory.find(image, origin) && path_exists(image_path);
   std::string content = origin;
   for (const auto& [name, disk] : sources) append_part(content, name + " " + disk->target);
-  const ImportedDisks disks(host_.state(), instance, id);
+  const ImportedDisks disks(space.directory(), instance, id);
   if (!has_image || !disks.has(content)) {
     disks.discard();
     std::map<std::string, StagedFile> volumes;

@@ -5,21 +5,32 @@
 
 #include "resources/common/units.hpp"
 #include "resources/os/files.hpp"
+#include "resources/storage/local/storage_classes.hpp"
 
 namespace cierzo::ctl {
 
-SpaceGuard::SpaceGuard(Context& context, const api::LocalHostView& host)
-    : directory_(host.state() + "/disks") {
+SpaceGuard::SpaceGuard(Context& context, const api::LocalHostView& host,
+                       const std::string& storage_class) {
   if (host.witness()) {
     throw Refusal{exit_failed, host.name() + " is a witness, which has no disks",
                   "run the command on a host that runs VMs"};
   }
+  const ClassDirectories all = directories_of_classes(
+      host.state(), ClassDirectories(host.storage_classes().begin(), host.storage_classes().end()));
+  if (const std::string problem = class_problem(all, storage_class); !problem.empty())
+    throw Refusal{exit_failed, host.name() + ": " + problem};
+  directory_ = all.at(storage_class);
   const std::uint64_t free = available();
   std::uint64_t unpromised = free;
   const auto view = api_get<api::StatusView>(context, "/v1/hosts");
   for (const api::HostRow& row : view.hosts()) {
-    if (row.name() == host.name() && row.disk_total_bytes() > 0)
+    if (row.name() != host.name()) continue;
+    if (row.disk_total_bytes() > 0)
       unpromised = std::min(free, static_cast<std::uint64_t>(row.disk_free_bytes()));
+    for (const api::StorageClassRow& one : row.storage_classes()) {
+      if (one.name() == storage_class)
+        unpromised = std::min(free, static_cast<std::uint64_t>(one.free_bytes()));
+    }
   }
   // The default of `retention.min_free`. A host that is nearly that full still takes a small VM.
   const std::uint64_t for_retention = std::min(

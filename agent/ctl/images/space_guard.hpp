@@ -11,7 +11,11 @@ namespace cierzo::ctl {
 class SpaceGuard {
  public:
   // Asks the leader what is promised. Throws Refusal.
-  SpaceGuard(Context& context, const api::LocalHostView& host);
+  SpaceGuard(Context& context, const api::LocalHostView& host,
+             const std::string& storage_class = {});
+
+  // The directory of the class, which was available at the construction.
+  [[nodiscard]] const std::string& directory() const { return directory_; }
 
   // The bytes that an import may still use.
   [[nodiscard]] std::uint64_t usable() const;

@@ -231,6 +231,11 @@ std::string show_hosts(const api::StatusView& view, bool color) {
                                              gib(host.disk_total_bytes() / 1024)}});
     if (has_links) rows.back().push_back({link_states(host)});
     if (versions.size() > 1) rows.back().push_back({or_dash(host.version())});
+    for (const api::StorageClassRow& one : host.storage_classes()) {
+      if (!one.problem().empty()) continue;
+      rows.push_back({{"storage class " + one.name() + ": " + gib(one.free_bytes() / 1024) +
+                       " of " + gib(one.total_bytes() / 1024) + " free"}});
+    }
     if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }
   return banner(view) + (view.has_leader() ? "" : leader_line(view)) + table(headers, rows, color);
@@ -347,13 +352,14 @@ std::string show_disks(const api::DisksView& view) {
   if (view.disks().empty()) return replicated + "no disks are retained\n";
   std::vector<Row> rows;
   for (const api::DiskRow& disk : view.disks()) {
-    rows.push_back({{disk.instance()},
-                    {disk.id()},
-                    {disk.host()},
-                    {size_text(disk.bytes())},
-                    {disk.stateful() ? "yes" : "no"},
-                    {disk.retained_at()},
-                    {disk.expires_at()}});
+    rows.push_back(
+        {{disk.instance()},
+         {disk.id()},
+         {disk.host() + (disk.has_storage_class() ? " (" + disk.storage_class() + ")" : "")},
+         {size_text(disk.bytes())},
+         {disk.stateful() ? "yes" : "no"},
+         {disk.retained_at()},
+         {disk.expires_at()}});
     rows.push_back({{(disk.restoring() ? "being restored; " : "") + disk.reason()}});
   }
   return replicated +

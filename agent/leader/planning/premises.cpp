@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+
 #include "resources/reconciler/predicates.hpp"
 
 namespace cierzo {
@@ -11,8 +12,9 @@ namespace {
 // the instance would never get an action.
 bool has_same_state(const Observed& a, const Observed& b) {
   const auto vm = [](const Observed& one) {
-    return std::tie(one.presence, one.run, one.paused_under, one.overlay, one.readiness,
-                    one.incarnation, one.arrival, one.leave.state, one.primary.own_disk_fails);
+    return std::tie(one.presence, one.run, one.paused_under, one.overlay, one.storage_class,
+                    one.readiness, one.incarnation, one.arrival, one.leave.state,
+                    one.primary.own_disk_fails);
   };
   const auto health = [](const auto& role) { return role.second.health; };
   const auto link = [](const ReplicaLink& one) { return std::pair(one.generation, one.state); };

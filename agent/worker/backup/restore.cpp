@@ -9,7 +9,7 @@ void restore_part(const TaskContext& context) {
   const backup::Part& part = context.task.part();
   const DesiredResource desired = read_desired(context.task.declaration());
   const Instance& instance = require_instance(desired, part.instance());
-  const WorkDirectory directory(context.driver, context.task.id());
+  const WorkDirectory directory(context.driver, context.task.id(), &instance);
   OpenBackup opened(context);
   int number = 0;
   for (const std::string& name : part.images()) {

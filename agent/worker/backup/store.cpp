@@ -26,7 +26,8 @@ class PartWriter {
                task_.origin(),     task_.only_instance()},
         part_{task_.part_index(), task_.part_count(), task_.part().instance()},
         // restic skips unchanged images only if a snapshot has the paths of an earlier one.
-        directory_(context.driver, task_.resource() + "." + std::to_string(part_.index)) {}
+        directory_(context.driver, task_.resource() + "." + std::to_string(part_.index),
+                   find_instance(desired_, task_.part().instance())) {}
 
   void write() {
     manifest_.set_format(backup_format);

@@ -37,8 +37,10 @@ void extract_files(const TaskContext& context, RunningTask& running);  // extrac
 // Exists from its construction until its destruction.
 class WorkDirectory {
  public:
-  WorkDirectory(BackupDriver& driver, const std::string& name)
-      : path(driver.make_work_directory(name)) {}
+  // It is in the storage class of the instance, if there is one.
+  WorkDirectory(BackupDriver& driver, const std::string& name, const Instance* instance = nullptr)
+      : path(driver.make_work_directory(
+            name, instance ? std::optional(instance->storage_class) : std::nullopt)) {}
   WorkDirectory(const WorkDirectory&) = delete;
   WorkDirectory& operator=(const WorkDirectory&) = delete;
   ~WorkDirectory();

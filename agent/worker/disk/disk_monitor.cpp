@@ -12,30 +12,48 @@ constexpr Duration fence_vm_deadline = std::chrono::seconds(10);
 
 DiskMonitor::DiskMonitor(Executor& executor, DiskWatch* driver, Duration hung_timeout,
                          ReportTrigger& trigger, LogSink& log)
-    : executor_(executor), driver_(driver), trigger_(trigger), log_(log), judge_(hung_timeout) {}
+    : executor_(executor),
+      driver_(driver),
+      trigger_(trigger),
+      log_(log),
+      hung_timeout_(hung_timeout) {}
 
 void DiskMonitor::start() {
   if (driver_ == nullptr || std::exchange(is_started_, true)) return;
   executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
 }
 
-void DiskMonitor::read() {
-  executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
-  std::vector<DiskReading> readings = driver_->take_readings();
-  missed_readings_ = readings.empty() ? missed_readings_ + 1 : 0;
-  if (missed_readings_ == missed_disk_readings_max) {
+void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings) {
+  watched.missed_readings = readings.empty() ? watched.missed_readings + 1 : 0;
+  if (watched.missed_readings == missed_disk_readings_max) {
     log_.warn(
         "the disk probe does not run, so a slow or hung disk goes unnoticed. Check that "
         "the agent can start `agentd --probe-disk` and `systemd-run --scope`");
   }
   // A probe that has failed is no evidence against the disk.
-  if (missed_readings_ > missed_disk_readings_max) readings.emplace_back();
-  const DiskHealth before = health_;
+  if (watched.missed_readings > missed_disk_readings_max) readings.emplace_back();
   for (const DiskReading& reading : readings) {
-    judge_.take(reading, health_, is_unreadable_);
+    watched.judge.take(reading, watched.health, is_unreadable_);
     if (std::max(reading.latency, reading.pending) >= disk_probe_interval)
       delayed_until_ = executor_.now() + disk_probe_interval;
   }
+}
+
+void DiskMonitor::read() {
+  executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
+  const DiskHealth before = std::exchange(health_, {});
+  for (auto& [name, readings] : driver_->take_readings()) {
+    if (!classes_[name].problem.empty()) readings = {DiskReading{}};
+    Watched& watched = watched_.try_emplace(name, Watched{DiskJudge(hung_timeout_)}).first->second;
+    judge(watched, std::move(readings));
+    health_.latency_ms = std::max(health_.latency_ms, watched.health.latency_ms);
+    for (const auto flag :
+         {&DiskHealth::stalled, &DiskHealth::hung, &DiskHealth::recovering, &DiskHealth::failing})
+      health_.*flag |= watched.health.*flag;
+    if (!watched.health.hung) health_.working_classes.insert(name);
+  }
+  if (health_.stalled) health_.fenced = before.fenced;
+  if (!health_.hung) health_.working_classes.clear();
   if (health_.failing && !before.failing)
     log_.warn("the disk of the VMs fails writes or is read-only. Check `dmesg`");
   // The worker also passes a delay on to the health checks. An unchanged report is not sent.

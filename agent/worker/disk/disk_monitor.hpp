@@ -1,4 +1,4 @@
-// Follows the health of the file system that has this host's disks, and fences VMs while it hangs
+// Follows the health of the file systems of this host's disks, and fences VMs while one hangs
 // (rule 37). Main loop only.
 #pragma once
 #include <functional>
@@ -25,21 +25,31 @@ class DiskMonitor {
   [[nodiscard]] bool has_stalled_since(Time time) const { return delayed_until_ > time; }
   // Records whether the last poll has failed to list the disks.
   void note_unreadable(bool is_unreadable) { is_unreadable_ = is_unreadable; }
+  // A class that is reported as unavailable does not count against the host.
+  void note_classes(const ClassUsages& classes) { classes_ = classes; }
   // Performs FenceVm. `vm` is none if the instance's VM is known to have ended.
   void fence(const InstanceName& name, const std::optional<PolledVm>& vm,
              const std::function<void(Outcome)>& done);
 
  private:
+  struct Watched {
+    DiskJudge judge;
+    DiskHealth health{};
+    int missed_readings = 0;
+  };
+
   void read();
+  void judge(Watched& watched, std::vector<DiskReading> readings);
 
   Executor& executor_;
   DiskWatch* const driver_;
   ReportTrigger& trigger_;
   LogSink& log_;
-  DiskJudge judge_;
+  const Duration hung_timeout_;
+  std::map<std::string, Watched> watched_;  // By storage class.
+  ClassUsages classes_;
   DiskHealth health_;
   std::optional<Time> delayed_until_;
-  int missed_readings_ = 0;
   bool is_started_ = false, is_unreadable_ = false;
   Lifetime lifetime_;
 };

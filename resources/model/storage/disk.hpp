@@ -105,6 +105,7 @@ struct RetainedDisk {
   bool spare = false;
   bool outdated_replica = false;  // It may lack the latest writes, so a restore needs its ID.
   std::set<std::string> only_volumes{};  // The names of its volumes, if it has no root disk.
+  std::string storage_class{};
   bool operator==(const RetainedDisk&) const = default;
 };
 

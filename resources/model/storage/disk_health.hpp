@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <string>
 
 #include "resources/common/ids.hpp"
 
@@ -23,7 +24,7 @@ struct DiskReading {
   bool failed = false;  // The last test write ended with EIO or EROFS.
 };
 
-// What a host reports. It does not change while the disk works.
+// What a host reports: the worst of its storage classes. It does not change while they work.
 struct DiskHealth {
   std::uint32_t latency_ms = 0;  // The lasting latency that no load explains; 0 if it is low.
   bool stalled = false;          // No write completes. The host's VMs are then `unknown`.
@@ -32,6 +33,7 @@ struct DiskHealth {
   std::set<InstanceName> fenced{};
   bool recovering = false;  // It holds after a stall, for as long as that lasted but at most 30 s.
   bool failing = false;     // The test writes keep failing, and not for lack of space.
+  std::set<std::string> working_classes{};  // While it is `hung`: the storage classes that are not.
   bool operator==(const DiskHealth&) const = default;
 };
 

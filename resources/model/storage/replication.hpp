@@ -200,6 +200,7 @@ struct Replica {
   std::uint64_t hashing_bytes = 0, hashed = 0;  // The progress of that.
   // It has caught up by bitmap after its server had died, and no scrub has compared it since.
   bool unverified = false;
+  std::string storage_class{};
   bool operator==(const Replica&) const = default;
 };
 
@@ -259,6 +260,7 @@ struct Replicate {
   // bitmap covers it or if the host `lacks_space`, and is only read otherwise.
   std::uint64_t reuses = 0;
   bool reuses_disk = false, lacks_space = false;
+  std::string storage_class{};  // For `serve`.
 };
 
 }  // namespace cierzo

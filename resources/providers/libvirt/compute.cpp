@@ -329,8 +329,8 @@ Outcome LibvirtCompute::start_standby(const StartStandby& start) {
     const Instance& instance = start.instance;
     wait_for_name(hypervisor_.link.get(), instance.name, steady_clock::now() + name_timeout);
     const Image image = storage_.of(instance.disk).image_to_start(instance);
-    std::uint64_t promised_bytes = 0;
-    const std::vector<Replica> replicas = replication_.replicas().list(promised_bytes);
+    ClassUsages usage;
+    const std::vector<Replica> replicas = replication_.replicas().list(usage);
     const VmMetadata made = standbys_.start(
         start, image, replicas, [&](const RootDisk& disk, const std::string& disk_id) {
           return prepare_input({instance, start.incarnation}, image, disk, disk_id);
@@ -629,6 +629,13 @@ Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,
 Outcome LibvirtCompute::restore_disk(const InstanceName& name, const RestoreDisk& restore) {
   const Outcome unused = guarded([&] { require_no_domain(name); });
   return unused.ok() ? storage_.restore(name, restore) : unused;
+}
+
+Outcome LibvirtCompute::move_disk(const InstanceName& name, const MoveDisk& move) {
+  return guarded([&] {
+    require_no_domain(name);
+    storage_.of(Disk::local).move(name, move);
+  });
 }
 
 void LibvirtCompute::listen(std::function<void(VmEvent)> listener) {

@@ -58,6 +58,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
                       const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
+  Outcome move_disk(const InstanceName& name, const MoveDisk& move) override;
   Outcome mark_booted(const InstanceName& name, const Incarnation& incarnation,
                       bool booted) override;
   RequirementAnswer check_requirement(const Requirement& requirement) override {

@@ -28,7 +28,7 @@ struct Host {
   }
 
   const LibvirtConfig config;
-  const Disks disks{config.images_directory, config.state_directory};
+  const Disks disks{config.images_directory, config.state_directory, config.storage_classes};
   FileImageStore images{disks, config.images_directory, config.state_directory};
   LocalStorage files{disks, {config.images_directory, config.shared_storage}};
   rbd::RbdStorage ceph{
@@ -53,7 +53,7 @@ struct Host {
                              config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
-  LibvirtBackup backup{config, hypervisor, storage, guests};
+  LibvirtBackup backup{config, hypervisor, storage, disks.classes(), guests};
   LibvirtSnapshots snapshots{hypervisor, disks, ceph, replication, backup.capturer()};
   bridge::BridgeProbe network{config.networks};
   LibvirtScrub scrub{config, hypervisor, replication};

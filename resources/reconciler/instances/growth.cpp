@@ -84,7 +84,7 @@ Reason why_disks_lack_space(Context& ctx, const Subject& s, const ResizeVm& work
   std::vector<HostId> hosts = ctx.ledger().replica_hosts(s.instance, nullptr);
   hosts.push_back(s.vm->host);
   for (const HostId host : hosts) {
-    const Reason lack = disk_space_problem(*ctx.ledger().of(host), added);
+    const Reason lack = disk_space_problem(*ctx.ledger().of(host), s.vm->storage_class, added);
     if (lack.empty()) continue;
     return {ReasonCode::resize_blocked, ctx.index.host_name(host) + " " + lack.text +
                                             " more. Free space there; see: agentctl disk list"};

@@ -114,6 +114,11 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
         (has_left || seen->incarnation < record.incarnation) && host.id != record.next_host;
     if (is_replicated && !is_primary && (!is_superseded || s.copies.unknown.empty())) continue;
     if (is_replaced && seen->presence == Presence::absent && !seen->overlay) continue;
+    // A VM in another storage class still serves.
+    if (host.disk_health.working_classes.contains(seen->storage_class) &&
+        seen->presence != Presence::absent && seen->run == RunState::running && !is_superseded &&
+        record.replication.state != ReplicationState::promoting)
+      continue;
     std::string why = why_not_fenced(ctx, s, *seen);
     if (why.empty() && is_replaced) why = reserve_replacement(ctx, s, *seen);
     if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);

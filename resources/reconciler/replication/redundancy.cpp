@@ -138,6 +138,9 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
       (has_failed ? host->disk_health.stalled : host->disk_health.hung))
     return why_unreachable(*host);
   if (has_failed) return link->error;
+  if (!host->capacity.space_of(s.instance.storage_class).problem.empty() &&
+      !find_replica(ctx.index, s.name, replica))
+    return host->name + " " + storage_class_problem(*host, s.instance.storage_class).text;
   if (host->id == vm.host) return "the VM has moved to its host";
   if (replica.in_sync) return link || vm.primary.unknown ? "" : "the VM is not attached to it";
   if (const Failure* failure = find_repeated_failure(ctx, s, host->id)) return failure->error;
@@ -618,7 +621,7 @@ Decision Redundancy::rebuild(const Subject& s) {
     return decision;
   add_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host.id);
   if (!current_.is_unreserved) ctx_.ledger().reserve_for_promotion(host.id, s.instance);
-  ctx_.ledger().take_disk_space(host.id, replica_bytes(s));
+  ctx_.ledger().take_disk_space(host.id, s.instance.storage_class, replica_bytes(s));
   return sync_.advance(s);
 }
 

@@ -43,12 +43,15 @@ ReusableCopy find_reusable_copy(const Context& ctx, const Subject& s, HostId hos
     return s.vm && s.vm->primary.bitmaps.contains(base);
   };
   const FormerCopy* former = find_by(record.former, &FormerCopy::host, host);
-  const auto is_there = [&](const Observed* disk) { return disk->host == host; };
+  const auto is_there = [&](const Observed* disk) {
+    return disk->host == host && disk->storage_class == s.instance.storage_class;
+  };
   if (former && former->is_disk && std::ranges::any_of(s.copies.disks, is_there))
     return {former->generation, true, has_bitmap(former->generation)};
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {
     const Replica& old = *one.replica;
     if (one.host->id != host || !(old.complete || old.reverts)) continue;
+    if (old.storage_class != s.instance.storage_class) continue;
     // Without a VM this is only a forecast. (rule 25.5)
     if (s.vm && may_be_last_copy(ctx.cluster, record, old, s.vm->primary.layout.id)) continue;
     return {old.generation, false, has_bitmap(old.base)};
@@ -97,8 +100,9 @@ Decision ReplicaSync::serve(const Subject& s, const RecordedReplica& recorded) {
   step.method = has_others ? SyncMethod::comparison : SyncMethod::full;
   step.reuses = copy.generation;
   step.reuses_disk = copy.is_disk;
-  step.lacks_space =
-      host.capacity.disk_total_bytes != 0 && host.capacity.disk_free_bytes < step.layout.used_bytes;
+  step.storage_class = s.instance.storage_class;
+  const ClassCapacity space = host.capacity.space_of(step.storage_class);
+  step.lacks_space = space.total_bytes != 0 && space.free_bytes < step.layout.used_bytes;
   return try_step(s, host.id, std::move(step),
                   has_others ? "the disk needs another copy"
                              : "only " + primary.name + " has the current disk");

@@ -9,6 +9,7 @@
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/stop.hpp"
+#include "resources/reconciler/steps/storage/class_change.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -52,6 +53,7 @@ std::string obstacle_besides_image(Context& ctx, const Subject& s) {
   const HostView& home = *ctx.index.host(s.vm->host);
   std::string why = cannot_take_with_image(capacity_without(ctx, *s.vm), s.instance).text;
   if (why.empty()) why = ctx.ledger().storage_problem(s.instance, home).text;
+  if (why.empty()) why = class_change_problem(ctx, s).text;
   if (why.empty()) {
     std::string conflict = ctx.ledger().records().find_other_writer(s.instance, home);
     if (!conflict.empty()) return conflict;

@@ -9,6 +9,7 @@
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -162,6 +163,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
                      "its disk is on " + host + ", which " + why.text +
                          ctx.reservations.describe() + storage_advice(s.instance, why));
   }
+  if (const Decision decision = move_to_class(ctx, s, disk)) return decision;
   if (ctx.requeue_retry(disk.start)) {
     if (disk.disk_unfit) return report_unfit_disk(ctx, s, disk);
     if (disk.start.locked) return ctx.back_off(s.name, "start on " + host, disk.start);

@@ -8,10 +8,10 @@
 
 namespace cierzo {
 
-ImportedDisks::ImportedDisks(const std::string& state_directory, InstanceName instance,
+ImportedDisks::ImportedDisks(const std::string& disks_directory, InstanceName instance,
                              const std::string& id)
     : instance_(std::move(instance)),
-      disks_(state_directory + "/disks"),
+      disks_(disks_directory),
       entry_("retained/" + instance_.value + "." + id) {}
 
 bool ImportedDisks::has(const std::string& origin) const {

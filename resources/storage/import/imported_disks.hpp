@@ -12,7 +12,7 @@ namespace cierzo {
 class ImportedDisks {
  public:
   // `id` is the imported_disk_id().
-  ImportedDisks(const std::string& state_directory, InstanceName instance, const std::string& id);
+  ImportedDisks(const std::string& disks_directory, InstanceName instance, const std::string& id);
 
   // Where the volumes must be staged.
   [[nodiscard]] const std::string& staging_directory() const { return disks_; }

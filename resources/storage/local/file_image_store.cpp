@@ -412,6 +412,8 @@ Outcome FileImageStore::begin(const std::string& image, const ImageContent& cont
 void FileImageStore::refuse_if_backing_file(const std::string& image) const {
   const std::string path = fs::absolute(directory_ + "/" + image).lexically_normal().string();
   for (const auto& [name, use] : disks_.overlays()) {
+    // The start of a disk that cannot be read now notices another image.
+    if (!disks_.classes().available().contains(use.storage_class)) continue;
     if (backing_file(disks_.overlay_path(name)) != path) continue;
     refuse(FailureKind::already_exists,
            "the disk of " + name.value + " is based on an earlier " + image +

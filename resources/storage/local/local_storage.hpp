@@ -7,6 +7,7 @@
 #include "resources/os/error.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/disk_check.hpp"
+#include "resources/storage/local/disk_mover.hpp"
 #include "resources/storage/local/identity.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -38,11 +39,17 @@ class LocalStorage : public StorageDriver {
   }
 
   void list(DiskInventory& disks) const override {
+    // The problems come first, because a class that is mounted meanwhile would look empty.
+    disks_.classes().notice_mounts();
+    const auto problems = disks_.classes().problems();
     disks.overlays.merge(disks_.overlays());
     const auto retained = disks_.retention().list();
     disks.retained.insert(disks.retained.end(), retained.begin(), retained.end());
-    disks.space = disks_.retention().space();
-    disks.promised_bytes += disks_.promised_bytes();
+    for (const auto& [name, problem] : problems) {
+      disks.classes[name] = problem.empty() ? ClassUsage{space_in(disks_.classes().directory(name)),
+                                                         disks_.promised_bytes(name)}
+                                            : ClassUsage{.problem = problem};
+    }
     disks.wall_time = retention_clock();
     disks.retention_ages = disks_.retention().ages();
   }
@@ -105,6 +112,9 @@ class LocalStorage : public StorageDriver {
     disks_.restore(name, restore);
   }
 
+  void move(const InstanceName& name, const MoveDisk& move) override {
+    DiskMover(disks_).advance(name, move);
+  }
   std::optional<DiskSet> find_retained_files(const InstanceName& name,
                                              const std::string& id) const override {
     return disks_.describe_retained(name, id);
@@ -118,7 +128,9 @@ class LocalStorage : public StorageDriver {
 
   std::uint64_t copied_size(const InstanceName& name) const override { return disks_.size(name); }
   std::string copied_path(const InstanceName& name) const override {
-    return disks_.overlay_path(name);
+    std::string path;  // It stays empty while the class is unavailable.
+    (void)guarded([&] { path = disks_.overlay_path(name); });
+    return path;
   }
   void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override {
     const StorageTraits traits = storage_traits(instance.disk);

@@ -17,6 +17,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/disk_mover.hpp"
 #include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -35,7 +36,6 @@ constexpr std::uint64_t full_below = 1 << 20;  // Free bytes.
 constexpr std::string_view overlay_suffix = ".qcow2";
 constexpr std::string_view owner_suffix = ".owner";
 constexpr std::string_view expected_suffix = ".expected";
-constexpr std::string_view mounted_note = "/disks.mounted";  // In the state directory.
 constexpr std::string_view unfinished_suffix = ".new";
 
 std::string resolved(const fs::path& directory, const std::string& path) {
@@ -91,12 +91,15 @@ DiskSet describe_files(const DiskOwner& owner, const std::string& root, const Vo
   return disks;
 }
 
-bool is_mounted(const std::string& directory, const std::string& above) {
-  struct stat inner {};
-  struct stat outer {};
-  if (stat(directory.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0)
-    refuse_errno(directory);
-  return inner.st_dev != outer.st_dev;
+// Lists the instances that have a file with this suffix.
+std::vector<InstanceName> instances_in(const std::string& directory, std::string_view suffix) {
+  std::vector<InstanceName> names;
+  std::error_code error;
+  for (const fs::path& file : try_list_directory(directory, &error)) {
+    if (file.extension() == suffix) names.push_back({file.stem().string()});
+  }
+  check_error(error, directory);
+  return names;
 }
 
 }  // namespace
@@ -193,75 +196,61 @@ std::string file_identity(const std::string& path) {
          std::to_string(status.st_mtim.tv_nsec) + "-" + std::to_string(status.st_ino);
 }
 
-Disks::Disks(std::string images_directory, std::string state_directory)
+Disks::Disks(std::string images_directory, std::string state_directory,
+             const ClassDirectories& classes)
     : state_directory_(state_directory),
       images_directory_(std::move(images_directory)),
-      disks_directory_(state_directory + "/disks"),
       console_directory_(state_directory + "/console"),
       seeds_directory_(state_directory + "/seeds"),
       nvram_directory_(state_directory + "/nvram"),
-      retention_(disks_directory_) {
-  make_qemu_directory(disks_directory_);
+      classes_(state_directory, classes) {
   make_qemu_directory(console_directory_);
   make_qemu_directory(seeds_directory_);
   make_qemu_directory(nvram_directory_);
   provide_blank_image(image_path(blank_image));
-  const std::string note = state_directory_ + std::string(mounted_note);
-  if (is_mounted(disks_directory_, state_directory_)) {
-    if (!path_exists(note)) write_whole_file(note, "");
-  } else if (path_exists(note)) {
-    return;  // See check_mounted().
-  }
-  clear_unfinished();
-}
-
-void Disks::check_mounted() const {
-  const std::string note = state_directory_ + std::string(mounted_note);
-  if (!path_exists(note) || is_mounted(disks_directory_, state_directory_)) return;
-  refuse(disks_directory_ +
-         " is not mounted; mount it or, if it is no longer a separate file system, run: rm " +
-         note);
+  // After a failure, the polls try again and report it.
+  (void)guarded([&] {
+    classes_.notice_mounts();
+    clear_unfinished();
+  });
 }
 
 // Cleans up after an agent that was killed. An owner file without an overlay remains when the agent
 // dies before it has created the overlay, or after it has removed or retained it.
 void Disks::clear_unfinished() const {
   const std::lock_guard lock(clearing_);
-  if (cleared_) return;
-  for (const InstanceName& name : named(owner_suffix)) {
-    const std::string path = overlay_path(name);
+  for (const auto& [storage_class, directory] : classes_.available()) {
+    if (cleared_.contains(storage_class)) continue;
     std::error_code error;
-    fs::remove(path + std::string(unfinished_suffix), error);
-    if (path_exists(path)) {
-      retention_.drop_links(name, volumes(name));
-    } else {
-      clear_volumes(name);
-      remove(name);
+    fs::permissions(directory, fs::perms(0711), error);  // As in make_qemu_directory().
+    DiskMover(*this).clear_unfinished(directory);
+    for (const InstanceName& name : instances_in(directory, owner_suffix)) {
+      if (classes_.locate(name) != storage_class) continue;
+      const std::string path = overlay_path(name);
+      fs::remove(path + std::string(unfinished_suffix), error);
+      if (path_exists(path)) {
+        retention_.drop_links(name, volumes(name));
+      } else {
+        clear_volumes(name);
+        remove(name);
+      }
+      update_note(name);
     }
+    const StandbyDisks standbys(*this);
+    for (const fs::path& standby : list_directory(directory + "/standbys")) {
+      const InstanceName name{standby.filename()};
+      if (!path_exists(standbys.disk_path(name))) standbys.remove(name);
+    }
+    RetentionArea::clear_unfinished(directory);
+    classes_.note_listed(storage_class);
+    cleared_.insert(storage_class);
   }
-  const StandbyDisks standbys(*this);
-  for (const auto& [name, incarnation] : standbys.list()) {
-    if (!path_exists(standbys.disk_path(name))) standbys.remove(name);
-  }
-  retention_.clear_unfinished();
-  cleared_ = true;
 }
 
-std::vector<InstanceName> Disks::expected() const { return named(expected_suffix); }
-
-std::vector<InstanceName> Disks::named(std::string_view suffix) const {
+std::vector<InstanceName> Disks::expected() const {
   std::vector<InstanceName> names;
-  std::error_code error;
-  for (const fs::path& file : try_list_directory(disks_directory_, &error)) {
-    if (file.extension() == suffix) names.push_back({file.stem().string()});
-  }
-  // Recreating the directory now would give VMs empty disks, although theirs may come back.
-  if (error == std::errc::no_such_file_or_directory) {
-    refuse(
-        disks_directory_ +
-        " is missing; restore it or, to continue without its disks, run: systemctl restart agentd");
-  }
-  check_error(error, disks_directory_);
+  for (const auto& [storage_class, directory] : classes_.available())
+    std::ranges::copy(instances_in(directory, expected_suffix), std::back_inserter(names));
   return names;
 }
 
@@ -326,23 +315,44 @@ Image Disks::find(const std::string& name, const std::string& format) const {
 }
 
 std::map<InstanceName, DiskUse> Disks::overlays() const {
-  check_mounted();
   clear_unfinished();
-  std::map<InstanceName, DiskUse> found;
-  for (const InstanceName& name : named(owner_suffix)) {
-    if (!path_exists(overlay_path(name)) || path_exists(expected_path(name))) continue;
-    const DiskOwner owner = owner_of(name);
-    found[name] = {owner.unused ? Incarnation{} : owner.last, owner.unused};
+  const ClassDirectories available = classes_.available();
+  std::map<InstanceName, DiskUse> noted = classes_.notes(), found;
+  for (const auto& [storage_class, directory] : available) {
+    for (const InstanceName& name : instances_in(directory, owner_suffix)) noted[name];
+  }
+  for (const auto& [name, note] : noted) {
+    if (!available.contains(classes_.locate(name))) {
+      found[name] = note;
+      continue;
+    }
+    const std::optional<DiskUse> use = use_of(name);
+    if (use != note) update_note(name);
+    if (!use || !path_exists(overlay_path(name))) continue;
+    found[name] = *use;
+    if (available.size() > 1) found[name].moved_percent = DiskMover(*this).percent(name);
   }
   return found;
 }
 
+std::optional<DiskUse> Disks::use_of(const InstanceName& name) const {
+  if (!path_exists(owner_path(name)) || is_expected(name)) return std::nullopt;
+  const DiskOwner owner = owner_of(name);
+  return DiskUse{owner.unused ? Incarnation{} : owner.last, owner.unused, classes_.locate(name)};
+}
+
+void Disks::update_note(const InstanceName& name) const {
+  if (!classes_.keeps_notes()) return;
+  const std::lock_guard lock(owners_);
+  classes_.note(name, use_of(name));
+}
+
 std::string Disks::owner_path(const InstanceName& name) const {
-  return disks_directory_ + "/" + name.value + std::string(owner_suffix);
+  return directory_of(name) + "/" + name.value + std::string(owner_suffix);
 }
 
 std::string Disks::overlay_path(const InstanceName& name) const {
-  return overlay_path_in(state_directory_, name);
+  return directory_of(name) + "/" + name.value + std::string(overlay_suffix);
 }
 
 std::map<std::string, std::string> Disks::volumes(const InstanceName& name) const {
@@ -358,7 +368,7 @@ VolumePaths Disks::files(const InstanceName& name, const Volumes* attached) cons
 }
 
 std::string Disks::volumes_path(const InstanceName& name) const {
-  return disks_directory_ + "/" + name.value + ".volumes";
+  return directory_of(name) + "/" + name.value + ".volumes";
 }
 
 DiskFiles Disks::files_of(const InstanceName& name) const {
@@ -366,11 +376,11 @@ DiskFiles Disks::files_of(const InstanceName& name) const {
 }
 
 std::string Disks::stamp_path(const InstanceName& name) const {
-  return disks_directory_ + "/" + name.value + ".stamp";
+  return directory_of(name) + "/" + name.value + ".stamp";
 }
 
 std::string Disks::expected_path(const InstanceName& name) const {
-  return disks_directory_ + "/" + name.value + std::string(expected_suffix);
+  return directory_of(name) + "/" + name.value + std::string(expected_suffix);
 }
 
 std::string Disks::console_path(const InstanceName& name) const {
@@ -392,6 +402,7 @@ void Disks::change_owner(const InstanceName& name,
   DiskOwner owner = before;
   change(owner);
   if (owner != before) write_owner(owner_path(name), name, owner);
+  if (classes_.keeps_notes()) classes_.note(name, use_of(name));
 }
 
 void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) const {
@@ -436,7 +447,8 @@ InstanceDisks Disks::describe(const InstanceName& name) const {
   if (const std::string root = overlay_path(name); path_exists(root) && !is_expected(name))
     disks.current = describe_files(owner_of(name), root, volumes(name), volumes_path(name));
   for (const RetainedDisk& disk : retention_.list()) {
-    if (disk.instance == name) disks.retained.push_back(describe_retained(name, disk.id));
+    if (disk.instance == name && disk.storage_class == classes_.locate(name))
+      disks.retained.push_back(describe_retained(name, disk.id));
   }
   return disks;
 }
@@ -451,9 +463,12 @@ DiskSet Disks::describe_retained(const InstanceName& name, const std::string& id
 bool Disks::prepare(const StartVm& start, const Image& image) const {
   const Instance& instance = start.instance;
   const InstanceName& name = instance.name;
-  check_mounted();
   clear_unfinished();
+  DiskMover(*this).clear(name);
   if (path_exists(expected_path(name))) remove(name);
+  classes_.choose(name, instance.storage_class);
+  if (start.new_disk && classes_.locate(name) != instance.storage_class)
+    retain(name, instance.stateful, {"the VM got a new disk in another storage class"});
   const std::string path = overlay_path(name);
   if (path_exists(path) && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
@@ -550,7 +565,7 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   }
   drop_snapshots(path);
   rename_file(made, path);
-  sync_directory(disks_directory_);
+  sync_directory(directory_of(name));
 }
 
 // Moves these volumes into the retention area, without the root disk.
@@ -599,14 +614,16 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const Supersessio
   } catch (const Refused&) {
     // Retaining takes a few blocks. If there are none, and no other stateless disk can be evicted,
     // this disk is deleted to keep the other VMs running.
-    const std::vector<RetainedDisk> retained = retention_.list();
-    const DiskSpace space = retention_.space();
+    std::vector<RetainedDisk> retained = retention_.list();
+    std::erase_if(retained,
+                  [&](const auto& one) { return one.storage_class != classes_.locate(name); });
+    const DiskSpace space = space_in(directory_of(name));
     const bool is_next = std::all_of(retained.begin(), retained.end(),
                                      [](const RetainedDisk& disk) { return disk.stateful; });
     const bool is_full = space.total > 0 && space.free < full_below;
     if (owner.stateful || !is_next || !is_full || std::remove(path.c_str()) != 0) throw;
     remove_volumes(volumes_path(name));
-    refuse(disks_directory_ + " is full, so the stateless disk of " + name.value +
+    refuse(directory_of(name) + " is full, so the stateless disk of " + name.value +
            " was deleted instead of retained");
   }
 }
@@ -628,7 +645,6 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
 }
 
 void Disks::retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const {
-  check_mounted();
   set_aside(name, stateful,
             {reason.switched ? RetentionCause::switched : RetentionCause::replaced, reason.text});
   clear_volumes(name);
@@ -636,7 +652,6 @@ void Disks::retain(const InstanceName& name, bool stateful, const RetentionReaso
 }
 
 void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
-  check_mounted();
   if (restore_shared_disk(retention_, name, restore.id)) return;
   const DiskSet wanted = describe_retained(name, restore.id);
   if (path_exists(wanted.base))
@@ -644,6 +659,14 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   if (path_exists(overlay_path(name)) && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not created by Cierzo; move it away");
+  }
+  const std::string storage_class = classes_.class_of(retention_.disk_path(name, restore.id));
+  classes_.choose(name, storage_class);
+  if (classes_.locate(name) != storage_class) {
+    if (wanted.root.empty() || !wanted.missing.empty())
+      refuse("disk " + restore.id + " needs files of " + name.value +
+             " from another storage class");
+    retain(name, wanted.stateful, {switched_to_disk(restore.id), true});
   }
   const InstanceDisks disks = describe(name);
   const DiskRestorePlan plan = plan_restore(name, disks, wanted);
@@ -682,8 +705,10 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
 void Disks::expect(const Instance& instance, const Image& image,
                    std::optional<std::uint64_t> bytes) const {
   const InstanceName& name = instance.name;
+  if (is_expected(name)) remove(name);
+  if (storage_traits(instance.disk).copied_on_migration)
+    classes_.choose(name, instance.storage_class);
   const std::string marker = expected_path(name), path = overlay_path(name);
-  if (path_exists(marker)) remove(name);
   if (path_exists(path))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
   clear_volumes(name);
@@ -704,13 +729,17 @@ void Disks::expect(const Instance& instance, const Image& image,
 
 void Disks::link_expected(const Instance& instance, VolumePaths files, DiskOwner owner) const {
   const InstanceName& name = instance.name;
+  // The replica may have been made while another class was declared.
+  Instance beside = instance;
+  beside.storage_class = classes_.class_of(files.at(""));
+  if (beside.storage_class != instance.storage_class) expect(beside, {}, std::nullopt);
   note_sizes(instance, owner);
   drop_snapshots(overlay_path(name));
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
   const std::string root = files.extract("").mapped();
   link_volumes(files, volumes_path(name));
   if (::link(root.c_str(), overlay_path(name).c_str()) != 0) refuse_errno(overlay_path(name));
-  sync_directory(disks_directory_);
+  sync_directory(directory_of(name));
 }
 
 std::uint64_t Disks::size(const InstanceName& name) const {
@@ -721,13 +750,14 @@ void Disks::promise_root_size(const InstanceName& name, bool is_promised) const 
   change_owner(name, [&](DiskOwner& owner) { owner.sized = is_promised; });
 }
 
-std::uint64_t Disks::promised_bytes() const {
+std::uint64_t Disks::promised_bytes(const std::string& storage_class) const {
   std::uint64_t bytes = 0;
   const auto add = [&](const std::string& path) {
     const std::uint64_t whole = virtual_size(path);
     bytes += whole - std::min(whole, allocated_size(path));
   };
-  for (const InstanceName& name : named(owner_suffix)) {
+  for (const InstanceName& name : instances_in(classes_.directory(storage_class), owner_suffix)) {
+    if (classes_.locate(name) != storage_class) continue;
     const DiskOwner owner = owner_of(name);
     if (owner.sized) add(overlay_path(name));
     for (const auto& [volume, path] : volumes(name)) {
@@ -744,8 +774,10 @@ void Disks::arrived(const InstanceName& name, const std::string& disk_id) const 
   if (path_exists(owner_path(name)) && disk_id.size() > name.value.size()) {
     change_owner(name, [&](DiskOwner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
   }
-  remove_file(expected_path(name));
-  sync_directory(disks_directory_);
+  const fs::path marker = expected_path(name);
+  remove_file(marker);
+  sync_directory(marker.parent_path());
+  update_note(name);
 }
 
 bool Disks::is_fresh(const InstanceName& name) const { return owner_of(name).fresh; }
@@ -768,6 +800,7 @@ std::string Disks::make_seed(const InstanceName& name,
 }
 
 void Disks::remove(const InstanceName& name) const {
+  DiskMover(*this).clear(name);
   // The volumes go first, because those that outlast their overlay are retained.
   remove_volumes(volumes_path(name));
   remove_root_disk(name);
@@ -796,6 +829,7 @@ void Disks::remove_root_disk(const InstanceName& name) const {
   }
   paths.push_back(expected_path(name));
   for (const auto& path : paths) remove_file(path);
+  update_note(name);
 }
 
 }  // namespace cierzo

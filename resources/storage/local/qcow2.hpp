@@ -26,14 +26,15 @@ namespace cierzo {
 // The volumes in NAME.volumes/ belong to the overlay. Whenever it moves to the retention area they
 // are linked there too, even if they stay in use, so that a crash never separates them from it.
 //
-// The directory of the disks may be a separate file system. If it once was and is not mounted now,
-// calls fail, so that the disks do not count as missing.
+// All files of a disk are in one storage class. While that is unavailable, every call for the
+// instance fails, even one that only returns a path.
 class Disks {
  public:
   // Creates disks/, console/, seeds/ and nvram/ in the state directory. Cleans up after an earlier
   // process, or leaves that to overlays() if the disks are not mounted yet. Precondition: no other
   // process uses the directory.
-  Disks(std::string images_directory, std::string state_directory);
+  Disks(std::string images_directory, std::string state_directory,
+        const ClassDirectories& classes = {});
 
   // Maps the name and the absolute path of each image (*.qcow2, *.raw, *.img) to its
   // file_identity().
@@ -95,7 +96,7 @@ class Disks {
   // The overlay's size as the guest sees it; 0 if there is none.
   [[nodiscard]] std::uint64_t size(const InstanceName& name) const;
   // The bytes that the volumes, and the overlays of a declared size, may still allocate.
-  [[nodiscard]] std::uint64_t promised_bytes() const;
+  [[nodiscard]] std::uint64_t promised_bytes(const std::string& storage_class = {}) const;
 
   // True when the overlay was created in place of another one, on this host or a lost one. This
   // stays true for later VMs on the overlay.
@@ -124,17 +125,24 @@ class Disks {
   // Refuses with `not_found` when there is no such disk.
   [[nodiscard]] DiskSet describe_retained(const InstanceName& name, const std::string& id) const;
   [[nodiscard]] const RetentionArea& retention() const { return retention_; }
+  [[nodiscard]] const StorageClasses& classes() const { return classes_; }
+  // The directory of the class that has the instance's disk.
+  [[nodiscard]] std::string directory_of(const InstanceName& name) const {
+    return classes_.directory(classes_.locate(name));
+  }
 
  private:
   friend class StandbyDisks;
+  friend class DiskMover;
 
   [[nodiscard]] std::string owner_path(const InstanceName& name) const;
   [[nodiscard]] std::string volumes_path(const InstanceName& name) const;
   [[nodiscard]] DiskFiles files_of(const InstanceName& name) const;
   [[nodiscard]] std::string seed_path(const InstanceName& name) const;
   [[nodiscard]] std::string expected_path(const InstanceName& name) const;
-  // Lists the instances that have a file with this suffix.
-  [[nodiscard]] std::vector<InstanceName> named(std::string_view suffix) const;
+  // Returns none without an owner file, and for a disk that has not arrived.
+  [[nodiscard]] std::optional<DiskUse> use_of(const InstanceName& name) const;
+  void update_note(const InstanceName& name) const;
   // Reads the owner file, and writes what `change` makes of it.
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
   [[nodiscard]] InstanceDisks describe(const InstanceName& name) const;
@@ -151,16 +159,15 @@ class Disks {
   void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;
   void rebase_onto_moved_image(const InstanceName& name, const Image& image,
                                const std::string& sample) const;
-  void check_mounted() const;
   void clear_unfinished() const;
 
   std::string state_directory_;
-  std::string images_directory_, disks_directory_, console_directory_, seeds_directory_,
-      nvram_directory_;
-  RetentionArea retention_;
+  std::string images_directory_, console_directory_, seeds_directory_, nvram_directory_;
+  StorageClasses classes_;
+  RetentionArea retention_{classes_};
   mutable std::mutex owners_;  // Serializes changes of owner files, which a poll also makes.
   mutable std::mutex clearing_;
-  mutable bool cleared_ = false;
+  mutable std::set<std::string> cleared_;  // Storage classes.
 };
 
 // True for a valid file name of an image: *.qcow2, *.raw or *.img, without a path.
@@ -172,7 +179,7 @@ class Disks {
 // Reads the sidecar of an image (Disks::find()); none if it does not exist. Throws Refused.
 [[nodiscard]] std::optional<DirectKernel> read_sidecar(const std::string& path);
 
-// Disks::overlay_path(), for another process than the agent.
+// Disks::overlay_path() in the default class, for another process than the agent.
 [[nodiscard]] std::string overlay_path_in(const std::string& state_directory,
                                           const InstanceName& name);
 

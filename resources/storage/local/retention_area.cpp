@@ -29,8 +29,7 @@ bool is_id(const std::string& text) {
 }
 
 // The entries that are named INSTANCE.ID. Anything else is an administrator's, and is left alone.
-std::vector<fs::path> disk_directories(const fs::path& root) {
-  std::vector<fs::path> found = list_directory(root);
+std::vector<fs::path> disk_directories(Paths found) {
   std::erase_if(found, [](const fs::path& path) {
     const std::string extension = path.extension().string();
     std::error_code error;
@@ -67,16 +66,15 @@ std::int64_t retention_clock() {
   return std::chrono::duration_cast<std::chrono::seconds>(now).count();
 }
 
-RetentionArea::RetentionArea(const std::string& disks_directory)
-    : disks_(disks_directory), root_(disks_directory + "/retained") {}
-
 std::vector<RetainedDisk> RetentionArea::list() const {
   std::vector<RetainedDisk> disks;
-  for (const fs::path& directory : disk_directories(root_)) {
+  std::set<fs::path> listed;  // An interrupted move can leave a disk in two classes.
+  for (const fs::path& directory : disk_directories(classes_.list("retained"))) {
     // The owner is read first: it is written before the disk comes, and deleted after it goes.
     const DiskOwner owner = read_owner(directory / owner_file);
     struct stat status {};
     if (owner.retained_at == 0 || ::stat((directory / disk_file).c_str(), &status) != 0) continue;
+    if (!listed.insert(directory.filename()).second) continue;
     std::uint64_t bytes = static_cast<std::uint64_t>(status.st_blocks) * 512;
     const VolumePaths files = volumes_in(directory / retained_volumes);
     for (const auto& [name, path] : files) bytes += allocated_size(path);
@@ -92,6 +90,7 @@ std::vector<RetainedDisk> RetentionArea::list() const {
                      owner.switched});
     disks.back().partial = owner.volumes_only || (!owner.volumes.empty() && files.empty());
     disks.back().spare = owner.spare;
+    disks.back().storage_class = classes_.class_of(directory);
     disks.back().outdated_replica = owner.outdated_replica;
     for (const auto& [name, path] : files) {
       if (owner.volumes_only) disks.back().only_volumes.insert(name);
@@ -103,16 +102,9 @@ std::vector<RetainedDisk> RetentionArea::list() const {
   return disks;
 }
 
-DiskSpace RetentionArea::space() const {
-  std::error_code error;
-  const fs::space_info space = fs::space(disks_, error);
-  // QEMU does not run as root, so it gets none of the blocks that are reserved for root.
-  return error ? DiskSpace{} : DiskSpace{space.capacity, space.available};
-}
-
 RetentionAges RetentionArea::ages() const {
   RetentionAges ages;
-  std::istringstream text(file_text(root_ + "/ages"));
+  std::istringstream text(file_text(classes_.available().begin()->second + "/retained/ages"));
   std::string key;
   for (std::int64_t age = 0; text >> key >> age;) ages[key] = age;
   return ages;
@@ -121,22 +113,24 @@ RetentionAges RetentionArea::ages() const {
 void RetentionArea::store_ages(const RetentionAges& ages) const {
   std::string text;
   for (const auto& [key, age] : ages) text += key + " " + std::to_string(age) + "\n";
-  make_private_directory(root_);
-  write_whole_file(root_ + "/ages", text);
+  const std::string root = classes_.available().begin()->second + "/retained";
+  make_private_directory(root);
+  write_whole_file(root + "/ages", text);
 }
 
 void RetentionArea::make_entry(const InstanceName& instance, DiskOwner owner,
                                const std::function<void(const fs::path&)>& fill) const {
-  make_private_directory(root_);
+  const std::string root = classes_.directory(classes_.locate(instance)) + "/retained";
+  make_private_directory(root);
   fs::path directory;
   do {
-    directory = fs::path(root_) / (instance.value + "." + random_hex(id_digits));
+    directory = fs::path(root) / (instance.value + "." + random_hex(id_digits));
   } while (path_exists(directory));
   make_private_directory(directory);
   try {
     owner.retained_at = next_retention_time(list(), instance, retention_clock());
     write_owner(directory / owner_file, instance, owner);
-    sync_directory(root_);
+    sync_directory(root);
     fill(directory);
   } catch (const Refused&) {
     if (!path_exists(directory / disk_file)) remove_tree(directory);
@@ -167,7 +161,7 @@ void RetentionArea::add_volumes(const InstanceName& instance, const VolumePaths&
 
 void RetentionArea::drop_links(const InstanceName& instance, const VolumePaths& in_use) const {
   if (in_use.empty()) return;
-  for (const fs::path& directory : disk_directories(root_)) {
+  for (const fs::path& directory : disk_directories(classes_.list("retained"))) {
     if (directory.stem() != instance.value) continue;
     for (const auto& [name, path] : volumes_in(directory / retained_volumes)) {
       const auto used = in_use.find(name);
@@ -183,7 +177,7 @@ void RetentionArea::take(const InstanceName& instance, const std::string& id,
                          const DiskFiles& to) const {
   const fs::path directory = find(instance, id);
   drop_snapshots(to.overlay);
-  link_into(list_directory(directory / snapshots_directory), disks_);
+  link_into(list_directory(directory / snapshots_directory), fs::path(to.overlay).parent_path());
   link_volumes(volumes_in(directory / retained_volumes), to.volumes);
   move_durably(directory / disk_file, to.overlay);
   remove_tree(directory);
@@ -196,8 +190,9 @@ void RetentionArea::adopt(const InstanceName& instance, const std::string& id,
   owner.retained_at = next_retention_time(list(), instance, retention_clock());
   owner.reason = reason;
   write_owner(from / owner_file, instance, owner);
-  make_private_directory(root_);
-  move_durably(from, fs::path(root_) / (instance.value + "." + id));
+  const std::string root = classes_.directory(classes_.class_of(directory)) + "/retained";
+  make_private_directory(root);
+  move_durably(from, fs::path(root) / (instance.value + "." + id));
 }
 
 void RetentionArea::purge(const InstanceName& instance, const std::string& id) const {
@@ -218,8 +213,9 @@ VolumePaths RetentionArea::volumes(const InstanceName& instance, const std::stri
   return volumes_in(fs::path(find(instance, id)) / retained_volumes);
 }
 
-void RetentionArea::clear_unfinished() const {
-  for (const fs::path& directory : disk_directories(root_)) {
+void RetentionArea::clear_unfinished(const std::string& disks_directory) {
+  for (const fs::path& directory :
+       disk_directories(list_directory(disks_directory + "/retained"))) {
     if (!path_exists(directory / disk_file)) remove_tree(directory);
   }
 }
@@ -227,8 +223,10 @@ void RetentionArea::clear_unfinished() const {
 std::string RetentionArea::find(const InstanceName& instance, const std::string& id) const {
   // Both parts come from the network, and must not lead out of the directory.
   const bool is_name = is_id(id) && instance.value.find_first_of(std::string("/\0", 2)) == id.npos;
-  const fs::path directory = fs::path(root_) / (instance.value + "." + id);
-  if (is_name && path_exists(directory / disk_file)) return directory;
+  const auto disk = is_name
+                        ? classes_.find("retained/" + instance.value + "." + id + "/" + disk_file)
+                        : std::nullopt;
+  if (disk) return fs::path(*disk).parent_path();
   refuse(FailureKind::not_found, instance.value + " has no retained disk " + id + " on this host");
 }
 

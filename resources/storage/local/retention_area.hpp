@@ -1,7 +1,7 @@
 // The directory where a host keeps superseded disks: DISKS/retained/INSTANCE.ID/, with the disk as
 // disk.qcow2, its owner file, its external snapshots, and its volumes as volumes/VOLUME.qcow2.
 //
-// It is on the file system of the disks, so a disk enters and leaves it by one rename. That rename
+// Each storage class has one of its own, so a disk enters and leaves it by one rename. That rename
 // is the commit point: a directory without disk.qcow2 is the remains of an interrupted step.
 // Volumes have a hard link in both places during that rename.
 //
@@ -14,6 +14,7 @@
 
 #include "resources/model/storage/disk.hpp"
 #include "resources/storage/local/owner_file.hpp"
+#include "resources/storage/local/storage_classes.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/retention.hpp"
 
@@ -27,11 +28,12 @@ struct DiskFiles {
 
 class RetentionArea {
  public:
-  explicit RetentionArea(const std::string& disks_directory);
+  // `classes` must outlive this object. Only the available ones are used.
+  explicit RetentionArea(const StorageClasses& classes) : classes_(classes) {}
 
   // Ordered by the time of retention, the oldest first.
   [[nodiscard]] std::vector<RetainedDisk> list() const;
-  [[nodiscard]] DiskSpace space() const;
+
   // Returns what store_ages() has written, as far as it can be read.
   [[nodiscard]] RetentionAges ages() const;
   void store_ages(const RetentionAges& ages) const;
@@ -57,7 +59,7 @@ class RetentionArea {
   [[nodiscard]] VolumePaths volumes(const InstanceName& instance, const std::string& id) const;
 
   // Deletes the remains of interrupted steps. Precondition: no other call is in progress.
-  void clear_unfinished() const;
+  static void clear_unfinished(const std::string& disks_directory);
 
  private:
   // Creates a directory with an owner file. `fill` adds the rest, and disk.qcow2 last.
@@ -65,7 +67,7 @@ class RetentionArea {
                   const std::function<void(const std::filesystem::path&)>& fill) const;
   [[nodiscard]] std::string find(const InstanceName& instance, const std::string& id) const;
 
-  std::string disks_, root_;
+  const StorageClasses& classes_;
 };
 
 // Seconds since 1970: the clock of RetainedDisk::retained_at.

@@ -73,36 +73,44 @@ std::uint64_t rounded_allocation(const VolumePaths& files) {
   return (bytes + allocation_step - 1) / allocation_step * allocation_step;
 }
 
-ReplicaStore::ReplicaStore(const Disks& disks, const std::string& state_directory,
-                           NbdListener listener, std::uint64_t hash_rate)
-    : disks_(disks),
-      root_(state_directory + "/disks/replicas"),
-      hash_rate_(hash_rate),
-      servers_(std::move(listener)) {}
+ReplicaStore::ReplicaStore(const Disks& disks, NbdListener listener, std::uint64_t hash_rate)
+    : disks_(disks), hash_rate_(hash_rate), servers_(std::move(listener)) {}
 
 ReplicaDirectory ReplicaStore::directory_of(const InstanceName& name,
                                             std::uint64_t generation) const {
   check_replica_name(name.value);
-  return {root_ + "/" + name.value + "." + std::to_string(generation)};
+  const std::string entry = "replicas/" + name.value + "." + std::to_string(generation);
+  const StorageClasses& classes = disks_.classes();
+  return {classes.find(entry).value_or(classes.available().begin()->second + "/" + entry)};
+}
+
+std::string ReplicaStore::root_for(const Replicate& step) const {
+  return disks_.classes().directory(step.storage_class) + "/replicas";
+}
+
+ReplicaDirectory ReplicaStore::directory_for(const InstanceName& name,
+                                             const Replicate& step) const {
+  return {root_for(step) + "/" + name.value + "." + std::to_string(step.generation)};
 }
 
 // The newest is first.
 std::vector<ReplicaDirectory> ReplicaStore::directories_of(const InstanceName& name) const {
   std::vector<ReplicaDirectory> found;
-  for (const fs::path& one : list_directory(root_)) {
+  for (const fs::path& one : disks_.classes().list("replicas")) {
     if (one.stem() == name.value && generation_in(one) != 0) found.push_back({one});
   }
   std::ranges::sort(found, std::greater{}, [](const auto& one) { return generation_in(one.path); });
   return found;
 }
 
-std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
+std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
   std::vector<Replica> replicas;
-  for (const fs::path& path : list_directory(root_)) {
+  for (const fs::path& path : disks_.classes().list("replicas")) {
     const ReplicaDirectory directory{path};
     Replica replica;
     replica.instance = {path.stem()};
     replica.generation = generation_in(path);
+    replica.storage_class = disks_.classes().class_of(path);
     // A preparation stores the port before it ends, so it is looked at first.
     std::unique_lock lock(mutex_);
     if (const auto found = preparations_.find(replica.instance);
@@ -135,7 +143,8 @@ std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
     replica.reverts = marker->reverts;
     replica.unverified = marker->unverified;
     if (serves || replica.preparing)
-      promised_bytes += marker->reserved_bytes - std::min(marker->reserved_bytes, replica.bytes);
+      usage[replica.storage_class].promised_bytes +=
+          marker->reserved_bytes - std::min(marker->reserved_bytes, replica.bytes);
     replicas.push_back(std::move(replica));
   }
   std::ranges::sort(replicas, {},
@@ -201,7 +210,7 @@ std::optional<EarlierCopy> ReplicaStore::find_copy(const InstanceName& name,
 // complete or can be reverted, unless the host lacks the space for that.
 bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, const Image& image,
                               const EarlierCopy& copy) {
-  const ReplicaDirectory replica = directory_of(name, step.generation);
+  const ReplicaDirectory replica = directory_for(name, step);
   const ReplicaDirectory old = directory_of(name, step.reuses);
   ReplicaMarker marker{.resource = step.resource.value, .base = step.reuses, .complete = true};
   if (!step.reuses_disk) {
@@ -226,7 +235,7 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
     if (is_shared || !is_intact(old)) return false;
     rename_file(old.path, replica.path);
   }
-  sync_directory(root_);
+  sync_directory(root_for(step));
   replica.reopen();
   if (copy.disk_id != step.layout.id)
     renew_root_disk(name, replica, image, step.layout.sizes.at(""), make_owner(name, step, image));
@@ -258,7 +267,7 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
 
 void ReplicaStore::create(const InstanceName& name, const Replicate& step, const Image& image,
                           const std::optional<EarlierCopy>& seed) {
-  const ReplicaDirectory replica = directory_of(name, step.generation);
+  const ReplicaDirectory replica = directory_for(name, step);
   make_private_directory(replica.path);
   write_owner(replica.owner_path(), name, make_owner(name, step, image));
   std::map<std::string, std::string> digests;
@@ -269,8 +278,8 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
     clear_digests(digests[path] = digests_path(replica.path, volume), bytes);
     sync_directory(fs::path(path).parent_path());
   }
-  sync_directory(root_);
-  sync_directory(fs::path(root_).parent_path());
+  sync_directory(root_for(step));
+  sync_directory(fs::path(root_for(step)).parent_path());
   const ReplicaMarker marker{step.resource.value, 0, step.layout.used_bytes,
                              seed ? SyncMethod::comparison : step.method};
   if (marker.method == SyncMethod::full) return start_server(replica, marker, image, step.address);
@@ -314,20 +323,22 @@ void ReplicaStore::refuse_after_failure(const InstanceName& name) {
 }
 
 void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
-  const ReplicaDirectory replica = directory_of(name, step.generation);
-  if (replica.marker()) return;
+  if (directory_of(name, step.generation).marker()) return;
+  (void)disks_.directory_of(name);  // A promotion could not replace a disk that is unavailable.
+  const ReplicaDirectory replica = directory_for(name, step);
   check_replica_name(step.resource.value);
   if (!step.layout.sizes.contains("") || step.resource.value.empty()) {
     refuse("the description of the disk is incomplete");
   }
   refuse_after_failure(name);
-  make_private_directory(root_);
+  make_private_directory(root_for(step));
   for (const ReplicaDirectory& other : directories_of(name)) {
     if (!other.marker()) other.remove();
   }
   const Image image = disks_.find(step.image);
   (void)make_owner(name, step, image);
-  const std::optional<EarlierCopy> copy = find_copy(name, step);
+  std::optional<EarlierCopy> copy = find_copy(name, step);
+  if (copy && disks_.classes().class_of(copy->files.at("")) != step.storage_class) copy.reset();
   if (copy && step.reuses != 0 && reuse_copy(name, step, image, *copy)) return;
   try {
     create(name, step, image, copy);
@@ -506,7 +517,7 @@ void ReplicaStore::hand_over(const InstanceName& name, const std::set<std::uint6
     if (!replicas.contains(generation_in(replica.path)))
       refuse("the VM has not arrived on a replica that is in sync");
     erase(name, generation_in(replica.path));
-    sync_directory(root_);
+    sync_directory(fs::path(replica.path).parent_path());
   }
   for (const auto& [volume, path] : files) {
     remove_bitmaps(path);

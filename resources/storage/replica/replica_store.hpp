@@ -14,6 +14,7 @@
 
 #include "resources/model/storage/replication.hpp"
 #include "resources/os/background_task.hpp"
+#include "resources/storage/driver.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/replica/earlier_copy.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
@@ -24,12 +25,11 @@ class ReplicaStore {
  public:
   // `disks` must outlive this object. `hash_rate` limits the reading for a comparison, in bytes per
   // second; 0 means no limit.
-  ReplicaStore(const Disks& disks, const std::string& state_directory, NbdListener listener,
-               std::uint64_t hash_rate = 0);
+  ReplicaStore(const Disks& disks, NbdListener listener, std::uint64_t hash_rate = 0);
 
   // Lists the replicas by instance and generation. Adds the space that is set aside for them but
-  // not yet allocated to `promised_bytes`. It also ends frozen servers (FrozenServers).
-  [[nodiscard]] std::vector<Replica> list(std::uint64_t& promised_bytes) const;
+  // not yet allocated to `usage`. It also ends frozen servers (FrozenServers).
+  [[nodiscard]] std::vector<Replica> list(ClassUsages& usage) const;
 
   // Creates a replica, from an earlier copy if there is one, and starts its server. For a
   // comparison, a thread does that once it has hashed the files. Does nothing if that generation
@@ -78,6 +78,9 @@ class ReplicaStore {
   };
 
   [[nodiscard]] std::vector<ReplicaDirectory> directories_of(const InstanceName& name) const;
+  [[nodiscard]] std::string root_for(const Replicate& step) const;
+  [[nodiscard]] ReplicaDirectory directory_for(const InstanceName& name,
+                                               const Replicate& step) const;
   [[nodiscard]] DiskOwner make_owner(const InstanceName& name, const Replicate& step,
                                      const Image& image) const;
   [[nodiscard]] std::optional<EarlierCopy> find_copy(const InstanceName& name,
@@ -92,7 +95,6 @@ class ReplicaStore {
   void close(const InstanceName& name, std::uint64_t generation);
 
   const Disks& disks_;
-  const std::string root_;
   const std::uint64_t hash_rate_;
   NbdServers servers_;
   mutable FrozenServers frozen_;

@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::uint64_t saved_bytes_allowed_min = 256 << 20;
 
-std::string saved_blocks_root(const std::string& state_directory) {
-  return state_directory + "/disks/scrubbed";
+std::string saved_blocks_root(const std::string& disks_directory) {
+  return disks_directory + "/scrubbed";
 }
 
 std::uint64_t saved_bytes_in(const std::filesystem::path& directory) {
@@ -30,9 +30,9 @@ void append_durably(const std::string& path, const std::string& bytes) {
 
 }  // namespace
 
-std::string save_blocks(const std::string& state_directory, const ScrubOrder& order,
+std::string save_blocks(const std::string& disks_directory, const ScrubOrder& order,
                         std::uint64_t disk_bytes, const std::vector<BlockRepair>& repairs) {
-  const std::filesystem::path root = saved_blocks_root(state_directory);
+  const std::filesystem::path root = saved_blocks_root(disks_directory);
   const std::string directory = root / (order.instance.value + "." + order.job);
   // A write that has failed may have left part of a block.
   const std::uint64_t end = saved_bytes_in(directory);
@@ -66,8 +66,8 @@ std::string save_blocks(const std::string& state_directory, const ScrubOrder& or
   return directory;
 }
 
-void expire_saved_blocks(const std::string& state_directory, std::filesystem::file_time_type now) {
-  for (const std::filesystem::path& one : list_directory(saved_blocks_root(state_directory))) {
+void expire_saved_blocks(const std::string& disks_directory, std::filesystem::file_time_type now) {
+  for (const std::filesystem::path& one : list_directory(saved_blocks_root(disks_directory))) {
     if (std::filesystem::last_write_time(one) + saved_blocks_lifetime < now) remove_tree(one);
   }
 }

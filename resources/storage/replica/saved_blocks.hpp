@@ -16,9 +16,9 @@ inline constexpr std::chrono::days saved_blocks_lifetime{30};
 // Adds the wrong contents durably, and returns the directory. It refuses if the file system is
 // nearly full. Without `order.keep`, it also refuses to let the instance have more than a tenth of
 // `disk_bytes`, or 256 MiB, because a guest can cause differences on purpose.
-std::string save_blocks(const std::string& state_directory, const ScrubOrder& order,
+std::string save_blocks(const std::string& disks_directory, const ScrubOrder& order,
                         std::uint64_t disk_bytes, const std::vector<BlockRepair>& repairs);
 
-void expire_saved_blocks(const std::string& state_directory, std::filesystem::file_time_type now);
+void expire_saved_blocks(const std::string& disks_directory, std::filesystem::file_time_type now);
 
 }  // namespace cierzo

@@ -98,6 +98,7 @@ auto all(T& x) {
   CIERZO_BIND(24, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z)
   CIERZO_BIND(25, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A)
   CIERZO_BIND(26, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A, B)
+  CIERZO_BIND(27, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A, B, C)
   CIERZO_BIND(35, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K)
   CIERZO_BIND(36, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
@@ -108,8 +109,8 @@ auto all(T& x) {
               A, B, C, D, E, F, G, H, I, J, K, L, M, N)
   CIERZO_BIND(39, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K, L, M, N, O)
-  CIERZO_BIND(41, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
-              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q)
+  CIERZO_BIND(43, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S)
   static_assert(n < 0, "add a line for this number of fields");
 }
 #undef CIERZO_BIND

@@ -83,6 +83,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(StopStandby{});
   add_work(SetGuarding{});
   add_work(FenceVm{});
+  add_work(MoveDisk{});
   add_work(RestoreDisk{});
   add_work(Replicate{});
   add_work(DeleteSnapshot{});

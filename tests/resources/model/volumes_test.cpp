@@ -10,6 +10,7 @@
 #include "resources/guest/volumes.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
+#include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "tests/resources/model/one_host.hpp"
@@ -250,6 +251,38 @@ TEST(VolumeChanges, ARemovedVolumeIsRestoredOnlyBesideTheRootDisk) {
   EXPECT_PRED2(mentions, restore().text, "the manifest does not declare: logs");
   cluster.hosts[1].retained[0].only_volumes.insert("data");
   EXPECT_EQ(restore().outcome, DiskDecision::Outcome::changed);
+}
+
+TEST(StorageClasses, AChangeNeedsAKnownClassWithSpace) {
+  ClusterState cluster = cluster_running(one_vm(volume_field("20G")));
+  cluster.hosts[0].capacity.classes = {{"hdd", 100 * gibibyte, 50 * gibibyte},
+                                       {"nvme", 100 * gibibyte, 5 * gibibyte}};
+  Places places;
+  places.settings["node.storage_class"] = "db.yaml:4:7";
+  const auto errors = [&](const std::string& name) {
+    return lines_of(find_space_shortages({one_vm(volume_field("20G") + ", storage_class: " + name)},
+                                         cluster, {{"db", places}}));
+  };
+  EXPECT_EQ(errors("hdd") + errors("default"), "");
+  EXPECT_PRED2(mentions, errors("nvme"), "5 GiB of free disk space in the storage class nvme");
+  EXPECT_PRED2(mentions, errors("ssd"), "db.yaml:4:7: db-node-1: unknown storage class 'ssd'");
+}
+
+TEST(StorageClasses, ADiskWaitsForItsClassAndMovesBeforeItsVmStarts) {
+  ClusterState cluster = cluster_running(one_vm("storage_class: hdd"));
+  HostView& host = cluster.hosts[0];
+  host.images["a"] = "1";
+  host.capacity = {.memory_total_kib = gibibyte,
+                   .memory_free_kib = gibibyte,
+                   .cpus_total = 8,
+                   .cpus_free = 8,
+                   .classes = {{.problem = "it is not mounted"}, {"hdd"}}};
+  cluster.observed[0].presence = Presence::absent;
+  EXPECT_TRUE(plan(cluster).actions.empty());
+  host.capacity.classes[0].problem.clear();
+  EXPECT_EQ(action_name(plan(cluster).actions.at(0).work), "move-disk");
+  cluster.observed[0].storage_class = "hdd";
+  EXPECT_EQ(action_name(plan(cluster).actions.at(0).work), "start");
 }
 
 TEST(VolumeChanges, GrowthAndNewDisksNeedFreeSpace) {

@@ -51,12 +51,35 @@ void FakeDisks::list(DiskInventory& disks) const {
   for (const auto& [name, overlay] : overlays) {
     if (!is_expected(name)) disks.overlays[name] = overlay.use;
   }
-  for (const Retained& one : retained) disks.retained.push_back(one.listed);
-  disks.space = {disk_space_bytes,
-                 free_bytes - std::min(free_bytes, retained.size() * retained_bytes)};
+  for (const Retained& one : retained) {
+    if (mounted.at(one.listed.storage_class)) disks.retained.push_back(one.listed);
+  }
+  const DiskSpace space{disk_space_bytes,
+                        free_bytes - std::min(free_bytes, retained.size() * retained_bytes)};
+  for (const auto& [name, is_mounted] : mounted)
+    disks.classes[name] =
+        is_mounted ? ClassUsage{space} : ClassUsage{.problem = "it is not mounted"};
   disks.wall_time = wall_time();
   disks.retention_ages = retention_ages;
   disks.pool.access = pool_access;
+}
+
+void FakeDisks::require_mounted(const std::string& storage_class) const {
+  if (!mounted.at(storage_class)) refuse("the storage class is not mounted");
+}
+
+void FakeDisks::move(const InstanceName& name, const MoveDisk& move) {
+  require_mounted(move.storage_class);
+  ++changes;
+  for (Retained& one : retained) {
+    if (one.listed.id == move.retained)
+      one.listed.storage_class = one.overlay.use.storage_class = move.storage_class;
+  }
+  if (!move.retained.empty()) return;
+  DiskUse& use = overlays.at(name).use;
+  require_mounted(use.storage_class);
+  use.moved_percent = (use.moved_percent + 50) % 100;
+  if (use.moved_percent == 0) use.storage_class = move.storage_class;
 }
 
 std::string FakeDisks::identify(const std::string& source, bool /*mark*/) {
@@ -106,6 +129,7 @@ void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
       is_behind(overlays.at(name).sample(), start.replica.at(""))) {
     refuse(FailureKind::unfit, "the disk lacks writes that its replica has");
   }
+  require_mounted(instance.storage_class);
   const StartPlan plan = plan_start(describe(name), start, instance.image);
   require_ok(plan.refusal);
   if (plan.root != StartPlan::Root::keep) {
@@ -116,6 +140,7 @@ void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
                            : take_retained(name, plan.earlier);
     next.fresh = plan.fresh;
     next.bitmaps.clear();
+    next.use.storage_class = instance.storage_class;
     if (plan.keeps_volumes) {
       Overlay& old = overlays.at(name);
       next.volumes = std::exchange(old.volumes, {});
@@ -172,6 +197,7 @@ void FakeDisks::set_aside(const InstanceName& name, bool stateful, const Superse
                       0,
                       why.reason,
                       why.cause == RetentionCause::switched};
+  listed.storage_class = overlay.use.storage_class;
   listed.partial = overlay.volumes.empty() && !overlay.attached.empty();
   retained.push_back({std::move(listed), std::move(overlay), why.cause});
 }
@@ -206,10 +232,12 @@ void FakeDisks::retain_volumes(const InstanceName& name, const std::set<std::str
 
 void FakeDisks::note_use(const InstanceName& name, const Incarnation& incarnation) {
   const auto overlay = overlays.find(name);
-  if (overlay != overlays.end()) overlay->second.use = {incarnation, false};
+  if (overlay != overlays.end())
+    overlay->second.use = {incarnation, false, overlay->second.use.storage_class};
 }
 
 void FakeDisks::remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) {
+  if (overlays.contains(name)) require_mounted(overlays.at(name).use.storage_class);
   if (disposal == Disposal::erase) changes += overlays.erase(name);
   set_aside(name, disposal == Disposal::retain_stateful,
             {reason.switched ? RetentionCause::switched : RetentionCause::replaced, reason.text});
@@ -264,7 +292,11 @@ void FakeDisks::expect(const Instance& instance, const Image& /*image*/, std::ui
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
   if (bytes > 0 && !storage_traits(instance.disk).replicated) {
     if (full) refuse("no space is left for the disk");
-    overlays[name] = {instance.image, ++made, false, {}, instance.stateful};
+    overlays[name] = {instance.image,
+                      ++made,
+                      false,
+                      {.last = {}, .storage_class = instance.storage_class},
+                      instance.stateful};
   }
   arriving.insert(name);
 }

@@ -73,6 +73,7 @@ struct FakeDisks final : StorageDriver {
   void note_use(const InstanceName& name, const Incarnation& incarnation) override;
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override;
   void restore(const InstanceName& name, const RestoreDisk& restore) override;
+  void move(const InstanceName& name, const MoveDisk& move) override;  // It takes two calls.
   std::string read_volume(const VolumeDisk&) const override { return {}; }
   BackupSource backup_source(const Instance&) const override { return {}; }
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
@@ -100,9 +101,11 @@ struct FakeDisks final : StorageDriver {
   RetentionAges retention_ages{};
   std::int64_t clock_error = 0;  // Seconds that wall_time() is ahead.
   bool full = false;
+  std::map<std::string, bool> mounted{{"", true}};  // By storage class.
   PoolAccess pool_access = PoolAccess::none;
 
  private:
+  void require_mounted(const std::string& storage_class) const;
   [[nodiscard]] InstanceDisks describe(const InstanceName& name) const;
   [[nodiscard]] Overlay make_root(const InstanceName& name, const std::string& image,
                                   const Incarnation& incarnation);

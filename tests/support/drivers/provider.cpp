@@ -590,6 +590,14 @@ Outcome FakeProvider::restore_disk(const InstanceName& name, const RestoreDisk& 
   return guarded([&] { pool_->restore(name, restore); });
 }
 
+Outcome FakeProvider::move_disk(const InstanceName& name, const MoveDisk& move) {
+  const Call call(*this, "move_disk", name.value);
+  if (call.failed()) return call.failure();
+  if (find(name) != nullptr)
+    return {FailureKind::already_exists, "VM " + name.value + " still exists"};
+  return guarded([&] { disks_.move(name, move); });
+}
+
 Outcome FakeProvider::remove_pooled(const InstanceName& name, const RemoveDisk& removal,
                                     const RetentionReason& reason) {
   const Call call(*this);
@@ -798,8 +806,8 @@ void FakeProvider::set_disk_hangs(bool is, bool with_polls) {
   for (const auto& [name, process] : std::exchange(fenced_, {})) kill(name, process);
 }
 
-std::vector<DiskReading> FakeProvider::take_readings() {
-  return {{.pending = disk_hangs_ ? disk_probe_interval : Duration{}}};
+ClassReadings FakeProvider::take_readings() {
+  return {{"", {DiskReading{.pending = disk_hangs_ ? disk_probe_interval : Duration{}}}}};
 }
 
 Outcome FakeProvider::fence(const PolledVm& polled) {

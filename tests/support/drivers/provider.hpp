@@ -118,6 +118,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
                                     const RetentionReason& reason) override;
   [[nodiscard]] Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
+  [[nodiscard]] Outcome move_disk(const InstanceName& name, const MoveDisk& move) override;
   [[nodiscard]] Outcome ping(const InstanceName& name) override;
   [[nodiscard]] Outcome start_command(const InstanceName& name, const GuestCommand& command,
                                       GuestHandle& handle) override;
@@ -298,7 +299,7 @@ class FakeProvider : public ComputeDriver,
   // True for its own images, and for any file below /shared/, which all hosts have mounted.
   [[nodiscard]] bool has(const std::string& image) const;
   void advance();
-  [[nodiscard]] std::vector<DiskReading> take_readings() override;
+  [[nodiscard]] ClassReadings take_readings() override;
   [[nodiscard]] Outcome fence(const PolledVm& polled) override;
   void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) override;
   [[nodiscard]] CheckLoss trace(const CheckRequest& request) override;

@@ -413,6 +413,7 @@ Outcome FakeReplication::serve(const InstanceName& name, const Replicate& step) 
                  fake_port, "secret-replica-key-" + std::to_string(++keys_)},
                 {step.image, ++host_.disks_.made, false, {}, true}};
   stored.disk.id = step.layout.id;
+  stored.listed.storage_class = stored.disk.use.storage_class = step.storage_class;
   stored.disk.was_replica = true;
   for (const auto& [volume, bytes] : step.layout.sizes) {
     if (!volume.empty()) stored.disk.volumes[volume].bytes = bytes;

@@ -34,31 +34,38 @@ void install_file(const std::string& from, const std::string& to, std::uint32_t 
 }  // namespace
 
 LibvirtBackup::LibvirtBackup(const LibvirtConfig& config, Hypervisor& hypervisor,
-                             const StorageDrivers& storage, GuestChannel& guests)
+                             const StorageDrivers& storage, const StorageClasses& classes,
+                             GuestChannel& guests)
     : config_(config),
       hypervisor_(hypervisor),
       storage_(storage),
       capturer_(config, hypervisor, storage, guests),
-      work_(config.state_directory + "/disks/backup") {}
+      classes_(classes) {}
 
-void LibvirtBackup::clear_work_directories() {
-  std::call_once(cleared_, [this] {
+ClassDirectories LibvirtBackup::clear_work_directories() {
+  const std::lock_guard lock(clearing_);
+  ClassDirectories available = classes_.available();
+  for (const auto& [name, directory] : available) {
     std::error_code ignored;
-    std::filesystem::remove_all(work_, ignored);
-  });
+    if (cleared_.insert(name).second) std::filesystem::remove_all(directory + "/backup", ignored);
+  }
+  return available;
 }
 
 void LibvirtBackup::recover() {
   capturer_.recover();
-  clear_work_directories();
+  (void)guarded([&] { clear_work_directories(); });
 }
 
-std::string LibvirtBackup::make_work_directory(const std::string& name) {
-  clear_work_directories();
+std::string LibvirtBackup::make_work_directory(const std::string& name,
+                                               const std::optional<std::string>& storage_class) {
+  const ClassDirectories available = clear_work_directories();
   if (!is_file_name(name)) refuse("'" + name + "' is not a valid name");
-  (void)storage_.list();  // It refuses while the file system of the disks is not mounted.
-  make_qemu_directory(work_);
-  const std::string path = work_ + "/" + name;
+  const auto best = std::ranges::max_element(available, {}, [&](const auto& one) {
+    return std::pair(one.first == storage_class, space_in(one.second).free);
+  });
+  make_qemu_directory(best->second + "/backup");
+  const std::string path = best->second + "/backup/" + name;
   if (::mkdir(path.c_str(), 0700) != 0) {
     if (errno == EEXIST) refuse("an earlier task still uses " + path + "; try again");
     refuse_errno(path);

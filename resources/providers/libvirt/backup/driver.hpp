@@ -1,10 +1,12 @@
 // The BackupDriver for libvirt and QEMU.
 #pragma once
 #include <mutex>
+#include <set>
 #include <string>
 
 #include "resources/providers/libvirt/backup/capture.hpp"
 #include "resources/storage/local/external_disks.hpp"
+#include "resources/storage/local/storage_classes.hpp"
 
 namespace cierzo::libvirt {
 
@@ -12,10 +14,11 @@ class LibvirtBackup final : public BackupDriver {
  public:
   // All arguments must outlive this object.
   LibvirtBackup(const LibvirtConfig& config, Hypervisor& hypervisor, const StorageDrivers& storage,
-                GuestChannel& guests);
+                const StorageClasses& classes, GuestChannel& guests);
 
   void recover() override;
-  std::string make_work_directory(const std::string& name) override;
+  std::string make_work_directory(const std::string& name,
+                                  const std::optional<std::string>& storage_class) override;
   std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                        const BackupScripts& scripts, const ChangeTracking& tracking,
                                        const std::string& directory,
@@ -39,15 +42,17 @@ class LibvirtBackup final : public BackupDriver {
   [[nodiscard]] Capturer& capturer() { return capturer_; }
 
  private:
-  void clear_work_directories();
+  // Returns the available classes.
+  ClassDirectories clear_work_directories();
   [[nodiscard]] std::string image_path(const std::string& name) const;
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;
   const StorageDrivers& storage_;
   Capturer capturer_;
-  const std::string work_;  // The parent of the work directories.
-  std::once_flag cleared_;
+  const StorageClasses& classes_;
+  std::mutex clearing_;
+  std::set<std::string> cleared_;  // Storage classes.
   std::mutex installing_;
 };
 

@@ -14,6 +14,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/disk_watch/probe.hpp"
+#include "resources/storage/local/storage_classes.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -68,22 +69,32 @@ void delete_tap_device(long index) {
 
 }  // namespace
 
-std::vector<DiskReading> LinuxDiskWatch::take_readings() {
+ClassReadings LinuxDiskWatch::take_readings() {
+  ClassReadings all;
+  for (const auto& [name, directory] :
+       directories_of_classes(config_.state_directory, config_.storage_classes))
+    all[name] = read_probe(directory);
+  return all;
+}
+
+std::vector<DiskReading> LinuxDiskWatch::read_probe(const std::string& directory) {
+  Probe& probe = probes_[directory];
   std::vector<DiskReading> readings;
   (void)guarded([&] {
-    if (probe_ && probe_->wait(Duration::zero())) probe_.reset();
-    if (const auto time = std::chrono::steady_clock::now(); !probe_ && time >= next_start_) {
-      next_start_ = time + disk_probe_restart_delay;
+    if (probe.process && probe.process->wait(Duration::zero())) probe.process.reset();
+    if (const auto time = std::chrono::steady_clock::now();
+        !probe.process && time >= probe.next_start) {
+      probe.next_start = time + disk_probe_restart_delay;
       // In the agent's unit, systemd would wait for a probe that hangs.
       std::vector<std::string> words = own_scope_prefix("Cierzo disk probe");
-      words.insert(words.end(),
-                   {config_.keeper_program, disk_probe_option, config_.state_directory + "/disks"});
-      probe_.emplace(words, ChildOptions{.low_priority = false});
+      words.insert(words.end(), {config_.keeper_program, disk_probe_option, directory});
+      probe.process.emplace(words, ChildOptions{.low_priority = false});
     }
     // A pipe does not split so small a write.
     DiskReading one;
     const std::span bytes(reinterpret_cast<char*>(&one), sizeof one);
-    while (probe_ && probe_->read(bytes, Duration::zero()) == sizeof one) readings.push_back(one);
+    while (probe.process && probe.process->read(bytes, Duration::zero()) == sizeof one)
+      readings.push_back(one);
   });
   return readings;
 }

@@ -12,13 +12,18 @@ class LinuxDiskWatch final : public DiskWatch {
  public:
   explicit LinuxDiskWatch(const LibvirtConfig& config) : config_(config) {}
 
-  std::vector<DiskReading> take_readings() override;
+  ClassReadings take_readings() override;
   Outcome fence(const PolledVm& vm) override;
 
  private:
+  struct Probe {
+    std::optional<Child> process;
+    std::chrono::steady_clock::time_point next_start{};
+  };
+  [[nodiscard]] std::vector<DiskReading> read_probe(const std::string& directory);
+
   const LibvirtConfig& config_;
-  std::optional<Child> probe_;
-  std::chrono::steady_clock::time_point next_start_{};
+  std::map<std::string, Probe> probes_;  // By directory.
 };
 
 }  // namespace cierzo::libvirt

@@ -18,6 +18,7 @@
 #include "resources/model/storage/disk_health.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/storage_classes.hpp"
 
 namespace cierzo::disk_probe {
 namespace {
@@ -65,7 +66,7 @@ int write_block(const std::string& path) {
     const Duration waited = time_without_cpu();
     const Time began = writer.began = read_clock();
     if (struct stat found{}; ::stat(directory.c_str(), &found) == 0) writer.device = found.st_dev;
-    const int error = write_block(directory + "/.probe");
+    const int error = is_unmounted(directory) ? 0 : write_block(directory + "/.probe");
     const bool is_full = error == ENOSPC || error == EDQUOT;
     writer.failed = error == EIO || error == EROFS;
     const Duration took = read_clock() - began - (time_without_cpu() - waited);

@@ -44,7 +44,8 @@ constexpr std::uint64_t hash_rate_factor = 8;
 // Finds a full file system, and a failing disk whose event came while the agent was not running.
 // Root may use blocks that QEMU may not, so the free space counts too.
 bool can_write_beside(const Disks& disks, const InstanceName& name) {
-  const DiskSpace space = disks.retention().space();
+  DiskSpace space;
+  if (!guarded([&] { space = space_in(disks.directory_of(name)); }).ok()) return false;
   if (space.total > 0 && space.free < probe_bytes) return false;
   const std::string path = disks.overlay_path(name) + ".probe";
   const bool written = guarded([&] { write_whole_file(path, std::string(probe_bytes, 'x')); }).ok();
@@ -78,7 +79,7 @@ LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& 
       disks_(disks),
       firewall_(firewall),
       replicas_(
-          disks, config.state_directory,
+          disks,
           {config.replication.address, config.replication.first_port, config.replication.last_port,
            std::bind_front(&Firewall::admit_replica, &firewall)},
           config.replication.rate * hash_rate_factor) {}
@@ -528,12 +529,13 @@ PrimaryState LibvirtReplication::describe(const Known& known) {
 }
 
 void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
-  poll.host.replicas = replicas_.list(poll.disks.promised_bytes);
+  poll.host.replicas = replicas_.list(poll.disks.classes);
   std::set<std::uint16_t> ports;
   for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
   firewall_.keep_replicas(ports);
   (void)guarded([&] {
-    expire_saved_blocks(config_.state_directory, std::filesystem::file_time_type::clock::now());
+    for (const auto& [name, directory] : disks_.classes().available())
+      expire_saved_blocks(directory, std::filesystem::file_time_type::clock::now());
   });
   poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
@@ -552,7 +554,9 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
   });
   for (PolledVm& vm : poll.vms) {
     const StorageTraits storage = storage_traits(vm.metadata.disk);
-    if (storage.copied_on_migration) measure_files(paths_of(vm.metadata), vm.primary.layout);
+    // A VM keeps its open files when its storage class is unmounted.
+    if (storage.copied_on_migration)
+      (void)guarded([&] { measure_files(paths_of(vm.metadata), vm.primary.layout); });
     if (!storage.replicated || !poll.has_processes) continue;
     Known* known = find_value(known_, vm.metadata.instance);
     vm.primary.unknown = true;

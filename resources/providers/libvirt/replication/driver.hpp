@@ -32,6 +32,7 @@ class LibvirtReplication : public Replication {
   void refresh(const InstanceName& name) override;
   void shrink_bitmaps(const InstanceName& name) override;
 
+  [[nodiscard]] const Disks& disks() const { return disks_; }
   [[nodiscard]] ReplicaStore& replicas() { return replicas_; }
   // Has a directory for each ReplicaConnection of the instance, named after its generation.
   [[nodiscard]] std::string links_directory(const InstanceName& name) const;

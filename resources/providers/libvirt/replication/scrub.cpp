@@ -132,8 +132,11 @@ class LibvirtScrub::LiveCopies final : public DiskCopies {
   std::string save(const std::vector<BlockRepair>& repairs) override {
     std::uint64_t bytes = 0;
     for (const GraphDisk& disk : disks_) bytes += disk.bytes;
-    const std::string& state = driver_.config_.state_directory;
-    return guarded([&] { saved_in_ = save_blocks(state, order_, bytes, repairs); }).text;
+    const Disks& local = driver_.replication_.disks();
+    return guarded([&] {
+             saved_in_ = save_blocks(local.directory_of(order_.instance), order_, bytes, repairs);
+           })
+        .text;
   }
 
   // The quorum writes to all copies, and the dirty bitmaps record it like a write of the guest.

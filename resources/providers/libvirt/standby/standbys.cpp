@@ -42,10 +42,9 @@ std::optional<DomainFound> Standbys::find(const InstanceName& name) {
 VmMetadata Standbys::start(const StartStandby& start, const Image& image,
                            const std::vector<Replica>& replicas, const PrepareDomain& prepare) {
   const Instance& instance = start.instance;
-  const std::string directory = disks_.directory(instance.name);
   const auto boot = [&](const RootDisk& disk, const std::string& disk_id) {
     const DomainInput input = prepare(disk, disk_id);
-    const std::string whole = domain_xml(input);
+    const std::string whole = domain_xml(input), directory = disks_.directory(instance.name);
     write_whole_file(directory + whole_xml_file, whole);
     write_whole_file(directory + addresses_file, instance.mac + "\n" + instance.address + "\n");
     const auto connection = hypervisor_.link.get();
@@ -185,6 +184,12 @@ void Standbys::fill(HostPoll& poll, const std::vector<DomainRow>& rows) {
     if (!is_standby(row.metadata)) continue;
     const VmMetadata& vm = *row.metadata;
     Standby& standby = found[vm.instance] = {vm.instance, vm.incarnation, vm.spec};
+    poll.standby_vms[vm.instance] = vm;
+    ClassUsage* usage = find_value(poll.disks.classes, value_or(vm.spec.settings, "storage_class"));
+    if (!usage || !usage->problem.empty()) {
+      standby.error = "its storage class is unavailable";
+      continue;
+    }
     std::istringstream addresses(file_text(disks_.directory(vm.instance) + addresses_file));
     std::getline(addresses, standby.mac);
     std::getline(addresses, standby.address);
@@ -192,10 +197,9 @@ void Standbys::fill(HostPoll& poll, const std::vector<DomainRow>& rows) {
     if (!path_exists(disks_.disk_path(vm.instance)))
       standby.error = "its start or its takeover was interrupted";
     const std::uint64_t used = allocated_size(disks_.disk_path(vm.instance));
-    poll.disks.promised_bytes += vm.disk_bytes - std::min(vm.disk_bytes, used);
-    if (poll.disks.space.total > 0 && used > poll.disks.space.free)
+    usage->promised_bytes += vm.disk_bytes - std::min(vm.disk_bytes, used);
+    if (usage->space.total > 0 && used > usage->space.free)
       standby.error = "its disk takes more space than its host has left";
-    poll.standby_vms[vm.instance] = vm;
   }
   for (auto& [name, standby] : found) {
     if (!standby.error.empty()) standby.state = Standby::State::failed;

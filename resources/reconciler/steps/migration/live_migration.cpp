@@ -172,7 +172,7 @@ std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, cons
   }
   // The guest and the other VMs there keep writing, so the data may no longer fit.
   if (const HostView* to = ctx.index.host(work.to);
-      to && to->capacity.disk_total_bytes != 0 && to->capacity.disk_free_bytes == 0 &&
+      to && !disk_space_problem({to}, s.vm->storage_class, 1).empty() &&
       ctx.ledger().data_to_migrate(s.instance, work.to) > 0) {
     return to->name + " has run out of disk space";
   }
@@ -345,7 +345,8 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   } else if (leaving.reason = await_turn(s, *there.host); leaving.reason.empty()) {
     const HostView& to = *there.host;
     ctx_.ledger().take(to.id, s.instance);
-    ctx_.ledger().take_disk_space(to.id, ctx_.ledger().data_to_migrate(s.instance, to.id));
+    ctx_.ledger().take_disk_space(to.id, s.instance.storage_class,
+                                  ctx_.ledger().data_to_migrate(s.instance, to.id));
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
     leaving.state = Leaving::State::in_progress;

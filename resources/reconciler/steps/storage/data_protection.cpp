@@ -118,8 +118,15 @@ Decision restore_disk(Context& ctx, const Subject& s) {
         s.name, ReasonCode::host_unreachable,
         why + "; " + (s.copies.unknown.empty() ? why_unreachable(host) : s.copies.unknown));
   }
-  return s.vm ? end_vm(ctx, s, why)
-              : ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
+  if (s.vm) return end_vm(ctx, s, why);
+  // The restored files join those that stay in use, which needs one file system.
+  const RetainedDisk* wanted = find_retained(&host, record.restore);
+  for (const Observed* disk : s.copies.disks) {
+    if (disk->host == host.id && wanted && !wanted->pooled &&
+        wanted->storage_class != disk->storage_class)
+      return ctx.emit(s.name, host.id, MoveDisk{disk->storage_class, record.restore}, why);
+  }
+  return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
 }
 
 Decision reset_disk(Context& ctx, const Subject& s) {
@@ -193,6 +200,8 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
     if (s.desired.type->role(name)->check && !passes) return Decision::pass();
   }
   const Observed& stale = *s.copies.disks.back();
+  if (!storage_class_problem(*ctx.index.host(stale.host), stale.storage_class).empty())
+    return Decision::pass();
   // A live migration has taken every block along, so nothing is given up.
   const bool migrated =
       stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.new_disk;

@@ -60,12 +60,15 @@ Decision FailoverImages::prepare(const Subject& s) {
       .instance = &s.instance, .tried = &s.copies.tried, .leaves = own, .needs_isos = false};
   if (assign_holder(request) || !images_.has_source(image)) return Decision::pass();
   request.siblings = &ctx_.reservations.siblings(s.resource, s.instance.roles.front());
-  const std::uint64_t bytes = images_.size_of(image) + declared_disk_bytes(s.instance);
+  // Images count against the default class.
+  const std::uint64_t bytes =
+      images_.size_of(image) +
+      (s.instance.storage_class.empty() ? declared_disk_bytes(s.instance) : 0);
   const HostView* to = place_copy(request, ctx_.ledger(), [&](const HostView& host) {
     const FreeCapacity& left = left_after_loss(own, host.id);
     const std::uint64_t kept_free = host.capacity.disk_total_bytes / disk_share_kept_free;
     return has_memory_and_cpus(left, s.instance) && !host.images.contains(image) &&
-           disk_space_problem(left, bytes + kept_free).empty() &&
+           disk_space_problem(left, {}, bytes + kept_free).empty() &&
            !images_.check_transfer(image, host);
   });
   if (!to) return Decision::pass();

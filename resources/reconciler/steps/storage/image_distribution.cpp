@@ -248,7 +248,8 @@ Decision ImageDistribution::spread(const Subject& s, const std::string& image) {
     const ImageCopy* copy = copy_to(host, image);
     if (copy && ctx_.requeue_retry(copy->failure)) continue;
     // A host whose disks have no room for the image comes later. It may keep its images elsewhere.
-    const bool is_full = !disk_space_problem(*ctx_.ledger().of(host.id), size_of(image)).empty();
+    const bool is_full =
+        !disk_space_problem(*ctx_.ledger().of(host.id), {}, size_of(image)).empty();
     const int failures = (copy ? copy->failure.count : 0) + (is_full ? 1 : 0);
     if (best && failures >= best_failures) continue;
     best = &host;

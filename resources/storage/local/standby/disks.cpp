@@ -7,7 +7,9 @@
 namespace cierzo {
 
 std::string StandbyDisks::directory(const InstanceName& name) const {
-  return disks_.disks_directory_ + "/standbys/" + name.value;
+  const std::string entry = "standbys/" + name.value;
+  const auto found = disks_.classes().find(entry);
+  return found ? *found : disks_.directory_of(name) + "/" + entry;
 }
 
 std::string StandbyDisks::disk_path(const InstanceName& name) const {
@@ -20,10 +22,8 @@ DiskOwner StandbyDisks::owner_of(const InstanceName& name) const {
 
 std::map<InstanceName, Incarnation> StandbyDisks::list() const {
   std::map<InstanceName, Incarnation> found;
-  for (const std::filesystem::path& path : list_directory(directory({}))) {
-    const InstanceName name{path.filename()};
-    found[name] = owner_of(name).last;
-  }
+  for (const std::filesystem::path& path : disks_.classes().list("standbys"))
+    found[{path.filename()}] = read_owner(path / "owner").last;
   return found;
 }
 
@@ -31,8 +31,9 @@ void StandbyDisks::create(
     const StartStandby& start, const Image& image, const std::string& replica_id,
     const std::function<void(const RootDisk&, const std::string&)>& open) const {
   const InstanceName& name = start.instance.name;
+  disks_.classes().choose(name, start.instance.storage_class);
   RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name)};
-  disks_.check_mounted();
+  const std::string root = disks_.directory_of(name) + "/standbys";
   if (path_exists(disk.path) || path_exists(disks_.owner_path(name)) || disks_.is_expected(name))
     refuse(FailureKind::already_exists, "this host still has a disk of " + name.value);
   disk.backing = image.chain();
@@ -43,10 +44,10 @@ void StandbyDisks::create(
   owner.id = continue_lineage(replica_id, new_disk_id());
   owner.samples[image.path] = sample_of(image.path);
   owner.last = start.incarnation;
-  make_private_directory(directory({}));
+  make_private_directory(root);
   make_private_directory(directory(name));
   write_owner(directory(name) + "/owner", name, owner);
-  sync_directory(directory({}));
+  sync_directory(root);
   create_qcow2(disk.path, &image, {}, "the disk of the standby");
   grow_disk(disk.path, start.instance.disk_bytes);
   if (storage_traits(start.instance.disk).replicated) add_bitmap(disk.path, standby_bitmap);
@@ -55,13 +56,13 @@ void StandbyDisks::create(
 }
 
 void StandbyDisks::remove(const InstanceName& name) const {
-  if (!path_exists(directory(name))) return;
+  const auto found = disks_.classes().find("standbys/" + name.value);
+  if (!found) return;
+  const std::string own = std::filesystem::path(*found).parent_path().replace_filename(name.value);
   // A root disk that is the instance's own has an owner file.
-  if (!path_exists(disks_.owner_path(name))) {
-    if (!path_exists(disk_path(name))) remove_file(disks_.overlay_path(name));
-    disks_.remove_vm_files(name);
-  }
-  remove_tree(directory(name));
+  if (!path_exists(own + ".owner") && !path_exists(disk_path(name))) remove_file(own + ".qcow2");
+  if (!disks_.classes().find(name.value + ".owner")) disks_.remove_vm_files(name);
+  remove_tree(*found);
 }
 
 void StandbyDisks::undo_takeover(const InstanceName& name, const std::string& disk_id) const {

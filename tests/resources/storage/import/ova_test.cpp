@@ -141,7 +141,7 @@ TEST_F(OvaTest, imported_disks_become_those_of_the_instance) {
   shell("qemu-img convert -O qcow2 one.raw images/a.qcow2");
   const Disks disks(directory_ + "/images", directory_ + "/state");
   const InstanceName name{"box-server-1"};
-  const ImportedDisks imported(directory_ + "/state", name, "0123abcd");
+  const ImportedDisks imported(directory_ + "/state/disks", name, "0123abcd");
   const ImageImporter beside_disks(imported.staging_directory(), [](const auto&, const auto&) {});
   for (const std::string source : {"one.raw", "two.raw"}) {
     EXPECT_FALSE(imported.has(source));

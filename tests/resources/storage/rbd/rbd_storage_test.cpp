@@ -133,7 +133,7 @@ TEST_F(Rbd, AnInterruptedImportLeavesNoVolumeBehind) {
       db.name = {(is_deleted ? "deleted-" : "repeated-") + std::to_string(writes)};
       std::map<std::string, StagedFile> volumes;
       volumes.emplace("data", beside_disks.flatten(directory + "/v2.raw", "raw"));
-      ImportedDisks(directory + "/a", db.name, "0123abcd")
+      ImportedDisks(directory + "/a/disks", db.name, "0123abcd")
           .store(directory + "/a.qcow2", volumes, "origin");
       const auto import = [&] { driver.restore(db.name, {"0123abcd", next(), true}); };
       ceph.writes_left = writes;

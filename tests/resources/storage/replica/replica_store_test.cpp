@@ -36,7 +36,7 @@ class ReplicaStoreTest : public testing::Test {
     // Tests run in parallel, so each process listens on an address of its own.
     const auto pid = static_cast<unsigned>(getpid());
     address_ = "127.1." + std::to_string(pid >> 8 & 255) + "." + std::to_string(pid & 255);
-    store_.emplace(*disks_, directory_ / "state", NbdListener{address_, 17700, 17799});
+    store_.emplace(*disks_, NbdListener{address_, 17700, 17799});
   }
   void TearDown() override {
     for (const Replica& replica : list()) store_->erase(replica.instance, replica.generation);
@@ -45,8 +45,10 @@ class ReplicaStoreTest : public testing::Test {
 
   std::string image() const { return directory_ / "images" / "a.qcow2"; }
   std::vector<Replica> list() {
-    promised_ = 0;
-    return store_->list(promised_);
+    ClassUsages usage;
+    std::vector<Replica> replicas = store_->list(usage);
+    promised_ = usage[""].promised_bytes;
+    return replicas;
   }
   Replicate serving(std::uint64_t generation) const {
     return {Replicate::Step::serve,

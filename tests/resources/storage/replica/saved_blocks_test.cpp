@@ -16,7 +16,7 @@ class SavedBlocksTest : public testing::Test {
   }
   void TearDown() override { remove_tree(state_); }
   std::string save(std::uint64_t disk_bytes = 1 << 20) const {
-    return save_blocks(state_, order_, disk_bytes,
+    return save_blocks(state_ + "/disks", order_, disk_bytes,
                        {{{"data", 131072, 5}, {"wrong", "right", std::nullopt}, 1}});
   }
 
@@ -47,9 +47,9 @@ TEST_F(SavedBlocksTest, OnlyAnAdministratorExceedsTheShareOfAnInstance) {
 TEST_F(SavedBlocksTest, TheyExpire) {
   const std::string directory = save();
   const auto now = std::filesystem::file_time_type::clock::now();
-  expire_saved_blocks(state_, now + std::chrono::days(29));
+  expire_saved_blocks(state_ + "/disks", now + std::chrono::days(29));
   EXPECT_TRUE(path_exists(directory));
-  expire_saved_blocks(state_, now + std::chrono::days(31));
+  expire_saved_blocks(state_ + "/disks", now + std::chrono::days(31));
   EXPECT_FALSE(path_exists(directory));
 }
 

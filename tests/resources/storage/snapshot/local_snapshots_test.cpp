@@ -34,7 +34,7 @@ class LocalSnapshotsTest : public testing::Test {
     const auto pid = static_cast<unsigned>(getpid());
     const std::string address =
         "127.2." + std::to_string(pid >> 8 & 255) + "." + std::to_string(pid & 255);
-    replicas_.emplace(*disks_, directory_ + "/state", NbdListener{address, 17700, 17799});
+    replicas_.emplace(*disks_, NbdListener{address, 17700, 17799});
     db_.name = name_;
     db_.image = "a.qcow2";
     db_.disk = Disk::replicated;
@@ -76,7 +76,7 @@ class LocalSnapshotsTest : public testing::Test {
     DiskInventory inventory;
     storage_->list(inventory);
     return list_snapshot_holders(
-        *disks_, inventory, replicas_->list(inventory.promised_bytes),
+        *disks_, inventory, replicas_->list(inventory.classes),
         [&](const Replica& one) { return replicas_->directory_of(name_, one.generation); });
   }
 

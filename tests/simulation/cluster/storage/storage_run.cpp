@@ -31,6 +31,7 @@ struct Wanted {
   bool exists = false, second_image = false, second_volume = false;
   int count = slots;
   std::uint64_t volume_mib = 64;
+  std::string storage_class{};
 };
 
 // The production driver on a host that can freeze just before a removal reads the pool.
@@ -53,6 +54,7 @@ class StorageWorld {
 
   StorageRunEnd execute() {
     is_built_ = true;
+    mount_classes();
     if (!cluster_.run_until([&] { return cluster_.leader().has_value(); }, lead_limit))
       fail("no leader");
     create();
@@ -127,7 +129,14 @@ class StorageWorld {
     faulty_ = host;
     repair_at_ = cluster_.now() + length;
   }
+  void mount_classes() {
+    if (schedule_.disk != cierzo::Disk::local) return;
+    for (std::uint32_t id = 1; id <= cluster_.hosts(); ++id)
+      cluster_.provider({id}).disks().mounted = {{"", true}, {"hdd", true}};
+  }
+
   void repair() {
+    mount_classes();
     finish_held_work();
     faulty_.reset();
     cluster_.heal();
@@ -154,6 +163,10 @@ class StorageWorld {
       case 5:
         writes_until_freeze_ = 1 + random_.below(5);
         return;
+      case 6:
+        if (schedule_.disk != cierzo::Disk::local) return;
+        cluster_.provider(host).disks().mounted[wanted_.storage_class] = false;
+        return note_fault(host, random_.between(5s, 30s));
       default:
         return;
     }
@@ -163,6 +176,10 @@ class StorageWorld {
     if (!wanted_.exists) return create();
     // A VM that leaves and comes back soon meets the commands that removed its disks.
     if (wanted_.count < slots && random_.chance(0.6)) return scale(slots);
+    if (schedule_.disk == cierzo::Disk::local && random_.chance(0.2)) {
+      wanted_.storage_class = wanted_.storage_class.empty() ? "hdd" : "";
+      return apply();
+    }
     switch (random_.below(10)) {
       case 0:
         wanted_.second_image = !wanted_.second_image;
@@ -190,11 +207,12 @@ class StorageWorld {
 
   void apply() {
     const std::string volume = fmt::format("data: {{size: {}M, mount: /a}}", wanted_.volume_mib);
-    apply(
-        fmt::format("plain:\n  db:\n    ensure: running\n    disk: {}\n    vm_mem: 1 GiB\n"
-                    "    node: {{ips: 10.6.0.11-10.6.0.{}, image: {}, volumes: {{{}{}}}}}\n",
-                    storage_traits(schedule_.disk).name, 10 + slots, image(), volume,
-                    wanted_.second_volume ? ", logs: {size: 64M, mount: /b}" : ""));
+    apply(fmt::format(
+        "plain:\n  db:\n    ensure: running\n    disk: {}\n    vm_mem: 1 GiB\n"
+        "    storage_class: {}\n"
+        "    node: {{ips: 10.6.0.11-10.6.0.{}, image: {}, volumes: {{{}{}}}}}\n",
+        storage_traits(schedule_.disk).name, print_class(wanted_.storage_class), 10 + slots,
+        image(), volume, wanted_.second_volume ? ", logs: {size: 64M, mount: /b}" : ""));
   }
   // The checkers of root disks are bypassed, because images change and volumes have the data.
   void apply(const std::string& manifest) {
@@ -329,6 +347,10 @@ class StorageWorld {
         fail(name.value + " has data that it should have given up");
       if (volumes_.size(name) < wanted_.volume_mib << 20) fail(name.value + " has not grown");
       require_volume_is_current(name);
+      const auto* disk =
+          find_value(cluster_.provider(*cluster_.host_of_vm(name)).disks().overlays, name);
+      if (disk && disk->use.storage_class != wanted_.storage_class)
+        fail(name.value + " is in the wrong storage class");
     }
   }
   // A volume that the index lists as retained would expire under its VM.

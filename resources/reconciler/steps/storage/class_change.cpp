@@ -1,0 +1,47 @@
+#include "resources/reconciler/steps/storage/class_change.hpp"
+
+#include "resources/scheduler/replica_placement.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+bool is_in_other_class(const Subject& s, const Observed& disk) {
+  return disk.overlay && disk.storage_class != s.instance.storage_class &&
+         !storage_traits(s.instance.disk).survives_host_loss;
+}
+
+Reason problem_of_either_class(const Context& ctx, const Subject& s, const Observed& disk) {
+  const HostView& host = *ctx.index.host(disk.host);
+  const Reason why = storage_class_problem(host, disk.storage_class);
+  return why.empty() ? storage_class_problem(host, s.instance.storage_class) : why;
+}
+
+}  // namespace
+
+Decision move_to_class(Context& ctx, const Subject& s, const Observed& disk) {
+  if (!is_in_other_class(s, disk)) return Decision::pass();
+  if (const Reason why = problem_of_either_class(ctx, s, disk); !why.empty())
+    return ctx.block(
+        s.name, ReasonCode::disk_unavailable,
+        "its disk cannot be moved, because " + ctx.index.host_name(disk.host) + " " + why.text);
+  return ctx.emit(
+      s.name, disk.host, MoveDisk{s.instance.storage_class},
+      std::to_string(disk.moved_percent) +
+          " % is copied; to cancel, declare storage_class: " + print_class(disk.storage_class));
+}
+
+Decision move_stopped_disk(Context& ctx, const Subject& s) {
+  if (s.ensure != Ensure::stopped || !s.copies.live.empty() || !s.copies.unknown.empty() ||
+      s.copies.disks.empty() || ctx.cluster.may_be_newer_than_catalog(s.instance.resource))
+    return Decision::pass();
+  return move_to_class(ctx, s, *s.copies.disks.front());
+}
+
+Reason class_change_problem(Context& ctx, const Subject& s) {
+  if (!is_in_other_class(s, *s.vm)) return {};
+  if (Reason why = problem_of_either_class(ctx, s, *s.vm); !why.empty()) return why;
+  return disk_space_problem(*ctx.ledger().of(s.vm->host), s.instance.storage_class,
+                            space_for_replica(s.instance, s.vm->primary.layout));
+}
+
+}  // namespace cierzo::reconciler

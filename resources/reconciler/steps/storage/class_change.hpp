@@ -1,0 +1,15 @@
+// The steps that bring a disk into its declared storage class. Pure.
+// (docs/design/STORAGE.md, "Storage classes")
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Moves a disk without a VM, and passes once it is in the declared class.
+Decision move_to_class(Context& ctx, const Subject& s, const Observed& disk);
+// The same for the newest disk of a stopped instance.
+Decision move_stopped_disk(Context& ctx, const Subject& s);
+// Returns why the host of the instance's VM could not move its disk; empty if it could or need not.
+[[nodiscard]] Reason class_change_problem(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler

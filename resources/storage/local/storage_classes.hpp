@@ -1,0 +1,76 @@
+// The directories of a host's storage classes, and which of them has an instance's disk.
+// (docs/design/STORAGE.md, "Storage classes")
+//
+// All functions block, throw Refused, and may be called from any thread.
+#pragma once
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "resources/model/observed.hpp"
+#include "resources/model/storage/disk.hpp"
+#include "resources/model/storage/storage_class.hpp"
+#include "resources/os/files.hpp"
+
+namespace cierzo {
+
+// Returns the directory of the disks of each class. `configured` is `storage.classes`.
+[[nodiscard]] ClassDirectories directories_of_classes(const std::string& state_directory,
+                                                      ClassDirectories configured);
+// True when such a directory has been a mount point, and is none now. It does not throw.
+[[nodiscard]] bool is_unmounted(const std::string& directory);
+// Returns why the class must be neither written to nor listed, and what to do; usually empty.
+[[nodiscard]] std::string class_problem(const ClassDirectories& directories,
+                                        const std::string& storage_class);
+// Returns zeros if the file system cannot be measured.
+[[nodiscard]] DiskSpace space_in(const std::string& directory);
+
+class StorageClasses {
+ public:
+  StorageClasses(const std::string& state_directory, const ClassDirectories& configured);
+
+  // Sets up the classes that are mounted for the first time. Call it regularly.
+  void notice_mounts() const;
+  // Maps every class that is configured or has a noted disk to its class_problem().
+  [[nodiscard]] std::map<std::string, std::string> problems() const;
+  // Returns the classes without a problem. Refuses if there is none, or if nothing says which disks
+  // an unavailable default class has.
+  [[nodiscard]] ClassDirectories available() const;
+  // Refuses if the class is unavailable.
+  [[nodiscard]] std::string directory(const std::string& storage_class) const;
+  // Returns the class of a path below one of the directories.
+  [[nodiscard]] std::string class_of(const std::string& path) const;
+  // Returns the path of that entry in the first available class that has it, or none.
+  [[nodiscard]] std::optional<std::string> find(const std::string& entry) const;
+  // Returns the entries of that subdirectory in all available classes.
+  [[nodiscard]] Paths list(const std::string& subdirectory) const;
+
+  // Returns the class that has the instance's disk, even if it is unavailable. Without a disk, it
+  // returns an available one.
+  [[nodiscard]] std::string locate(const InstanceName& name) const;
+  // Makes locate() return this class while the instance has no disk. Refuses if it is unavailable.
+  void choose(const InstanceName& name, const std::string& storage_class) const;
+
+  // The notes in the state directory stand for the disks of an unavailable class. A host with only
+  // the default class keeps none.
+  [[nodiscard]] bool keeps_notes() const { return keeps_notes_; }
+  [[nodiscard]] std::map<InstanceName, DiskUse> notes() const;
+  // Stores or removes a note durably. Calls for one instance must not overlap.
+  void note(const InstanceName& name, const std::optional<DiskUse>& use) const;
+  // Records that the class has been in use, and that each of its disks has a note.
+  void note_listed(const std::string& storage_class) const;
+
+ private:
+  [[nodiscard]] std::string listed_path(const std::string& storage_class) const;
+  [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;
+
+  const ClassDirectories directories_;
+  const std::string notes_directory_;
+  bool keeps_notes_ = false;
+  mutable std::mutex mutex_;  // For the members below. It is never held during I/O.
+  mutable std::map<InstanceName, DiskUse> notes_;
+  mutable std::map<InstanceName, std::string> chosen_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,137 @@
+// Disks in two storage classes. A symbolic link to another file system stands for a mount.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+
+#include "resources/os/subprocess.hpp"
+#include "resources/storage/local/local_storage.hpp"
+
+namespace cierzo::storage_classes_test {
+namespace {
+
+namespace fs = std::filesystem;
+
+class StorageClassesTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_NE(mkdtemp(root_.data()), nullptr);
+    ASSERT_NE(mkdtemp(drive_.data()), nullptr);
+    create_qcow2(root_ + "/a.qcow2", nullptr, 4 << 20, "the image");
+    mount(true);
+    restart_agent();
+    db_.name = name_;
+    db_.image = "a.qcow2";
+    db_.disk = Disk::replicated;
+    db_.volumes["data"] = {64 << 20, "/data"};
+    ASSERT_EQ(start(), "");
+    ASSERT_TRUE(on_volume("write -P 1 0 64k"));
+  }
+  void TearDown() override {
+    remove_tree(root_);
+    remove_tree(drive_);
+  }
+  void mount(bool is_mounted) const {
+    fs::remove(root_ + "/hdd");  // It throws if anything was written to the mount point.
+    if (is_mounted) return fs::create_directory_symlink(drive_, root_ + "/hdd");
+    fs::create_directory(root_ + "/hdd");
+  }
+  void restart_agent() {
+    disks_.emplace(root_, root_ + "/state", ClassDirectories{{"hdd", root_ + "/hdd"}});
+  }
+  LocalStorage storage() const { return {*disks_, {}}; }
+  std::string start(bool new_disk = false) {
+    const StartVm work{db_, {{1, {1}}, ++sequence_}, new_disk};
+    return guarded([&] {
+             storage().prepare(work, disks_->find(db_.image));
+             disks_->note_use(db_.name, work.incarnation);
+           })
+        .text;
+  }
+  bool on_volume(const std::string& command) const {
+    return run_program({"qemu-io", "-f", "qcow2", "-c", command, disks_->volumes(name_).at("data")},
+                       qemu_img_limit)
+        .ok;
+  }
+  DiskUse use() const { return disks_->overlays().at(name_); }
+  void move_one_piece() const { DiskMover(*disks_).advance(name_, {"hdd"}, {}); }
+
+  std::string root_ = "/var/tmp/cierzo-classes-XXXXXX", drive_ = "/dev/shm/cierzo-classes-XXXXXX";
+  const InstanceName name_{"db-1"};
+  Instance db_;
+  std::uint64_t sequence_ = 0;
+  std::optional<Disks> disks_;
+};
+
+TEST_F(StorageClassesTest, AMoveContinuesAfterRestartsAndKeepsSnapshotsAndTheSeal) {
+  ASSERT_TRUE(on_volume("write -P 2 1M 17M"));
+  create_snapshot(disks_->overlay_path(name_), "before");
+  storage().note_stop(name_);
+  const std::string old = disks_->overlay_path(name_);
+  for (int calls = 0; use().storage_class.empty(); restart_agent()) {
+    ASSERT_LT(++calls, 20);
+    move_one_piece();
+  }
+  EXPECT_FALSE(has_changed_since_stop(*disks_, name_));
+  EXPECT_TRUE(on_volume("read -P 2 1M 17M"));
+  EXPECT_TRUE(read_metadata_of(disks_->overlay_path(name_)).snapshots.contains("before"));
+  EXPECT_FALSE(path_exists(old));
+  EXPECT_EQ(disks_->promised_bytes(), 0U);
+  EXPECT_GT(disks_->promised_bytes("hdd"), 0U);
+}
+
+TEST_F(StorageClassesTest, AMoveBeginsAgainIfTheDiskHasChanged) {
+  for (int calls = 0; use().moved_percent < 90; move_one_piece()) ASSERT_LT(++calls, 20);
+  ASSERT_TRUE(on_volume("write -P 3 0 128k"));
+  storage().move(name_, {"hdd"});
+  EXPECT_TRUE(on_volume("read -P 3 0 128k"));
+}
+
+TEST_F(StorageClassesTest, TheCopyThatACrashHasLeftIsNeverUsed) {
+  const std::string old = disks_->directory_of(name_);
+  fs::copy(old, root_ + "/saved", fs::copy_options::recursive);
+  storage().move(name_, {"hdd"});
+  ASSERT_TRUE(on_volume("write -P 4 0 64k"));
+  fs::copy(root_ + "/saved", old, fs::copy_options::recursive | fs::copy_options::skip_existing);
+  fs::create_directories(old + "/moving/db-1");
+  mount(false);
+  restart_agent();
+  EXPECT_NE(start(), "");
+  mount(true);
+  restart_agent();
+  EXPECT_TRUE(on_volume("read -P 4 0 64k"));
+  EXPECT_FALSE(path_exists(old + "/db-1.qcow2"));
+}
+
+TEST_F(StorageClassesTest, AnUnmountedClassKeepsItsDisksAndStopsNoOther) {
+  storage().move(name_, {db_.storage_class = "hdd"});
+  const DiskUse before = use();
+  mount(false);
+  for (int run = 0; run < 2; ++run, restart_agent()) {
+    DiskInventory listed;
+    storage().list(listed);
+    EXPECT_EQ(listed.overlays.at(name_), before);
+    EXPECT_NE(listed.classes.at("hdd").problem, "");
+    EXPECT_NE(start(true), "");
+    EXPECT_THROW(disks_->remove(name_), Refused);
+  }
+  db_.name = {"other-1"};
+  EXPECT_NE(start(), "");
+  db_.storage_class.clear();
+  EXPECT_EQ(start(), "");
+  mount(true);
+  EXPECT_TRUE(on_volume("read -P 1 0 64k"));
+}
+
+TEST_F(StorageClassesTest, ARetainedDiskStaysInItsClassUntilItIsRestored) {
+  db_.storage_class = "hdd";
+  ASSERT_EQ(start(true), "");
+  const RetainedDisk retained = disks_->retention().list().at(0);
+  EXPECT_EQ(retained.storage_class, "");
+  storage().move(name_, {"hdd", retained.id});
+  disks_->restore(name_, {retained.id, {}});
+  EXPECT_EQ(use().storage_class, "hdd");
+  EXPECT_TRUE(on_volume("read -P 1 0 64k"));
+}
+
+}  // namespace
+}  // namespace cierzo::storage_classes_test
