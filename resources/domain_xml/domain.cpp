@@ -8,6 +8,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/domain_xml/ceph.hpp"
+#include "resources/domain_xml/devices/disk_caches.hpp"
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/devices/padding.hpp"
@@ -534,6 +535,7 @@ std::string domain_xml(const DomainInput& input) {
   if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
   set_display(devices, input.instance.display);
   attach_firmware_volume(domain, input);
+  set_metadata_caches(devices, input.qcow2_sizes);
   set_interfaces(devices, input, uuid);
   name_taps(devices, input);
   leave_tagged_ports_detached(devices, input);

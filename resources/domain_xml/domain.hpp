@@ -1,6 +1,7 @@
 // Builds the libvirt XML of an instance. It edits a tree and never formats strings, so that names
 // and paths cannot inject XML. (docs/design/PITFALLS.md, L11)
 #pragma once
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -45,6 +46,8 @@ struct DomainInput {
   std::string firmware_monitor{};      // See add_firmware_disk().
   unsigned long qemu_version = 0;      // As libvirt reports it: 7002022 is 7.2.22. 0 is unknown.
   bool is_block_device = false;        // Of `disk_path`.
+  // The virtual size of each qcow2 file above in bytes, by path. It decides the file's cache.
+  std::map<std::string, std::uint64_t> qcow2_sizes{};
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

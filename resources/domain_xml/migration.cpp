@@ -54,6 +54,8 @@ void copy_disk_sources(xml_node devices, xml_node destination) {
     replace_child(disk, other, "source");
     set_attribute(disk, "type", other.attribute("type").value());
     replace_child(disk, other, "backingStore");
+    // The disk may have grown since the VM's start.
+    replace_child(disk.child("driver"), other.child("driver"), "metadata_cache");
   }
 }
 

@@ -7,6 +7,7 @@
 #include "manifests/ascii.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/domain_xml/ceph.hpp"
+#include "resources/domain_xml/devices/disk_caches.hpp"
 #include "resources/domain_xml/port_filter.hpp"
 
 // Each remove_own_*() takes out of the tree what Cierzo adds beyond the allowlist, if it has the
@@ -166,6 +167,7 @@ std::string find_ungranted(const std::string& xml, const DomainInput& input, Xml
   if (os.child("nvram") && !has_only_text(os.child("nvram"), input.nvram_path))
     return "another file in <nvram>";
   if (input.kernel) remove_own_kernel(os, *input.kernel);
+  remove_metadata_caches(devices);
   remove_own_disks(devices, input);
   remove_own_connections(devices, input, kind);
   remove_own_qemu_options(domain, input);

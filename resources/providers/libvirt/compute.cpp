@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/domain_xml/templates/grants.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
@@ -18,6 +19,7 @@
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -46,6 +48,17 @@ std::string private_directory_advice(const Image& image) {
            "; copy the image with: " + import_command(real);
   }
   return {};
+}
+
+// The volumes of a standby do not exist yet, so the declared sizes count too.
+void find_qcow2_sizes(DomainInput& input) {
+  const auto add = [&](const std::string& path, const std::string& format, std::uint64_t declared) {
+    if (format == "qcow2") input.qcow2_sizes[path] = std::max(virtual_size(path), declared);
+  };
+  add(input.disk_path, input.disk_format, input.instance.disk_bytes);
+  for (const BackingFile& file : input.backing) add(file.path, file.format, 0);
+  for (const VolumeDisk& file : input.volumes)
+    add(file.path, file.format, value_or(input.instance.volumes, file.name).bytes);
 }
 
 void add_blank_image(ImageInventory& images) {
@@ -220,6 +233,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   input.volumes = disk.volumes;
   input.ceph = disk.ceph;
   if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key.reveal());
+  find_qcow2_sizes(input);
   find_attachments(config_.networks, input);
   if (!test_driver_ && !start.instance.domain_template.empty()) {
     input.machine_types = machine_types(hypervisor_.link.get());

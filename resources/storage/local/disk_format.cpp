@@ -8,9 +8,11 @@
 
 #include "resources/common/json.hpp"
 #include "resources/desired/host_access.hpp"
+#include "resources/model/storage/metadata_cache.hpp"
 #include "resources/os/files.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo {
 namespace {
@@ -147,8 +149,9 @@ std::vector<BackingFile> read_chain(const std::string& path, const std::string& 
 std::string chain_options(std::span<const BackingFile> chain) {
   if (chain.empty()) return "null";
   const auto& [path, format] = chain.front();
+  const std::uint64_t cache = format == "qcow2" ? metadata_cache_bytes(virtual_size(path)) : 0;
   return R"({"driver":)" + json_string(format) + R"(,"file":{"driver":"file","filename":)" +
-         json_string(path) + "}" +
+         json_string(path) + "}" + (cache == 0 ? "" : R"(,"cache-size":)" + std::to_string(cache)) +
          (format == "raw" ? "" : R"(,"backing":)" + chain_options(chain.subspan(1))) + "}";
 }
 

@@ -91,13 +91,13 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
     for (const BackingFile& below : images) confinement.files.push_back({below.path});
     confinement.files.push_back({path, writable});
     confinement.files.push_back({digests_path(directory, volume)});
+    Json disk = Json::parse(chain_options(std::vector<BackingFile>{{path, "qcow2"}}));
+    disk["node-name"] = node;
+    disk["backing"] = Json::parse(chain_options(images));
+    disk["discard"] = disk["file"]["discard"] = "unmap";
     // The deletion of a snapshot would punch a hole for each changed block, while the guest waits.
-    add("--blockdev", {{"driver", "qcow2"},
-                       {"node-name", node},
-                       {"discard", "unmap"},
-                       {"pass-discard-snapshot", false},
-                       {"backing", Json::parse(chain_options(images))},
-                       {"file", {{"driver", "file"}, {"discard", "unmap"}, {"filename", path}}}});
+    disk["pass-discard-snapshot"] = false;
+    add("--blockdev", disk);
     add("--export", {{"type", "nbd"},
                      {"id", node},
                      {"node-name", node},

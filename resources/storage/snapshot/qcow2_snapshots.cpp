@@ -126,7 +126,7 @@ std::vector<std::string> save_bitmaps(const std::string& path, const std::string
                   std::to_string(std::min(range.length - done, marked_bytes_max)) + "\n";
     }
   }
-  run_checked({"qemu-io", "-f", "qcow2", "-t", "unsafe", scratch}, marking_limit,
+  run_checked({"qemu-io", "-f", "qcow2", "-t", "unsafe", without_image(scratch)}, marking_limit,
               "cannot mark the changed blocks", commands);
   return names;
 }

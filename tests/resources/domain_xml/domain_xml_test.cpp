@@ -15,6 +15,7 @@
 #include "resources/domain_xml/migration.hpp"
 #include "resources/domain_xml/standby.hpp"
 #include "resources/domain_xml/template.hpp"
+#include "resources/domain_xml/templates/grants.hpp"
 #include "tests/support/source_path.hpp"
 
 namespace cierzo::test::domain_xml_test {
@@ -370,6 +371,21 @@ TEST(DomainXml, InvalidTemplatesAreRejected) {
     input.instance.domain_template = wrong;
     if (*wrong == 0) continue;  // An empty template selects the built-in one.
     EXPECT_THROW((void)domain_xml(input), std::invalid_argument) << wrong;
+  }
+}
+
+TEST(DomainXml, large_files_get_a_metadata_cache_that_needs_no_grant_and_migrates) {
+  DomainInput input = plain();
+  input.backing = {{"/images/web.qcow2", "qcow2"}};
+  input.qcow2_sizes = {{input.disk_path, 8ULL << 30}};
+  const std::string small = domain_xml(input);
+  EXPECT_EQ(small.find("metadata_cache"), small.npos);
+  input.qcow2_sizes = {{input.disk_path, 2ULL << 40}, {"/images/web.qcow2", 1ULL << 40}};
+  const std::string large = domain_xml(input);
+  EXPECT_NO_THROW(require_granted(large, input));
+  for (const std::string& xml : {large, migrated_xml(small, large, "id")}) {
+    EXPECT_NE(xml.find(">402718720</max_size>"), xml.npos) << xml;
+    EXPECT_NE(xml.find(">201392128</max_size>"), xml.npos) << xml;
   }
 }
 

@@ -9,6 +9,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/model/storage/metadata_cache.hpp"
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/replication/link_sockets.hpp"
@@ -133,6 +134,14 @@ void LibvirtReplication::resize_files(const DomainFound& domain,
     refuse("a replica is still attached to " + domain.name.domain);
   remove_inconsistent_bitmaps(graph.nodes());
   const Outcome outcome = guarded(work);
+  (void)guarded([&] {  // With its old cache, a disk is only slower until the next start.
+    const BlockNodes grown(domain.handle.get(), paths);
+    for (std::size_t i = 0; i < grown.disks.size(); ++i) {
+      const std::uint64_t cache = metadata_cache_bytes(grown.disks[i].bytes);
+      if (cache > metadata_cache_bytes(graph.nodes().disks[i].bytes))
+        grown.set_option(grown.disks[i].top, "cache-size=" + std::to_string(cache));
+    }
+  });
   if (storage_traits(domain.metadata->disk).replicated)
     remember(domain, BlockGraph(domain.handle.get(), paths).state());
   require_ok(outcome);

@@ -89,6 +89,13 @@ void BlockNodes::remove(const std::string& name) {
   if (names.erase(name) > 0) call("blockdev-del", {{"node-name", name}});
 }
 
+// blockdev-reopen would reset all options that it is not given.
+void BlockNodes::set_option(const std::string& node, const std::string& option) const {
+  const std::string line = "qemu-io " + node + " \"reopen -o " + option + "\"";
+  const std::string error = call("human-monitor-command", {{"command-line", line}});
+  if (!error.empty()) refuse("cannot set " + option + " for the disk: " + error);
+}
+
 void BlockNodes::use(GraphDisk& disk, const std::string& node) const {
   if (disk.current == node) return;
   call("qom-set", {{"path", disk.device}, {"property", "drive"}, {"value", node}});

@@ -52,6 +52,8 @@ struct BlockNodes {
   void remove(const std::string& name);  // Succeeds when there is no such node.
   // Connects the disk's device to that node.
   void use(GraphDisk& disk, const std::string& node) const;
+  // Changes an option of a node, given as NAME=VALUE, and keeps the others.
+  void set_option(const std::string& node, const std::string& option) const;
 
   virDomainPtr domain = nullptr;
   std::vector<GraphDisk> disks;  // By volume.

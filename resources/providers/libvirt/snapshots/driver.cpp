@@ -27,15 +27,6 @@ void snapshot_nodes(virDomainPtr domain, const std::vector<std::string>& nodes,
   call_monitor(domain, "transaction", {{"actions", actions}});
 }
 
-// libvirt cannot set this option, and blockdev-reopen would reset all that it is not given.
-void set_snapshot_discards(const BlockNodes& graph, const std::string& node, bool are_passed) {
-  const std::string line = "qemu-io " + node +
-                           " \"reopen -o pass-discard-snapshot=" + (are_passed ? "on" : "off") +
-                           "\"";
-  const std::string error = graph.call("human-monitor-command", {{"command-line", line}});
-  if (!error.empty()) refuse("cannot prepare the deletion: " + error);
-}
-
 std::vector<std::string> find_rbd_nodes(virDomainPtr domain, const VolumePaths& images) {
   const Json devices = call_monitor(domain, "query-block");
   std::vector<std::string> nodes;
@@ -126,7 +117,8 @@ void LibvirtSnapshots::remove_from_vm(const DomainFound& vm, const std::string& 
     change.run([&] {
       for (const GraphDisk& disk : graph.disks) {
         if (!files.contains(disk.volume)) continue;
-        set_snapshot_discards(graph, disk.top, returns_space.at(disk.volume));
+        graph.set_option(disk.top, returns_space.at(disk.volume) ? "pass-discard-snapshot=on"
+                                                                 : "pass-discard-snapshot=off");
         graph.call("blockdev-snapshot-delete-internal-sync",
                    {{"device", disk.top}, {"name", snapshot_tag(id)}});
       }

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "resources/model/storage/metadata_cache.hpp"
 #include "resources/os/disk_lock.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
@@ -128,6 +129,19 @@ TEST_F(DiskFormatTest, AToolIgnoresAHeaderThatChangesAfterTheCheck) {
   const std::string checked = chain_name(start().chain());
   forge_disk("-b $PWD/secret -F raw");
   shell("echo word >secret; qemu-img compare images/base.raw '" + checked + "'");
+}
+
+TEST_F(DiskFormatTest, a_tool_gets_a_cache_for_all_tables_of_a_large_file) {
+  shell("qemu-img create -q -f qcow2 large.qcow2 2T");
+  const std::string name = without_image(directory_ + "/large.qcow2");
+  EXPECT_NE(name.find(R"("cache-size":402718720)"), name.npos) << name;
+  shell("qemu-img check -q '" + name + "'");
+  EXPECT_EQ(metadata_cache_bytes(UINT64_MAX), 0U) << "a forged header must not take the memory";
+}
+
+TEST(MetadataCache, only_that_of_a_file_with_much_data_is_counted) {
+  EXPECT_EQ(counted_cache_kib(255ULL << 30), 0U);
+  EXPECT_EQ(counted_cache_kib(2049ULL << 30), 384U << 10);
 }
 
 }  // namespace

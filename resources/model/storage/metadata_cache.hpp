@@ -1,0 +1,15 @@
+// The size of QEMU's cache for the tables of a qcow2 file with 64 KiB clusters. Pure.
+// (docs/design/STORAGE.md, "Large disks"; docs/qcow2-cache.txt in QEMU)
+#pragma once
+#include <cstdint>
+
+namespace cierzo {
+
+// Returns the option `cache-size` for a disk of that virtual size, or 0 to keep QEMU's default.
+[[nodiscard]] std::uint64_t metadata_cache_bytes(std::uint64_t disk_bytes);
+
+// Returns how much of a host's memory for VMs the cache of an open file of that length takes. It is
+// 0 for a small file, whose cache is part of the memory that the host reserves for itself.
+[[nodiscard]] std::uint64_t counted_cache_kib(std::uint64_t file_bytes);
+
+}  // namespace cierzo
