@@ -2,12 +2,33 @@
 
 #include <algorithm>
 
+#include "resources/model/storage/metadata_cache.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/replication/driver.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo::libvirt {
 
+std::uint64_t disk_caches_kib(const HostPoll& poll, LibvirtReplication& replication) {
+  std::uint64_t kib = 0;
+  const auto add = [&](const VolumePaths& files) {
+    for (const auto& file : files) kib += counted_cache_kib(total_length({file}));
+  };
+  (void)guarded([&] {  // A disk that has just been removed must not fail the poll.
+    for (const PolledVm& vm : poll.vms) {
+      if (storage_traits(vm.metadata.disk).copied_on_migration)
+        add(replication.paths_of(vm.metadata));
+    }
+    for (const Replica& one : poll.host.replicas) {
+      if (one.port != 0)
+        add(replication.replicas().directory_of(one.instance, one.generation).files());
+    }
+  });
+  return kib;
+}
+
 void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connection,
-                      const std::vector<DomainRow>& rows) {
+                      const std::vector<DomainRow>& rows, std::uint64_t caches_kib) {
   HostCapacity& reported = poll.host.capacity;
   {
     // The host's size is queried once per connection to libvirtd.
@@ -33,6 +54,8 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
   }
   const std::uint64_t host_memory = reported.memory_total_kib + reported.memory_reserved_kib;
   reported.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
+  // The caches count against new VMs, but prevent no restart and no promotion.
+  poll.memory_used_kib += caches_kib;
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
   const auto available = memory_available_kib() + standbys_kib;

@@ -9,13 +9,18 @@
 
 namespace cierzo::libvirt {
 
+class LibvirtReplication;
+
+// Returns the counted_cache_kib() of the local disks and replicas that are open in this poll.
+[[nodiscard]] std::uint64_t disk_caches_kib(const HostPoll& poll, LibvirtReplication& replication);
+
 class HostMemory {
  public:
   // `invented` is true for libvirt's test driver, whose host is not this one.
   HostMemory(Capacity capacity, bool invented) : capacity_(capacity), invented_(invented) {}
-  // `rows` must list every domain of the host.
+  // `rows` must list every domain of the host. `caches_kib` is from disk_caches_kib().
   void fill(HostPoll& poll, const Link& link, const Connection& connection,
-            const std::vector<DomainRow>& rows);
+            const std::vector<DomainRow>& rows, std::uint64_t caches_kib);
 
  private:
   const Capacity capacity_;

@@ -178,7 +178,7 @@ HostPoll LibvirtCompute::poll() {
     poll.disks_known = true;
     poll.images = images_.list();
     add_blank_image(poll.images);
-    memory_.fill(poll, hypervisor_.link, connection, rows);
+    memory_.fill(poll, hypervisor_.link, connection, rows, disk_caches_kib(poll, replication_));
     if (qemu_probe_) (void)guarded([&] { qemu_probe_->refresh(hypervisor_.link, poll.repairs); });
   });
   if (poll.outcome.ok()) return poll;

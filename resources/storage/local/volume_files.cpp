@@ -99,6 +99,20 @@ std::uint64_t allocated_size(const std::string& path) {
                                             : 0;
 }
 
+std::uint64_t total_length(const VolumePaths& files) {
+  std::uint64_t bytes = 0;
+  for (const auto& [volume, path] : files) {
+    std::error_code error;
+    if (const std::uint64_t length = fs::file_size(path, error); !error) bytes += length;
+  }
+  return bytes;
+}
+
+bool has_large_tables(const VolumePaths& files) {
+  constexpr std::uint64_t large_above = 128ULL << 30;  // A pass then takes about 0.7 s.
+  return total_length(files) > large_above;
+}
+
 // The content may be a secret, so it is copied to memory.
 std::string read_small_disk(const std::string& source, const std::string& format, int cancel_fd) {
   const UniqueFd copy(::memfd_create("disk", MFD_CLOEXEC));

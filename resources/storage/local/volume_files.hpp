@@ -40,6 +40,12 @@ void create_qcow2(const std::string& path, const Image* image, std::optional<std
 // Makes the disk at least this large. Precondition: no VM has it open.
 void grow_disk(const std::string& path, std::uint64_t bytes);
 
+// The length of the files in bytes, with their holes. The tables of a qcow2 file are in proportion
+// to it, even where the file system compresses the data. A missing file counts as empty.
+[[nodiscard]] std::uint64_t total_length(const VolumePaths& files);
+// True if a pass of QEMU over the tables of these files takes too long for a VM to wait for it.
+[[nodiscard]] bool has_large_tables(const VolumePaths& files);
+
 // Returns the whole content of a small disk. `source` is its name for qemu-img. `cancel_fd` is as
 // in ProgramOptions.
 [[nodiscard]] std::string read_small_disk(const std::string& source, const std::string& format,
