@@ -15,6 +15,7 @@
 #include "agent/runtime/call_queue.hpp"
 #include "agent/runtime/log.hpp"
 #include "agent/runtime/priority.hpp"
+#include "resources/os/stall_timer.hpp"
 
 namespace cierzo {
 namespace {
@@ -69,11 +70,13 @@ struct OffloadedCall {
     const auto own = std::exchange(work, nullptr);  // The captures end here, not on the main loop.
     // The caller may have been told already that the call is overdue.
     if (std::chrono::steady_clock::now() >= expires) return CallEnd::overdue;
+    StallTimer::observer = progress.get();
     const auto error = catch_internal_error([&] {
       std::optional<WorkScope> scope;
       if (strand.is_action) scope.emplace(WorkKind::driver, strand.owner);
       own();
     });
+    StallTimer::observer = nullptr;
     if (!error) return CallEnd::returned;
     log::error("internal error in the call '" + strand.name + "': " + error->text +
                ". Please report this bug");
@@ -91,6 +94,7 @@ struct OffloadedCall {
   std::function<void()> work;
   std::function<void(CallEnd)> done;
   asio::steady_timer timer;
+  std::unique_ptr<StallTimer::LastProgress> progress = std::make_unique<StallTimer::LastProgress>();
 };
 
 }  // namespace
@@ -122,6 +126,20 @@ struct AsioExecutor::State {
       if (thread != nullptr) idle.push_back(thread);
       queue.finish(id);
       ended->end(how);
+    });
+  }
+
+  void await_deadline(const std::shared_ptr<OffloadedCall>& call, CallQueue::CallId id,
+                      Duration deadline) {
+    call->timer.async_wait([this, call, id, deadline](boost::system::error_code error) {
+      if (error) return;
+      const auto renewed = call->progress->load() + deadline;
+      if (call->done && renewed > call->timer.expiry()) {
+        call->timer.expires_at(renewed);
+        return await_deadline(call, id, deadline);
+      }
+      if (queue.cancel(id)) call->work = nullptr;
+      call->end(CallEnd::overdue);
     });
   }
 
@@ -168,11 +186,7 @@ void AsioExecutor::offload(const Strand& strand, Duration deadline, std::functio
   const auto made = std::make_shared<OffloadedCall>(OffloadedCall{
       strand, expires, std::move(call), std::move(done), asio::steady_timer(state_->io, expires)});
   const auto id = state_->queue.add(strand, std::bind_front(&State::begin, state_.get(), made));
-  made->timer.async_wait([this, made, id](boost::system::error_code error) {
-    if (error) return;
-    if (state_->queue.cancel(id)) made->work = nullptr;
-    made->end(CallEnd::overdue);
-  });
+  state_->await_deadline(made, id, deadline);
 }
 
 }  // namespace cierzo

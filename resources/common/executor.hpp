@@ -108,6 +108,7 @@ class Executor {
 
   // Runs `call` in a thread pool after the earlier calls of its strand. Then calls `done` once on
   // the main loop, at the latest after `deadline`. A call that has not started by then is dropped.
+  // The deadline begins again whenever a StallTimer of the call sees progress.
   // An overdue call keeps running and blocks its strand. An exception is logged. Main loop only.
   virtual void offload(const Strand& strand, Duration deadline, std::function<void()> call,
                        std::function<void(CallEnd)> done) = 0;

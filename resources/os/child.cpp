@@ -16,6 +16,7 @@
 #include <tuple>
 
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 
 extern char** environ;
 
@@ -190,11 +191,6 @@ std::string Child::errors() const {
   return text;
 }
 
-std::uint64_t Child::io_bytes() const {
-  std::string key;
-  std::uint64_t input = 0, output = 0;  // rchar and wchar
-  std::ifstream("/proc/" + std::to_string(pid_) + "/io") >> key >> input >> key >> output;
-  return input + output;
-}
+std::uint64_t Child::io_bytes() const { return process_io_bytes(pid_); }
 
 }  // namespace cierzo

@@ -135,4 +135,11 @@ std::string detect_virtualization() {
   return device && (flags.contains("vmx") || flags.contains("svm")) ? "kvm" : "qemu";
 }
 
+std::uint64_t process_io_bytes(std::int64_t pid) {
+  std::string key;
+  std::uint64_t input = 0, output = 0;  // rchar and wchar
+  std::ifstream("/proc/" + std::to_string(pid) + "/io") >> key >> input >> key >> output;
+  return input + output;
+}
+
 }  // namespace cierzo

@@ -17,6 +17,9 @@ namespace cierzo {
 // Returns when a process started, in ticks since boot, or 0 if it does not exist.
 [[nodiscard]] std::uint64_t process_start_ticks(std::int64_t pid);
 
+// Returns how much a process has read and written so far, or 0 if it does not exist.
+[[nodiscard]] std::uint64_t process_io_bytes(std::int64_t pid);
+
 // Returns the state of the process or thread with this directory in /proc, as a letter of proc(5),
 // or 0 if it does not exist.
 [[nodiscard]] char process_state(const std::string& directory);

@@ -23,6 +23,7 @@
 #include "resources/os/child.hpp"
 #include "resources/os/confinement.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/stall_timer.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
@@ -120,12 +121,13 @@ std::optional<ChildResult> fork_and_compute(const std::function<std::string()>& 
 }
 
 // Collects the output until the program has ended. Returns none on a timeout or cancellation.
-std::optional<int> collect_output(Child& program, Time until, const ProgramOptions& options,
+std::optional<int> collect_output(Child& program, Duration limit, const ProgramOptions& options,
                                   std::string& output) {
   std::array<char, 1024> buffer{};
-  for (Duration left;
-       (left = until - now()) > Duration::zero() && !is_canceled(options.cancel_fd);) {
-    left = std::min(left, Child::pipe_wait);
+  const Duration left = std::min(limit, Child::pipe_wait);
+  StallTimer timer(limit);
+  while (timer.advance(options.limits_stall ? program.io_bytes() : 0) &&
+         !is_canceled(options.cancel_fd)) {
     if (const auto count = program.read(buffer, left)) {
       output.append(buffer.data(), std::min(*count, options.output_max - output.size()));
     } else if (const auto status = program.wait(left)) {
@@ -133,6 +135,12 @@ std::optional<int> collect_output(Child& program, Time until, const ProgramOptio
     }
   }
   return std::nullopt;
+}
+
+void require_program_success(const ProgramResult& ended, const std::string& failure) {
+  if (ended.ok) return;
+  refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
+         failure + ": " + ended.output);
 }
 
 }  // namespace
@@ -146,7 +154,7 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   const Outcome started = guarded([&] {
     Child program(words, {ChildOptions::Use::command, options.environment, options.low_priority,
                           input, options.descriptors});
-    status = collect_output(program, now() + limit, options, output);
+    status = collect_output(program, limit, options, output);
   });
   if (!started.ok()) return {false, false, -1, started.text};
   if (!status) {
@@ -159,10 +167,12 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
 
 void run_checked(const std::vector<std::string>& words, Duration limit, const std::string& failure,
                  const std::string& input) {
-  const ProgramResult ended = run_program(words, limit, input);
-  if (ended.ok) return;
-  refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
-         failure + ": " + ended.output);
+  require_program_success(run_program(words, limit, input), failure);
+}
+
+void run_disk_tool(const std::vector<std::string>& words, Duration limit,
+                   const std::string& failure, const std::string& input) {
+  require_program_success(run_program(words, limit, input, {.limits_stall = true}), failure);
 }
 
 ChildResult compute_in_child(const std::function<std::string()>& compute,

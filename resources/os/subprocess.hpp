@@ -25,6 +25,7 @@ struct ProgramOptions {
   int cancel_fd = -1;
   std::size_t output_max = 4096;   // Further output is dropped.
   std::vector<int> descriptors{};  // See ChildOptions.
+  bool limits_stall = false;       // The limit begins again whenever it reads or writes.
 };
 
 // `words` are the program, searched in PATH, and its arguments. `input` is its standard input. It
@@ -36,6 +37,10 @@ struct ProgramOptions {
 // Like run_program(), but throws Refused with the text "FAILURE: OUTPUT" unless it succeeds.
 void run_checked(const std::vector<std::string>& words, Duration limit, const std::string& failure,
                  const std::string& input = {});
+
+// The same with ProgramOptions::limits_stall, for a program that takes longer on a larger disk.
+void run_disk_tool(const std::vector<std::string>& words, Duration limit,
+                   const std::string& failure, const std::string& input = {});
 
 // Runs a program with a low priority, however long it takes. `consume` gets its standard output in
 // pieces, and an empty one ten times a second while there is none. An exception from it ends the

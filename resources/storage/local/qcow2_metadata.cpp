@@ -41,9 +41,9 @@ std::string qcow2_header(const std::string& path) {
 void change_snapshot(const std::string& path, const char* option, const std::string& name,
                      bool returns_space = false) {
   const std::string discard = returns_space ? "true" : "false";
-  run_checked({"qemu-img", "snapshot", option, name,
-               without_image(path, R"("pass-discard-snapshot":)" + discard)},
-              snapshot_change_limit, "cannot change the snapshot " + name + " of " + path);
+  run_disk_tool({"qemu-img", "snapshot", option, name,
+                 without_image(path, R"("pass-discard-snapshot":)" + discard)},
+                snapshot_change_limit, "cannot change the snapshot " + name + " of " + path);
 }
 
 // The exclusive right to change the snapshots of a disk, or to repair it. It need not reach beyond
@@ -125,7 +125,7 @@ Qcow2Metadata read_metadata_of(const std::string& path) {
 }
 
 void add_bitmap(const std::string& path, const std::string& name) {
-  run_checked(
+  run_disk_tool(
       {"qemu-img", "bitmap", "--add", "-g", "64k", "-f", "qcow2", without_image(path), name},
       qemu_img_limit, "cannot add a bitmap to " + path);
 }
@@ -134,7 +134,7 @@ void remove_bitmaps(const std::string& path) {
   if ((qcow2_header(path)[autoclear_byte] & 1) == 0) return;
   (void)guarded([&] {
     for (const auto& [name, is_valid] : read_metadata_of(path).bitmaps) {
-      run_checked(
+      run_disk_tool(
           {"qemu-img", "bitmap", "--remove", "-f", "qcow2", "--", without_image(path), name},
           qemu_img_limit, "cannot remove a bitmap");
     }
@@ -147,7 +147,7 @@ void remove_invalid_backup_bitmaps(const std::string& path) {
   const Outcome removed = guarded([&] {
     for (const auto& [name, is_valid] : read_metadata_of(path).bitmaps) {
       if (is_valid || !name.starts_with(backup_bitmap_prefix)) continue;
-      run_checked(
+      run_disk_tool(
           {"qemu-img", "bitmap", "--remove", "-f", "qcow2", "--", without_image(path), name},
           qemu_img_limit, "cannot remove a bitmap");
     }
@@ -168,8 +168,8 @@ bool disown_bitmaps(const std::string& path) {
 // Opening the file takes the disowned bitmaps out of its header.
 void prepare_for_repair(const std::string& path) {
   remove_bitmaps(path);
-  run_checked({"qemu-io", "-f", "qcow2", "-c", "flush", without_image(path)}, qemu_img_limit,
-              "cannot open " + path);
+  run_disk_tool({"qemu-io", "-f", "qcow2", "-c", "flush", without_image(path)}, qemu_img_limit,
+                "cannot open " + path);
 }
 
 SnapshotChange::~SnapshotChange() {

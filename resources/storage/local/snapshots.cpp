@@ -13,7 +13,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr auto commit_timeout = std::chrono::minutes(10);  // For all writes during a backup.
+constexpr auto commit_timeout = std::chrono::minutes(10);  // For the flush at its end.
 
 }  // namespace
 
@@ -43,7 +43,7 @@ void commit_snapshots(const std::string& disk) {
     const std::string& last = left.back();
     const auto ended =
         run_program({"qemu-img", "commit", "-q", "-d", "-f", "qcow2", chain_name(read_chain(last))},
-                    commit_timeout);
+                    commit_timeout, {}, {.limits_stall = true});
     std::error_code error;
     if (ended.ok) fs::remove(last, error);
     if (ended.ok && !error) continue;

@@ -127,9 +127,9 @@ std::string read_small_disk(const std::string& source, const std::string& format
 void grow_disk(const std::string& path, std::uint64_t bytes) {
   if (virtual_size(path) >= bytes) return;
   remove_bitmaps(path);  // None is of use afterwards, and QEMU refuses with an invalid one.
-  run_checked({"qemu-img", "resize", "-q", "-f", "qcow2", chain_name(read_chain(path)),
-               std::to_string(bytes)},
-              qemu_img_limit, "qemu-img failed to resize " + path);
+  run_disk_tool({"qemu-img", "resize", "-q", "-f", "qcow2", chain_name(read_chain(path)),
+                 std::to_string(bytes)},
+                qemu_img_limit, "qemu-img failed to resize " + path);
 }
 
 }  // namespace cierzo

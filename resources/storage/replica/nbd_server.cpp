@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstdlib>
 #include <memory>
@@ -16,6 +17,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/pid_file.hpp"
+#include "resources/os/stall_timer.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/tcp_socket.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -33,7 +35,8 @@ constexpr const char* server_monitor_file = "/monitor";
 constexpr std::size_t server_key_digits = 64;
 // For each disk: the quorum's, the catch-up's, and two of the primary's agent.
 constexpr std::size_t connections_per_disk = 4;
-constexpr timeval server_reply_limit{50, 0};
+constexpr timeval server_progress_interval{1, 0};
+constexpr auto server_stall_limit = std::chrono::seconds(50);
 constexpr auto server_start_limit = std::chrono::seconds(20);
 constexpr int terminate_ms = 2000, kill_ms = 20000;
 
@@ -194,14 +197,19 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
                             const std::string& arguments) {
   using Json = nlohmann::json;
   const UniqueFd monitor = connect_unix(directory + server_monitor_file);
-  ::setsockopt(monitor.get(), SOL_SOCKET, SO_RCVTIMEO, &server_reply_limit,
-               sizeof server_reply_limit);
+  ::setsockopt(monitor.get(), SOL_SOCKET, SO_RCVTIMEO, &server_progress_interval,
+               sizeof server_progress_interval);
   const Json request = {{"execute", command}, {"arguments", Json::parse(arguments)}, {"id", 1}};
   const std::string text = R"({"execute":"qmp_capabilities"})" + request.dump();
   if (::send(monitor.get(), text.data(), text.size(), MSG_NOSIGNAL) != std::ssize(text))
     refuse_errno(directory + server_monitor_file);
   std::string line;
-  for (char next = 0; ::recv(monitor.get(), &next, 1, 0) == 1;) {
+  StallTimer timer(server_stall_limit);
+  for (char next = 0;;) {
+    const ssize_t count = ::recv(monitor.get(), &next, 1, 0);
+    const bool waits = count < 0 && (errno == EAGAIN || errno == EINTR);
+    if (waits && timer.advance(process_io_bytes(server_pid(directory)))) continue;
+    if (count != 1) break;
     line += next;
     if (next != '\n') continue;
     const Json reply = Json::parse(std::exchange(line, {}));

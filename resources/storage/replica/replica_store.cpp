@@ -252,8 +252,8 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
     clear_digests(digests, virtual_size(path));
     if (!path_exists(replica.changes_path(volume))) continue;
     const std::uintmax_t digest_bytes = fs::file_size(digests);
-    run_checked({"cp", "--", replica.changes_path(volume), digests}, qemu_img_limit,
-                "cannot list the changed blocks");
+    run_disk_tool({"cp", "--", replica.changes_path(volume), digests}, qemu_img_limit,
+                  "cannot list the changed blocks");
     fs::resize_file(digests, digest_bytes);  // The list may be from before the disk has grown.
   }
   marker.port = 0;

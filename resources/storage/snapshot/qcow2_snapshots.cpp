@@ -102,9 +102,9 @@ class Qcow2Reader {
 };
 
 void copy_bitmap(const std::string& name, const std::string& from, const std::string& to) {
-  run_checked({"qemu-img", "bitmap", "--add", "-g", "64k", "--merge", name, "-b",
-               without_image(from), "-F", "qcow2", "-f", "qcow2", "--", without_image(to), name},
-              qemu_img_limit, "cannot copy the bitmap " + name);
+  run_disk_tool({"qemu-img", "bitmap", "--add", "-g", "64k", "--merge", name, "-b",
+                 without_image(from), "-F", "qcow2", "-f", "qcow2", "--", without_image(to), name},
+                qemu_img_limit, "cannot copy the bitmap " + name);
 }
 
 // Copies the file's valid bitmaps to an empty disk, and returns their names. No program sets bits,
@@ -126,8 +126,8 @@ std::vector<std::string> save_bitmaps(const std::string& path, const std::string
                   std::to_string(std::min(range.length - done, marked_bytes_max)) + "\n";
     }
   }
-  run_checked({"qemu-io", "-f", "qcow2", "-t", "unsafe", without_image(scratch)}, marking_limit,
-              "cannot mark the changed blocks", commands);
+  run_disk_tool({"qemu-io", "-f", "qcow2", "-t", "unsafe", without_image(scratch)}, marking_limit,
+                "cannot mark the changed blocks", commands);
   return names;
 }
 

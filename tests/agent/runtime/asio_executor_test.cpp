@@ -7,6 +7,7 @@
 #include <future>
 
 #include "agent/runtime/asio.hpp"
+#include "resources/os/stall_timer.hpp"
 
 namespace cierzo::asio_executor_test {
 namespace {
@@ -143,6 +144,20 @@ TEST_F(AsioExecutorTest, ReportsAnOverrunBeforeTheCallEnds) {
   ASSERT_TRUE(eventually([&] { return next; }));
   EXPECT_TRUE(begun && ended);
   EXPECT_EQ(reported, std::vector<bool>{false});
+}
+
+TEST_F(AsioExecutorTest, AStallTimerCountsFromTheLastProgressAndReportsItToTheExecutor) {
+  bool has_ended = false;
+  const auto work = [] {
+    StallTimer timer(1s);
+    const auto later = StallTimer::Clock::now() + 1h;
+    EXPECT_TRUE(timer.advance(1, later));
+    EXPECT_FALSE(timer.advance(1, later + 1s));
+    ASSERT_NE(StallTimer::observer, nullptr);
+    EXPECT_EQ(StallTimer::observer->load(), later);
+  };
+  executor_.offload({Pool::disk, "large"}, 1h, work, [&](CallEnd) { has_ended = true; });
+  ASSERT_TRUE(eventually([&] { return has_ended; }));
 }
 
 }  // namespace
