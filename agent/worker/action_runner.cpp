@@ -255,8 +255,10 @@ void ActionRunner::kill_vm(const Incarnation& incarnation, Then then) {
 }
 
 void ActionRunner::begin(const StartVm& start) {
+  // QEMU clears pinned memory and huge pages before it answers: a minute for each 64 GiB.
+  const std::chrono::minutes for_memory(start.instance.memory_kib / (64 << 20));
   call_qemu(
-      Pool::start, "creating the VM", create_deadline, start.incarnation,
+      Pool::start, "creating the VM", create_deadline + for_memory, start.incarnation,
       [compute = context_.compute, start] { return compute->create(start); },
       after_success([this, start] { register_with_guard(start); }));
 }

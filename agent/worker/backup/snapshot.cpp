@@ -15,6 +15,8 @@ namespace {
 constexpr std::string_view prepare_signal = "prepare ", snapshot_signal = "snapshot ";
 constexpr Duration replica_preparation_limit = std::chrono::minutes(2);  // It flushes its files.
 constexpr Duration replica_snapshot_limit = std::chrono::seconds(10);    // The guest waits.
+// A replica has as much to do as the disk, so it also gets this multiple of the disk's own time.
+constexpr int replica_slowness_max = 3;
 
 void signal_partner(RunningTask& running, std::uint32_t index, const std::string& text) {
   jobs::Signal signal;
@@ -64,8 +66,16 @@ void snapshot_own_disk(RunningTask& running, SnapshotDriver& snapshots, BackupDr
   SnapshotOrder order{instance, task.snapshot(), task.part().running(),
                       backup_scripts_of(desired, instance), directory.path};
   for (const auto& partner : task.partners()) order.replicas.insert(partner.second.replica());
-  order.signal_replicas = [&] { instant.send(); };
-  order.await_replicas = [&] { instant.await(replica_snapshot_limit); };
+  auto signaled = std::chrono::steady_clock::now();
+  order.signal_replicas = [&] {
+    signaled = std::chrono::steady_clock::now();
+    instant.send();
+  };
+  order.await_replicas = [&] {
+    const auto own =
+        std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - signaled);
+    instant.await(replica_snapshot_limit + replica_slowness_max * own);
+  };
   running.result.set_unfrozen(!snapshots.create(order, running.control));
 }
 

@@ -24,7 +24,7 @@ namespace {
 constexpr Duration test_vm_boot_limit = std::chrono::minutes(5);
 constexpr Duration test_vm_setup_limit = std::chrono::minutes(10);
 constexpr Duration test_vm_ping_interval = std::chrono::milliseconds(250);
-// As in production, a role without `start` has this long to pass its first health check.
+// A role without `start` has at least this long to pass its first health check, as in production.
 constexpr Duration test_vm_first_check_limit = std::chrono::minutes(2);
 // How long the leader may still count the memory of test VMs that have ended.
 constexpr Duration test_vm_release_limit = std::chrono::minutes(1);
@@ -108,7 +108,8 @@ class Verifier {
     Check sign = role && !needs_commands ? *role->check : Check{};
     if (is_closed && !role && can_have_address(instance))
       sign.from_host = HostCheck{HostCheck::Kind::ping};
-    const Duration limit = sign.from_host ? instance.timeouts.boot : test_vm_boot_limit;
+    const Duration limit = sign.from_host ? instance.timeouts.boot
+                                          : std::max(instance.timeouts.boot, test_vm_boot_limit);
     for (const Time until = clock_.now() + limit; !sandbox_.answers(name);) {
       const std::string error =
           sign.from_host ? send_check(instance, *sign.from_host, sign.timeout) : "";
@@ -209,7 +210,9 @@ class Verifier {
     if (found == checks.end()) return 0;
     control_.begin_step("checking " + role.value + " in the test VM of " + name.value);
     const Duration first_limit =
-        found->from_host ? found->timeouts.boot : test_vm_first_check_limit;
+        found->from_host
+            ? found->timeouts.boot
+            : std::max(desired_.instances[which].timeouts.boot, test_vm_first_check_limit);
     const Time grace = clock_.now() + (found->without_start ? first_limit : Duration{});
     for (int failures = 1;; ++failures) {
       const std::string error = run_check(desired_.instances[which], *found);

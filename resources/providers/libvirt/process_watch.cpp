@@ -25,6 +25,10 @@
 namespace cierzo {
 namespace {
 
+constexpr auto kill_extension = std::chrono::seconds(2);
+constexpr int kill_extensions_max = 3;
+constexpr std::uint64_t busy_above_bytes = 1 << 20;  // More than the events of a hung QEMU.
+
 Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 [[noreturn]] void give_up(const char* what) {
@@ -142,6 +146,8 @@ void ProcessWatch::kill_after(const ProcessName& name, Duration delay) {
     // A stopped process reacts only to SIGKILL.
     const bool stopped = process_state("/proc/" + std::to_string(found->second.process.pid)) == 'T';
     found->second.kill_at = now() + (stopped ? Duration::zero() : delay);
+    found->second.io_bytes = process_io_bytes(found->second.process.pid);
+    found->second.extensions_left = stopped || delay == Duration::zero() ? 0 : kill_extensions_max;
   }
   wake();
 }
@@ -162,7 +168,12 @@ int ProcessWatch::kill_due_ones() {
   std::optional<Time> next;
   for (auto& [name, process] : processes_) {
     if (process.dead || !process.kill_at) continue;
-    if (*process.kill_at <= now()) {
+    const Time time = now();
+    if (*process.kill_at <= time && process.extensions_left-- > 0) {
+      const auto before = std::exchange(process.io_bytes, process_io_bytes(process.process.pid));
+      if (process.io_bytes > before + busy_above_bytes) *process.kill_at += kill_extension;
+    }
+    if (*process.kill_at <= time) {
       syscall(SYS_pidfd_send_signal, process.pidfd.get(), SIGKILL, nullptr, 0);
       process.kill_at.reset();
     } else if (!next || *process.kill_at < *next) {

@@ -49,6 +49,7 @@ class ProcessWatch {
 
   // Sends SIGKILL after `delay`, or at once if the process is stopped. A hung QEMU ignores SIGTERM,
   // and libvirt waits 10 s before it sends SIGKILL. (rule 13)
+  // A process that is busy with its files gets up to 6 s more, to store the bitmaps of its disks.
   void kill_after(const ProcessName& name, Duration delay);
   void cancel_kill(const ProcessName& name);
 
@@ -62,6 +63,8 @@ class ProcessWatch {
     Incarnation incarnation;
     bool dead = false;
     std::optional<Time> kill_at;
+    std::uint64_t io_bytes = 0;  // When `kill_at` was set.
+    int extensions_left = 0;
   };
   void run();
   void wake() const;

@@ -15,6 +15,7 @@
 #include "resources/providers/libvirt/replication/link_sockets.hpp"
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/nbd/digests.hpp"
 #include "resources/storage/replica/saved_blocks.hpp"
 
@@ -488,6 +489,7 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_u
   known.own_disk_fails = !own.empty();
   // A failed write of the firmware keeper does not pause the VM.
   const bool has_keeper = vm.metadata.volumes.contains(firmware_volume);
+  const std::uint64_t length = total_length(paths_of(vm.metadata));
   bool is_explained = false;
   for (const ReplicaLink& link : graph.links) {
     Peer& peer = known.peers.at(link.generation);
@@ -501,7 +503,7 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_u
     peer.received = received;
     const bool mirrors = link.state == LinkIs::copying && !in_quorum.contains(link.generation);
     const auto timeout = (mirrors ? copy_timeout : attached_timeout) +
-                         std::chrono::seconds(graph.layout.used_bytes / bytes_per_timeout_second);
+                         std::chrono::seconds(length / bytes_per_timeout_second);
     if (sockets && sockets->established() < graph.layout.sizes.size()) {
       peer.error = "the connection to the replica was lost";
     } else if (is_up && (is_paused || has_keeper) && errors.blames(name.value, link.generation)) {
