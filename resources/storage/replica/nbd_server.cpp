@@ -28,8 +28,6 @@ namespace cierzo {
 namespace {
 
 constexpr const char* server_program = "qemu-storage-daemon";
-// The only directory in which the server can make files or links.
-constexpr const char* server_run_directory = "/run";
 constexpr const char* server_pid_file = "/run/server.pid";
 constexpr const char* server_monitor_file = "/monitor";
 constexpr std::size_t server_key_digits = 64;
@@ -38,7 +36,7 @@ constexpr std::size_t connections_per_disk = 4;
 constexpr timeval server_progress_interval{1, 0};
 constexpr auto server_stall_limit = std::chrono::seconds(50);
 constexpr auto server_start_limit = std::chrono::seconds(20);
-constexpr int terminate_ms = 2000, kill_ms = 20000;
+constexpr int kill_ms = 20000;
 
 // The Diffie-Hellman group ffdhe2048 of RFC 7919. Without this file, QEMU searches for a prime at
 // each start of a server. That takes a random time, and can exceed the limit on a slow host.
@@ -69,7 +67,7 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
   // It gets single files, so that it cannot replace one by a link that the agent would follow.
   constexpr auto writable = Confinement::File::Access::write;
   Confinement confinement{Confinement::Kind::server,
-                          {{directory + server_run_directory, writable},
+                          {{directory + nbd_run_directory, writable},
                            {directory + "/" + flush_count_name, writable},
                            {directory + nbd_key_file},
                            {directory + server_group_file}}};
@@ -94,6 +92,8 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
     for (const BackingFile& below : images) confinement.files.push_back({below.path});
     confinement.files.push_back({path, writable});
     confinement.files.push_back({digests_path(directory, volume)});
+    if (const std::string log = undo_log_path(directory, volume); path_exists(log))
+      confinement.files.push_back({log, writable});
     Json disk = Json::parse(chain_options(std::vector<BackingFile>{{path, "qcow2"}}));
     disk["node-name"] = node;
     disk["backing"] = Json::parse(chain_options(images));
@@ -133,7 +133,7 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
 
 std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths& files,
                                 const Image& image, const std::string& client) {
-  make_private_directory(directory + server_run_directory);
+  make_private_directory(directory + nbd_run_directory);
   write_whole_file(directory + nbd_key_file,
                    std::string(nbd_user) + ":" + random_hex(server_key_digits) + "\n");
   write_whole_file(directory + server_group_file, server_group);
@@ -220,14 +220,14 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
   refuse(FailureKind::timeout, "the replica's server does not answer");
 }
 
-void stop_nbd_server(const std::string& directory) {
+void stop_nbd_server(const std::string& directory, std::chrono::milliseconds grace) {
   const pid_t pid = server_pid(directory);
   if (pid == 0) return;
   const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
   if (server_pid(directory) != pid) return;
   if (!process) refuse_errno(directory + server_pid_file);
   // Flushed writes are durable, so a killed server loses none that the guest saw acknowledged.
-  if (signal_and_wait(process.get(), SIGTERM, terminate_ms)) return;
+  if (signal_and_wait(process.get(), SIGTERM, static_cast<int>(grace.count()))) return;
   if (signal_and_wait(process.get(), SIGKILL, kill_ms)) return;
   refuse(FailureKind::timeout, "the replica's server does not end; check the disk of this host");
 }

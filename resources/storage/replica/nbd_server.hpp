@@ -37,6 +37,15 @@ inline constexpr std::size_t flush_count_bytes = 512;
   return directory + "/" + nbd_digests_name(volume);
 }
 
+// The server can write to this file (undo_log.hpp) if it exists at its start.
+[[nodiscard]] inline std::string undo_log_path(const std::string& directory,
+                                               const std::string& volume) {
+  return directory + "/undo-" + nbd_export_name(volume);
+}
+
+// The only directory in which the server can make files or links.
+inline constexpr const char* nbd_run_directory = "/run";
+
 struct NbdListener {
   std::string address;  // Empty for all addresses of the host.
   std::uint16_t first_port = 0, last_port = 0;
@@ -91,6 +100,8 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
 }
 
 // Ends the server and waits until it has closed its files. Succeeds when there is none.
-void stop_nbd_server(const std::string& directory);
+// It is killed after `grace`.
+void stop_nbd_server(const std::string& directory,
+                     std::chrono::milliseconds grace = std::chrono::seconds(2));
 
 }  // namespace cierzo

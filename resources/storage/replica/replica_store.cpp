@@ -18,6 +18,7 @@
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/nbd/digests.hpp"
 #include "resources/storage/reasons.hpp"
+#include "resources/storage/replica/undo_log.hpp"
 
 namespace cierzo {
 namespace {
@@ -126,6 +127,8 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
       replica.samples = taken->second.second;
     }
     lock.unlock();
+    // The leader repeats `confirm` or `revert` until the log is gone, which is their last change.
+    const bool has_undo_log = UndoLog{directory}.exists();
     const auto marker = directory.marker();
     if (!marker || replica.generation == 0) continue;
     frozen_.check(path, FrozenServers::Clock::now());
@@ -134,13 +137,13 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
     if (serves && marker->complete) (void)guarded([&] { directory.note_progress(); });
     replica.resource = {marker->resource};
     replica.disk_id = copy_in(replica.instance, directory).disk_id;
-    replica.complete = marker->complete;
+    replica.complete = marker->complete && !has_undo_log;
     replica.bytes = rounded_allocation(directory.files());
     replica.port = serves ? marker->port : 0;
     replica.key = serves && !marker->complete ? nbd_server_key(path) : "";
     replica.method = marker->method;
     replica.base = marker->base;
-    replica.reverts = marker->reverts;
+    replica.reverts = marker->reverts || has_undo_log;
     replica.unverified = marker->unverified;
     if (serves || replica.preparing)
       usage[replica.storage_class].promised_bytes +=
@@ -241,11 +244,13 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
     renew_root_disk(name, replica, image, step.layout.sizes.at(""), make_owner(name, step, image));
   // With the snapshot, each block that is sent takes new space.
   marker.reverts = !step.lacks_space;
+  const bool logs = marker.reverts && has_large_tables(replica.files());
+  UndoLog{replica}.remove();
   for (const auto& [volume, path] : replica.files()) {
     SnapshotChange(replica.file("")).run([&, &file = path, bytes = step.layout.sizes.at(volume)] {
       delete_snapshot(file, outdated_snapshot);
       grow_disk(file, bytes);  // The bitmap has grown with the disk, whose new part began as zeros.
-      if (marker.reverts) create_snapshot(file, outdated_snapshot);
+      if (marker.reverts && !logs) create_snapshot(file, outdated_snapshot);
     });
     const std::string digests = digests_path(replica.path, volume);
     remove_file(digests);  // A scrub of the old generation may still have it open.
@@ -256,6 +261,7 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
                   "cannot list the changed blocks");
     fs::resize_file(digests, digest_bytes);  // The list may be from before the disk has grown.
   }
+  if (logs) UndoLog{replica}.create();
   marker.port = 0;
   marker.reserved_bytes = step.layout.used_bytes;
   marker.method = SyncMethod::bitmap;
@@ -307,6 +313,7 @@ void ReplicaStore::start_server(const ReplicaDirectory& replica, ReplicaMarker m
     if (::lchown(path.c_str(), ::geteuid(), ::getegid()) != 0) refuse_errno(path);
   }
   marker.port = servers_.start(replica.path, replica.files(), image, client);
+  if (const UndoLog log{replica}; log.exists()) log.begin();
   replica.store(marker);
 }
 
@@ -352,7 +359,7 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
 void ReplicaStore::confirm(const InstanceName& name, std::uint64_t generation) {
   const ReplicaDirectory replica = directory_of(name, generation);
   ReplicaMarker marker = require_marker(replica);
-  const bool has_snapshot = std::exchange(marker.reverts, false);
+  const bool has_snapshot = std::exchange(marker.reverts, false) && !UndoLog{replica}.exists();
   marker.complete = true;
   marker.base = generation;
   replica.store(marker);
@@ -369,6 +376,7 @@ void ReplicaStore::confirm(const InstanceName& name, std::uint64_t generation) {
       });
     });
   }
+  UndoLog{replica}.remove();
 }
 
 ReplicaDirectory ReplicaStore::require_in_sync(const InstanceName& name,
@@ -415,22 +423,28 @@ void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {
   replica.note_closed(!has_nbd_server_crashed(replica.path));
 }
 
-// Applying the snapshot can be repeated until the marker says that it has been done.
+// Applying the snapshot or the log can be repeated until the marker says that it has been done.
 void ReplicaStore::revert(const InstanceName& name, std::uint64_t generation) {
   const ReplicaDirectory replica = directory_of(name, generation);
   std::optional<ReplicaMarker> marker = replica.marker();
-  if (!marker || !marker->reverts) return;
+  if (!marker) return;
+  const UndoLog log{replica};
+  if (!marker->reverts) return log.remove();
+  if (log.exists()) log.apply();
   close(name, generation);
   replica.require_plain_headers();
   replica.reopen();
   SnapshotChange(replica.file("")).run([&] {
-    for (const auto& [volume, path] : replica.files()) apply_snapshot(path, outdated_snapshot);
+    for (const auto& [volume, path] : replica.files()) {
+      if (!log.exists()) apply_snapshot(path, outdated_snapshot);
+    }
     marker->reverts = false;
     marker->complete = true;
     replica.store(*marker);
     for (const auto& [volume, path] : replica.files()) delete_snapshot(path, outdated_snapshot);
   });
   replica.note_closed(false);
+  log.remove();
 }
 
 bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation) {

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "resources/os/files.hpp"
+#include "resources/os/pid_file.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -277,6 +278,49 @@ TEST_F(ReplicaStoreTest, an_unfinished_catch_up_is_undone_and_can_be_repeated) {
   again.generations = {2};
   store_->serve(name_, again);
   EXPECT_EQ(list().at(0).method, SyncMethod::bitmap);
+}
+
+// Replica 4 catches up, and has overwritten its sevens. Only the length of its file is large.
+class LargeReplicaTest : public ReplicaStoreTest {
+ protected:
+  void SetUp() override {
+    ReplicaStoreTest::SetUp();
+    make_closed_replica();
+    fs::resize_file(volume_of(2), 129ULL << 30);
+    store_->directory_of(name_, 2).reopen();
+    store_->serve(name_, reusing(2, 4));
+    ASSERT_EQ(list().at(0).method, SyncMethod::bitmap);
+    ASSERT_TRUE(through_server("data", list()[0].key.reveal(), "write -P 8 0 128k").ok);
+  }
+  bool reads(const std::string& what) const {
+    return run({"qemu-io", "-r", "-U", volume_of(4), "-c", "read -P " + what}).ok;
+  }
+};
+
+TEST_F(LargeReplicaTest, a_catch_up_is_undone_without_a_snapshot) {
+  store_->stop(name_, 4);
+  EXPECT_TRUE(read_metadata_of(volume_of(4)).snapshots.empty());
+  store_->revert(name_, 4);
+  EXPECT_TRUE(list().at(0).complete);
+  EXPECT_TRUE(reads("7 0 64k") && reads("0 64k 64k"));
+}
+
+TEST_F(LargeReplicaTest, a_confirmed_catch_up_stays_and_allows_snapshots) {
+  store_->confirm(name_, 4);
+  EXPECT_TRUE(list().at(0).complete);
+  store_->revert(name_, 4);
+  EXPECT_TRUE(reads("8 0 128k"));
+  EXPECT_NO_THROW(call_nbd_server(store_->directory_of(name_, 4).path,
+                                  "blockdev-snapshot-internal-sync",
+                                  R"({"device":"disk-0","name":"a"})"));
+}
+
+TEST_F(LargeReplicaTest, the_undo_log_of_a_crashed_server_is_not_trusted) {
+  const pid_t server = pid_file_holder(store_->directory_of(name_, 4).path + "/run/server.pid");
+  ASSERT_GT(server, 0);
+  ::kill(server, SIGKILL);
+  EXPECT_EQ(guarded([&] { store_->revert(name_, 4); }).kind, FailureKind::unfit);
+  EXPECT_FALSE(list().at(0).complete);
 }
 
 TEST_F(ReplicaStoreTest, a_replica_without_a_bitmap_is_compared_and_stays_as_it_is) {
