@@ -15,6 +15,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
+#include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/resize/growth.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/external_disks.hpp"
@@ -355,14 +356,17 @@ Outcome LibvirtCompute::start_standby(const StartStandby& start) {
 
 Outcome LibvirtCompute::create(const StartVm& start) {
   return guarded([&] {
-    if (standbys_.take_over(start)) return;
+    auto bitmaps = replication_.replicas().deferred_bitmaps.take(start.instance.name);
+    if (standbys_.take_over(start, bitmaps)) return;
+    if (start.standby != Incarnation{}) bitmaps.clear();  // The standby may have had the files.
     StartVm boot = start;
     boot.standby = {};
-    require_ok(create_to_boot(boot));
+    require_ok(create_to_boot(boot, bitmaps));
   });
 }
 
-Outcome LibvirtCompute::create_to_boot(const StartVm& start) {
+Outcome LibvirtCompute::create_to_boot(const StartVm& start,
+                                       const std::vector<DeferredBitmap>& bitmaps) {
   return guarded([&] {
     const auto& name = start.instance.name;
     const auto until = steady_clock::now() + name_timeout;
@@ -388,6 +392,7 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start) {
     const auto made = hypervisor_.must_find(name, start.incarnation, connection);
     hypervisor_.processes.follow(made.name, start.incarnation);
     claim_disks(made, start.incarnation, Claim::created);
+    begin_deferred_bitmaps(made.handle.get(), bitmaps);
     const Outcome kept = guarded([&] {
       if (stored) keepers_.attach(made, hypervisor_.processes.process(made.name), stored);
     });

@@ -77,7 +77,8 @@ class LibvirtCompute : public ComputeDriver {
   [[nodiscard]] std::string identity_of(const Instance& instance, const std::string& id) const;
   [[nodiscard]] DomainInput prepare_input(const StartVm& start, const Image& image,
                                           const RootDisk& disk, const std::string& disk_id);
-  [[nodiscard]] Outcome create_to_boot(const StartVm& start);
+  [[nodiscard]] Outcome create_to_boot(const StartVm& start,
+                                       const std::vector<DeferredBitmap>& bitmaps);
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
   void pause_unsaved(const VmMetadata& vm, const std::string& why, const Connection& connection,
                      HostPoll& poll);

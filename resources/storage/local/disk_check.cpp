@@ -20,6 +20,7 @@
 #include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/snapshots.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo {
 namespace {
@@ -195,6 +196,10 @@ bool check_structure(const VolumePaths& files, Duration limit) {
     }
   }
   return is_complete;
+}
+
+Duration hurried_check_limit(const VolumePaths& files, Duration usual) {
+  return has_large_tables(files) ? Duration(std::chrono::milliseconds(300)) : usual;
 }
 
 DiskSample sample_disk(const std::string& path) {

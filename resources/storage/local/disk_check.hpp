@@ -16,6 +16,10 @@ namespace cierzo {
 // Returns false if it could not finish within `limit`, and has only looked for a truncation.
 [[nodiscard]] bool check_structure(const VolumePaths& files, Duration limit);
 
+// The limit for files that were in order a moment ago, while a VM waits or has a single copy. It is
+// `usual`, unless the files are so large that the time suffices only to open them.
+[[nodiscard]] Duration hurried_check_limit(const VolumePaths& files, Duration usual);
+
 // Summarizes a qcow2 file without its backing file. It reads at most 512 MiB of data.
 [[nodiscard]] DiskSample sample_disk(const std::string& path);
 

@@ -70,7 +70,9 @@ bool is_intact(const ReplicaDirectory& replica) {
     replica.require_plain_headers();
     if (replica.is_rolled_back()) refuse("the replica was rolled back");
     (void)check_structure(replica.files(),
-                          replica.was_closed_in_order() ? quick_check_limit : reuse_check_limit);
+                          replica.was_closed_in_order()
+                              ? hurried_check_limit(replica.files(), quick_check_limit)
+                              : reuse_check_limit);
   });
   return checked.ok();
 }

@@ -447,13 +447,16 @@ void ReplicaStore::revert(const InstanceName& name, std::uint64_t generation) {
   log.remove();
 }
 
-bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation) {
+bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation, bool hurries) {
   const ReplicaDirectory replica = directory_of(name, generation);
   if (!replica.marker()) return false;  // An interrupted promotion has moved it.
+  const Duration limit = hurries && is_nbd_server_running(replica.path)
+                             ? hurried_check_limit(replica.files(), replica_check_limit)
+                             : Duration(replica_check_limit);
   stop(name, generation);
   replica.require_unchanged();
   replica.require_plain_headers();
-  return check_structure(replica.files(), replica_check_limit);
+  return check_structure(replica.files(), limit) || limit < replica_check_limit;
 }
 
 void ReplicaStore::inspect(const InstanceName& name, std::uint64_t generation) {
@@ -509,8 +512,12 @@ void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,
   (void)guarded([&] {
     for (const auto& [volume, path] : disks_.files(name)) {
       delete_snapshot(path, outdated_snapshot);
-      if (marker && (!marker->complete || marker->base == generation))
+      if (!marker || (marker->complete && marker->base != generation)) continue;
+      if (has_large_tables({{volume, path}})) {
+        deferred_bitmaps.add(name, path, generation);
+      } else {
         add_bitmap(path, replica_bitmap(generation));
+      }
     }
   });
 }

@@ -16,6 +16,7 @@
 #include "resources/os/background_task.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/replica/deferred_bitmaps.hpp"
 #include "resources/storage/replica/earlier_copy.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
 
@@ -54,8 +55,9 @@ class ReplicaStore {
   void erase(const InstanceName& name, std::uint64_t generation);
   void retain(const InstanceName& name, std::uint64_t generation, bool spare = false);
   // Refuses if the replica is damaged, or was changed after its server had ended. Returns false if
-  // it is too large to be checked in time.
-  bool verify(const InstanceName& name, std::uint64_t generation);
+  // it is too large to be checked in time. With `hurries`, a short check counts for a large replica
+  // whose server has run until now.
+  bool verify(const InstanceName& name, std::uint64_t generation, bool hurries = false);
   // Calls verify(), and takes the samples that list() then reports.
   void inspect(const InstanceName& name, std::uint64_t generation);
   // Makes the replica the instance's disk, and retains the disk that it replaces. Precondition: the
@@ -68,6 +70,8 @@ class ReplicaStore {
   // Refuses a name that would lead out of the directory of the replicas.
   [[nodiscard]] ReplicaDirectory directory_of(const InstanceName& name,
                                               std::uint64_t generation) const;
+
+  DeferredBitmaps deferred_bitmaps;  // promote() adds them.
 
  private:
   // The last comparison that was prepared for an instance.

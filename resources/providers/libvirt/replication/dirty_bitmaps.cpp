@@ -5,6 +5,7 @@
 
 #include "manifests/number.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/os/error.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/nbd/digests.hpp"
@@ -123,6 +124,16 @@ void begin_empty_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t genera
   drop_bitmap(nodes, disk, name);
   nodes.call("block-dirty-bitmap-add", add_action(disk.top, name, true).at("data"));
   disk.bitmaps[name] = {true};
+}
+
+void begin_deferred_bitmaps(virDomainPtr domain, const std::vector<DeferredBitmap>& bitmaps) {
+  for (const DeferredBitmap& one : bitmaps) {
+    if (!one.has_same_file()) continue;
+    (void)guarded([&] {
+      BlockNodes nodes(domain, {{"", one.path}});
+      begin_empty_bitmap(nodes, nodes.disks.front(), one.generation);
+    });
+  }
 }
 
 void inherit_bitmaps(BlockNodes& nodes, const std::string& written) {

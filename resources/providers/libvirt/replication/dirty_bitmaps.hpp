@@ -11,6 +11,7 @@
 
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "resources/storage/nbd/client.hpp"
+#include "resources/storage/replica/deferred_bitmaps.hpp"
 
 namespace cierzo::libvirt {
 
@@ -28,6 +29,9 @@ void begin_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation, 
                   const Extents& blocks, const TaskControl& control);
 // The same for a replica that is equal to the disk. Precondition: the disk's device is parked.
 void begin_empty_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation);
+
+// The same for a new VM that has not run on these files yet. It ignores failures.
+void begin_deferred_bitmaps(virDomainPtr domain, const std::vector<DeferredBitmap>& bitmaps);
 
 // Removes the bitmap of that generation, those that are not valid, and the oldest of too many.
 void remove_bitmap(BlockNodes& nodes, std::uint64_t generation);

@@ -177,7 +177,7 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
         if (hypervisor_.find(name)) {
           refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         }
-        const bool is_checked = step.verify && replicas_.verify(name, step.generation);
+        const bool is_checked = step.verify && replicas_.verify(name, step.generation, true);
         replicas_.promote(name, step.generation, step.incarnation);
         if (is_checked) note_checked(disks_, name);
     }

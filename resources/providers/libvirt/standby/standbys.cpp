@@ -118,7 +118,7 @@ void Standbys::connect(const DomainFound& domain, const std::string& whole,
 }
 
 // The metadata is the commit point. Until it is written, an interruption leaves a failed standby.
-void Standbys::convert(const StartVm& start) {
+void Standbys::convert(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps) {
   const Instance& instance = start.instance;
   const DomainFound domain = require_usable(start);
   const std::string whole = file_text(disks_.directory(instance.name) + whole_xml_file);
@@ -141,6 +141,7 @@ void Standbys::convert(const StartVm& start) {
   input.instance = instance;
   input.volumes = disk.volumes;
   connect(domain, whole, input);
+  begin_deferred_bitmaps(domain.handle.get(), bitmaps);
   if (storage_traits(instance.disk).replicated) continue_bitmaps(domain, disk);
   hypervisor_.write_metadata(domain, metadata);
   hypervisor_.processes.cancel_kill(domain.name);
@@ -149,14 +150,14 @@ void Standbys::convert(const StartVm& start) {
   unannounced_.insert(domain.name);
 }
 
-bool Standbys::take_over(const StartVm& start) {
+bool Standbys::take_over(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps) {
   const InstanceName& name = start.instance.name;
   if (start.standby == Incarnation{}) {
     remove(name);
     return false;
   }
   const std::string former_disk = storage_.disk_id(name);
-  const Outcome outcome = guarded([&] { convert(start); });
+  const Outcome outcome = guarded([&] { convert(start, bitmaps); });
   if (outcome.ok()) return true;
   remove(name);
   disks_.undo_takeover(name, former_disk);  // The standby's own root disk may be the cause.

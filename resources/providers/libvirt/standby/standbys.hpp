@@ -11,6 +11,7 @@
 #include "resources/domain_xml/domain.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/storage/local/standby/disks.hpp"
+#include "resources/storage/replica/deferred_bitmaps.hpp"
 
 namespace cierzo::libvirt {
 
@@ -33,7 +34,7 @@ class Standbys {
 
   // Makes StartVm::standby the instance's VM, which is then paused. If it returns false instead,
   // the instance has no standby any longer, and the next poll says why.
-  [[nodiscard]] bool take_over(const StartVm& start);
+  [[nodiscard]] bool take_over(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps);
   // Tells the switches where the VM is, if it has just taken over. Call it once its CPUs run.
   void announce(const DomainFound& domain);
 
@@ -44,7 +45,7 @@ class Standbys {
   [[nodiscard]] std::optional<DomainFound> find(const InstanceName& name);
   [[nodiscard]] DomainFound require_usable(const StartVm& start);
   void connect(const DomainFound& domain, const std::string& whole, const DomainInput& input);
-  void convert(const StartVm& start);
+  void convert(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps);
 
   Hypervisor& hypervisor_;
   const StandbyDisks disks_;

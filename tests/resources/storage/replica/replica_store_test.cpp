@@ -323,6 +323,22 @@ TEST_F(LargeReplicaTest, the_undo_log_of_a_crashed_server_is_not_trusted) {
   EXPECT_FALSE(list().at(0).complete);
 }
 
+TEST_F(LargeReplicaTest, a_promotion_leaves_the_bitmap_to_the_first_vm_on_the_unchanged_file) {
+  store_->promote(name_, 4, incarnation_);
+  const std::string file = disks_->volumes(name_).at("data");
+  EXPECT_TRUE(read_metadata_of(file).bitmaps.empty());
+  DeferredBitmaps& deferred = store_->deferred_bitmaps;
+  const DeferredBitmap bitmap = deferred.take(name_).at(0);
+  EXPECT_EQ(bitmap.generation, 4U);
+  EXPECT_TRUE(deferred.take(name_).empty());
+  deferred.add(name_, file, 4);
+  ASSERT_TRUE(run({"qemu-io", file, "-c", "read -P 8 0 128k", "-c", "write 0 4k"}).ok);
+  EXPECT_TRUE(deferred.take(name_).empty());
+  EXPECT_TRUE(bitmap.has_same_file());
+  fs::rename(disks_->overlay_path(name_), file);
+  EXPECT_FALSE(bitmap.has_same_file());
+}
+
 TEST_F(ReplicaStoreTest, a_replica_without_a_bitmap_is_compared_and_stays_as_it_is) {
   make_closed_replica();
   Replicate step = reusing(2, 4);

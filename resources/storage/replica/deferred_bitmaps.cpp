@@ -1,0 +1,31 @@
+#include "resources/storage/replica/deferred_bitmaps.hpp"
+
+#include <utility>
+
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo {
+
+// An identity ends with the inode.
+bool DeferredBitmap::has_same_file() const {
+  return file_identity(path).ends_with(identity.substr(identity.rfind('-')));
+}
+
+void DeferredBitmaps::add(const InstanceName& name, const std::string& path,
+                          std::uint64_t generation) {
+  DeferredBitmap bitmap{path, generation, file_identity(path)};
+  const std::lock_guard lock(mutex_);
+  if (!bitmap.identity.empty()) bitmaps_[name].push_back(std::move(bitmap));
+}
+
+std::vector<DeferredBitmap> DeferredBitmaps::take(const InstanceName& name) {
+  std::unique_lock lock(mutex_);
+  auto entry = bitmaps_.extract(name);
+  lock.unlock();
+  if (!entry) return {};
+  std::erase_if(entry.mapped(),
+                [](const DeferredBitmap& one) { return file_identity(one.path) != one.identity; });
+  return std::move(entry.mapped());
+}
+
+}  // namespace cierzo
