@@ -3,11 +3,14 @@
 #include <algorithm>
 
 #include "resources/providers/libvirt/replication/monitor.hpp"
+#include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/snapshot/local_snapshots.hpp"
 #include "resources/storage/snapshot/qcow2_snapshots.hpp"
 
 namespace cierzo::libvirt {
 namespace {
+
+constexpr std::uint64_t snapshot_bytes_per_second = 160ULL << 30;  // PITFALLS.md, L40
 
 // Both come from the network, and become parts of paths and of programs' arguments.
 void check_snapshot_names(const InstanceName& name, const std::string& id) {
@@ -56,6 +59,11 @@ bool LibvirtSnapshots::create_local(const SnapshotOrder& order, TaskControl& con
   const InstanceName& name = order.instance.name;
   const VolumePaths files = files_for_snapshot(disks_, name);
   disks_.require_complete(name);
+  if (const auto seconds = total_length(files) / snapshot_bytes_per_second;
+      order.running && seconds > 1) {
+    control.begin_step("taking the snapshot of " + name.value + ", which pauses it for about " +
+                       std::to_string(seconds) + " s");
+  }
   prepare_snapshot(files, order.id);
   SnapshotChange change(files.at(""));
   if (order.running) change.announce();
