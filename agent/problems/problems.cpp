@@ -212,6 +212,12 @@ void add_missing_standbys(const api::StatusView& view, std::vector<Problem>& fou
 void add_differing_disks(const api::StatusView& view, std::vector<Problem>& found) {
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& instance : resource.instances()) {
+      if (const auto& saved = instance.replication().saved(); saved.suspect_blocks() > 0) {
+        found.push_back(titled("damage/" + instance.name(),
+                               "the disk of " + instance.name() + " may be damaged", saved.text()));
+        found.back().hint = saved.hint();
+        found.back().remedies = {{"scrub_disk", {instance.name()}}};
+      }
       const api::ScrubRow& scrub = instance.replication().scrub();
       if (scrub.unresolved_blocks() == 0) continue;
       found.push_back({instance.name() + ": a scrub found that " + scrub.result(),
@@ -294,7 +300,7 @@ void hide_quarantined(const api::ResourceRow& resource, std::vector<std::string>
   hidden.insert(hidden.end(),
                 {"backup/" + name + "/", "scale-out/" + name + ".", "scale-in/" + name + "."});
   for (const api::InstanceRow& instance : resource.instances()) {
-    for (const char* kind : {"failed/", "instance/", "replica/", "standby/", "scrub/"})
+    for (const char* kind : {"failed/", "instance/", "replica/", "standby/", "scrub/", "damage/"})
       hidden.push_back(kind + instance.name());
   }
 }

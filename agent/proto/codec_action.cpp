@@ -18,7 +18,7 @@ static_assert(has_same_order(HostCheck::Kind::ping, wire::HostCheckKind_MAX));
 static_assert(has_same_order(Disposal::erase, wire::Disposal_MAX, 0));
 static_assert(has_same_order(ScriptKind::leave, wire::ScriptKind_MAX));
 static_assert(has_same_order(ImagePart::initrd, wire::ImagePart_MAX));
-static_assert(has_same_order(Replicate::Step::inspect, wire::ReplicateStep_MAX));
+static_assert(has_same_order(Replicate::Step::digest, wire::ReplicateStep_MAX));
 static_assert(has_same_order(SyncMethod::comparison, wire::SyncMethod_MAX));
 
 void describe(Table<VmSpec>& table) {
@@ -96,6 +96,13 @@ void describe(Table<DiskSample>& table) {
   table.add("clusters", &DiskSample::clusters);
   table.add("zeroed", &DiskSample::zeroed);
   table.add("digest", &DiskSample::digest);
+}
+
+void describe(Table<CopyHistory>& table) {
+  table.add("generation", &CopyHistory::generation);
+  table.add("volumes", &CopyHistory::volumes);
+  table.add("idle", &CopyHistory::idle);
+  table.add("has_crashed", &CopyHistory::has_crashed);
 }
 
 void describe(Table<DiskLayout>& table) {
@@ -309,6 +316,8 @@ void describe(Table<Replicate>& table) {
   table.add("reuses_disk", &Replicate::reuses_disk);
   table.add("lacks_space", &Replicate::lacks_space);
   table.add("storage_class", &Replicate::storage_class);
+  table.add("audit", &Replicate::audit);
+  table.add("history", &Replicate::history);
 }
 
 void describe(Table<GatewayPeer>& table) {

@@ -77,6 +77,7 @@ void describe(Table<VmSpec>& table);
 void describe(Table<Requirement>& table);
 void describe(Table<Member>& table);
 void describe(Table<ImageContent>& table);
+void describe(Table<CopyHistory>& table);
 void describe(Table<DiskLayout>& table);
 void describe(Table<DiskSample>& table);
 void describe(Table<StartVm>& table);

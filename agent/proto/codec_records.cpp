@@ -99,6 +99,7 @@ void describe(Table<FormerCopy>& table) {
   table.add("generation", &FormerCopy::generation, required);
   table.add("is_disk", &FormerCopy::is_disk);
   table.add("dropped", &FormerCopy::dropped);
+  table.add("current_after", &FormerCopy::current_after);
 }
 
 void describe(Table<ReplicationRecord>& table) {

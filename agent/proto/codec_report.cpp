@@ -98,12 +98,21 @@ void describe(Table<ReplicaLink>& table) {
   table.add("error", &ReplicaLink::error);
 }
 
+void describe(Table<ResyncFindings>& table) {
+  table.add("id", &ResyncFindings::id);
+  table.add("saved_blocks", &ResyncFindings::saved_blocks);
+  table.add("suspect_blocks", &ResyncFindings::suspect_blocks);
+  table.add("agreed_blocks", &ResyncFindings::agreed_blocks);
+  table.add("is_partial", &ResyncFindings::is_partial);
+}
+
 void describe(Table<PrimaryState>& table) {
   table.add("unknown", &PrimaryState::unknown);
   table.add("links", &PrimaryState::links);
   table.add("own_disk_fails", &PrimaryState::own_disk_fails);
   table.add("layout", &PrimaryState::layout);
   table.add("bitmaps", &PrimaryState::bitmaps);
+  table.add("findings", &PrimaryState::findings);
   table.add("since", &PrimaryState::since, age);
 }
 
@@ -231,6 +240,9 @@ void describe(Table<Replica>& table) {
   table.add("hashed", &Replica::hashed);
   table.add("unverified", &Replica::unverified);
   table.add("storage_class", &Replica::storage_class);
+  table.add("history", &Replica::history);
+  table.add("digested_for", &Replica::digested_for);
+  table.add("digesting", &Replica::digesting);
 }
 
 void describe(Table<PoolContents>& table) {

@@ -87,8 +87,8 @@ void Replicator::shrink_bitmaps(const InstanceName& name, const ResourceName& re
 }
 
 void Replicator::follow(const std::vector<Replica>& replicas) {
-  if (std::ranges::none_of(replicas, &Replica::preparing) || std::exchange(awaits_replicas_, true))
-    return;
+  const auto is_busy = [](const Replica& one) { return one.preparing || one.digesting; };
+  if (std::ranges::none_of(replicas, is_busy) || std::exchange(awaits_replicas_, true)) return;
   executor_.after(refresh_interval, lifetime_.bind([this] {
     awaits_replicas_ = false;
     owner_.poll_soon();

@@ -96,6 +96,12 @@ groups:
         annotations:
           summary: "The copies of the disk of {{ $labels.vm }} differ"
           description: "A scrub could not repair them, and a failover may change the guest's data. See: agentctl disk list"
+      - alert: CierzoDiskMayBeDamaged
+        expr: max by (vm) (cierzo_disk_suspect_blocks) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.vm }} may be damaged"
+          description: "A resync has copied blocks that no known write explains. See: agentctl status"
       - alert: CierzoBackupFailing
         expr: max by (resource) (cierzo_backup_failing) > 0
         for: 15m

@@ -72,6 +72,14 @@ void add_replicated_disks(Exposition& out, const std::vector<ResourceStatus>& st
   add_scrubs("disk_scrub_unresolved_blocks",
              "Blocks in which the last scrub has left a difference.",
              &ScrubRecord::unresolved_blocks);
+  out.family("disk_suspect_blocks", "gauge",
+             "Blocks that a resync has copied although they may be damaged.");
+  for (const auto& [resource, disk] : disks) {
+    std::uint64_t blocks = 0;
+    for (const SavedResync& one : disk->scrub.resyncs)
+      blocks += one.settled ? 0 : one.found.suspect_blocks;
+    out.sample(static_cast<double>(blocks), {{"resource", resource}, {"vm", disk->instance.value}});
+  }
   out.family("disk_sync_remaining_bytes", "gauge",
              "Data that the sync of a replicated disk has yet to copy.");
   for (const auto& [resource, disk] : disks) {

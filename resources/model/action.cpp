@@ -42,6 +42,8 @@ ReplicationWords words_of(const Replicate& replicate) {
       return {"retain-replica", "retain a replica of", "retaining a replica on"};
     case Replicate::Step::promote:
       return {"promote-replica", "promote the replica of", "promoting its replica on"};
+    case Replicate::Step::digest:
+      return {"hash-replica", "hash the replica of", "hashing its replica on"};
     case Replicate::Step::inspect:
       return {"inspect-replica", "inspect the replica of", "inspecting its replica on"};
   }

@@ -185,7 +185,7 @@ struct ClusterState {
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
   // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.
   bool losing_quorum = false;
-  std::map<InstanceName, ScrubRecord> scrubs{};  // From the catalog. No decision uses them.
+  std::map<InstanceName, ScrubRecord> scrubs{};  // From the catalog.
   // Null while it is not known, and then no snapshot is deleted.
   std::shared_ptr<const SnapshotCatalog> snapshots{};
   // The instances that stay stopped while their resource runs, with the user who stopped each.

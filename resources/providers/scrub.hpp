@@ -8,7 +8,7 @@
 #include <cstddef>
 
 #include "resources/os/task_control.hpp"
-#include "resources/storage/scrubber.hpp"
+#include "resources/storage/resync_audit.hpp"
 
 namespace cierzo {
 
@@ -26,6 +26,10 @@ class ScrubDriver {
   // Compares the digests, and repairs the blocks whose right content is known. It pauses the VM for
   // moments, which no poll shows. Precondition: this is the primary, and all copies are hashed.
   [[nodiscard]] virtual ScrubFindings compare(const ScrubOrder& order, ScrubControl control) = 0;
+  // Calls restore_saved_blocks() for these audits. Precondition: this is the primary.
+  [[nodiscard]] virtual RestoredPages restore(const ScrubOrder& order,
+                                              const std::vector<std::uint64_t>& audits, bool all,
+                                              ScrubControl control) = 0;
   // Clears Replica::unverified of this host's copy.
   virtual void mark_verified(const ScrubOrder& order, std::size_t copy) = 0;
 };

@@ -8,6 +8,7 @@
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/backoff.hpp"
+#include "resources/storage/damage.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -160,6 +161,8 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   if (boots_guest(work)) ++starting_;
   if (const auto* start = std::get_if<StartVm>(&work)) reservations.note_start(on, start->instance);
   block_other_labs(cluster, work);
+  if (const std::string warning = damage_warning(cluster, instance, work); !warning.empty())
+    reason += "; warning: " + warning;
   plan.actions.push_back(
       {instance, on, std::move(work), std::move(reason), index.resource_of(instance)});
   ledger().of(on)->slots.take(plan.actions.back());

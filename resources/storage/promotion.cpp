@@ -91,6 +91,23 @@ void degrade(const ClusterState& cluster, const StateIndex& index, DiskRecord& r
   derive_state(replication);
 }
 
+void degrade_for_start(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                       const Incarnation& next) {
+  ReplicationRecord& replication = record.replication;
+  outdate_former_copies(replication, record.incarnation);
+  degrade(cluster, index, record);
+  for (FormerCopy& copy : replication.former) {
+    if (copy.dropped == replication.generation || copy.current_after != Incarnation{})
+      copy.current_after = next;
+  }
+}
+
+void outdate_former_copies(ReplicationRecord& record, const Incarnation& kept) {
+  for (FormerCopy& copy : record.former) {
+    if (copy.current_after != kept) copy.current_after = {};
+  }
+}
+
 void note_in_sync(ReplicationRecord& record) {
   record.replicas.back().in_sync = true;
   forget_former_copy(record, record.replicas.back().host);
@@ -120,14 +137,16 @@ void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskR
   for (const Observed* seen : index.observed(record.instance)) {
     record.incarnation = std::max(record.incarnation, seen->incarnation);
   }
+  if (disk_is_sound) replication.former.back().current_after = record.incarnation;
 }
 
 void hand_over(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                HostId host) {
   ReplicationRecord& replication = record.replication;
   const std::uint64_t generation = replica_on(replication, host)->generation;
-  degrade(cluster, index, record);
+  degrade_for_start(cluster, index, record, record.incarnation);
   add_former_copy(replication, record.host, generation, true);
+  replication.former.back().current_after = record.incarnation;
   replication.replica = record.next_host = host;
   replication.promoted = generation;
 }

@@ -43,6 +43,13 @@ void drop_replica(const ClusterState& cluster, const StateIndex& index, DiskReco
 // Gives up all replicas, or a promotion.
 void degrade(const ClusterState& cluster, const StateIndex& index, DiskRecord& record);
 
+// Calls degrade() because another VM is about to use the disk, and notes which copies are current
+// until then. `next` is to become DiskRecord::incarnation. (rule 25.15)
+void degrade_for_start(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                       const Incarnation& next);
+// Takes that note from all copies but those with `kept`, because the disk has changed unrecorded.
+void outdate_former_copies(ReplicationRecord& record, const Incarnation& kept = {});
+
 // Notes that the VM is attached to the replica that was syncing. (rule 25.1)
 void note_in_sync(ReplicationRecord& record);
 

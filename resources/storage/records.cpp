@@ -167,11 +167,11 @@ void DiskRecords::follow_promotion(DiskRecord& record) const {
   if (std::ranges::any_of(index_.replicas(record.instance), is_waiting)) return;
   for (const Observed* seen : index_.observed(record.instance)) {
     if (seen->host != to || !has_run(*seen) || seen->incarnation <= record.incarnation) continue;
+    degrade_for_start(cluster_, index_, record, seen->incarnation);
     record.host = to;
     record.incarnation = seen->incarnation;
     record.local = true;
     record.next_host = no_host;
-    degrade(cluster_, index_, record);
     // The start that follows then needs no further write to the catalog.
     record.replication.before_start = record.replication.generation;
   }
@@ -297,13 +297,14 @@ void DiskRecords::note_start(const Instance& instance, const HostView& host, boo
     RecordedReplica current = record.replication.replicas.front();
     if (const auto* available = find_replica_with_all_writes(cluster_, index_, record))
       current = {available->host->id, available->replica->generation, true};
-    degrade(cluster_, index_, record);
+    degrade_for_start(cluster_, index_, record, record.incarnation);
     record.replication.replica = current.host;
     record.replication.promoted = current.in_sync ? current.generation : 0;
   }
   if (is_new && of(instance).replication.state == ReplicationState::degraded) {
     ReplicationRecord& replication = edit(instance).replication;
     replication.before_start = replication.generation;
+    outdate_former_copies(replication, of(instance).incarnation);
   }
   if (!needs_record(instance)) return;
   (void)of(instance);

@@ -43,11 +43,15 @@ std::optional<std::size_t> choose_right_copy(const ScrubOrder& order,
                                              const BlockContents& contents) {
   std::vector<std::size_t> readable;
   std::optional<std::size_t> kept;
+  BlockContents votes = contents;
+  for (std::size_t copy = 0; copy < votes.size(); ++copy) {
+    if (order.disputed != 0 && order.copies[copy].generation > order.disputed) votes[copy].reset();
+  }
   for (std::size_t copy = 0; copy < contents.size(); ++copy) {
     if (!contents[copy]) continue;
-    if (std::count(contents.begin(), contents.end(), contents[copy]) > 1) return copy;
+    if (std::count(votes.begin(), votes.end(), contents[copy]) > 1) return copy;
     if (order.copies[copy].host == order.keep) kept = copy;
-    readable.push_back(copy);
+    if (readable.empty() || contents[readable.front()] != contents[copy]) readable.push_back(copy);
   }
   if (readable.size() == 1) return readable.front();
   return kept;

@@ -24,6 +24,8 @@ struct ScrubOrder {
   std::string job{};                   // The job's ID.
   std::vector<ScrubbedCopy> copies{};  // The first is the primary's disk.
   std::string keep{};  // The host whose copy is right if there is no majority; may be empty.
+  // ScrubRecord::disputed. A later replica may be a copy of the wrong side, so it has no vote.
+  std::uint64_t disputed = 0;
 };
 
 // True when the leader is to begin a scrub. `now` is in seconds since 1970, and `stable_for` is the

@@ -72,7 +72,15 @@ tests:
     input_series:
       - {series: 'cierzo_disk_scrub_unresolved_blocks{instance="node1", vm="resolved"}', values: '2x6 0x60'}
       - {series: 'cierzo_disk_scrub_unresolved_blocks{instance="node1", vm="rotten"}', values: '2x60'}
+      - {series: 'cierzo_disk_suspect_blocks{instance="node1", vm="spread"}', values: '1x60'}
     alert_rule_test:
+      - eval_time: 5m
+        alertname: CierzoDiskMayBeDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, vm: spread}
+            exp_annotations:
+              summary: "The disk of spread may be damaged"
+              description: "A resync has copied blocks that no known write explains. See: agentctl status"
       - eval_time: 5m
         alertname: CierzoDiskCopiesDiffer
         exp_alerts:

@@ -7,18 +7,33 @@ namespace cierzo::api {
 
 void begin_scrub(const Call& call, Leader& leader, const ScrubRequest& request) {
   const std::string& name = request.instance();
+  static const std::map<std::string, jobs::Scrub::Saved> choices{
+      {"", jobs::Scrub::SAVED_UNSPECIFIED},
+      {"restore", jobs::Scrub::RESTORE_SUSPECT},
+      {"restore-all", jobs::Scrub::RESTORE_ALL},
+      {"dismiss", jobs::Scrub::DISMISS}};
+  if (!choices.contains(request.saved()) || (!request.saved().empty() && !request.keep().empty()))
+    return call.answer(
+        refused("invalid saved", {}, "use restore, restore-all or dismiss, without keep"));
+  jobs::Scrub scrub;
+  scrub.set_instance(name);
+  scrub.set_keep(request.keep());
+  scrub.set_saved(choices.at(request.saved()));
   for (const auto& [id, open] : leader.jobs().records()) {
     if (open.kind() != jobs::SCRUB || has_ended(open.state()) || open.scrub().instance() != name)
       continue;
-    if (open.scrub().keep() == request.keep()) return call.reply(job_row(leader, open));
+    // A scrub can take days, so it gives way.
+    if (open.scrub().saved() == jobs::Scrub::SAVED_UNSPECIFIED && !request.saved().empty())
+      continue;
+    if (open.scrub().keep() == scrub.keep() && open.scrub().saved() == scrub.saved())
+      return call.reply(job_row(leader, open));
     return call.answer(refused("job " + id + " is already scrubbing " + name, {},
                                "wait for it, or run: agentctl job cancel " + id));
   }
-  if (const auto why = leader.jobs().scrubs().obstacle({name}, request.keep()); !why.empty())
+  if (const auto why = leader.jobs().scrubs().obstacle(scrub); !why.empty())
     return call.answer(refused("cannot scrub " + name + ": " + why, {}, "see: agentctl disk list"));
   jobs::Job job = make_user_job(call, leader, jobs::SCRUB);
-  job.mutable_scrub()->set_instance(name);
-  job.mutable_scrub()->set_keep(request.keep());
+  *job.mutable_scrub() = scrub;
   submit_job(call, leader, job, [](const JobRow& row) { return to_json(row); });
 }
 

@@ -8,6 +8,7 @@
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo {
@@ -271,6 +272,14 @@ api::ReplicationRow replication_row(const DiskRedundancy& disk,
   for (const HostId host : disk.in_sync) row.add_in_sync(name_of(host, hosts));
   if (disk.target != HostId{}) row.set_syncing_to(name_of(disk.target, hosts));
   for (const HostId host : disk.unverified) row.add_unverified(name_of(host, hosts));
+  if (const auto resyncs = select_resyncs(disk.scrub); !resyncs.empty() && !resyncs[0].settled) {
+    api::SavedBlocksRow& saved = *row.mutable_saved();
+    saved.set_host(resyncs[0].host);
+    saved.set_saved_blocks(api::to_number(resyncs[0].found.saved_blocks));
+    saved.set_suspect_blocks(api::to_number(resyncs[0].found.suspect_blocks));
+    saved.set_text(describe_findings(resyncs[0]));
+    saved.set_hint(advise_on_findings(disk.instance, resyncs[0], row.primary()));
+  }
   if (disk.scrub.attempted_at == 0) return row;
   api::ScrubRow& scrub = *row.mutable_scrub();
   if (disk.scrub.finished_at != 0) scrub.set_finished_at(format_wall_time(disk.scrub.finished_at));

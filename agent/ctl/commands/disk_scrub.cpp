@@ -7,7 +7,7 @@ namespace {
 
 struct ScrubOptions : WaitOptions {
   ScrubOptions() { timeout = {}; }
-  std::string name, keep;
+  std::string name, keep, saved;
 };
 
 std::vector<std::string> find_scrubbed_instances(const Context& context,
@@ -21,8 +21,9 @@ std::vector<std::string> find_scrubbed_instances(const Context& context,
   }
   if (names.empty())
     throw Refusal{exit_failed, options.name + " has no replicated disk", "see: agentctl disk list"};
-  if (names.size() > 1 && !options.keep.empty()) {
-    throw Refusal{exit_usage, "--keep needs an instance, and " + options.name + " has several",
+  if (names.size() > 1 && (!options.keep.empty() || !options.saved.empty())) {
+    const std::string option = options.keep.empty() ? "--saved" : "--keep";
+    throw Refusal{exit_usage, option + " needs an instance, and " + options.name + " has several",
                   "see: agentctl disk list"};
   }
   return names;
@@ -35,6 +36,7 @@ int run_disk_scrub(Context& context, const ScrubOptions& options) {
     api::ScrubRequest request;
     request.set_instance(name);
     request.set_keep(options.keep);
+    request.set_saved(options.saved);
     try {
       const auto job = api_post<api::JobRow>(context, "/v1/disks/scrub", request);
       *view.add_jobs() = job;
@@ -65,6 +67,10 @@ std::vector<Option> declare_disk_scrub(ScrubOptions& options) {
   return {Option("NAME", &options.name, "Instance or resource").require(),
           Option("--keep HOST", &options.keep,
                  "Use this host's data where the copies differ and no majority decides"),
+          Option("--saved ACTION", &options.saved,
+                 "Only handle the blocks that a resync has saved: restore, restore-all or dismiss")
+              .accept({"restore", "restore-all", "dismiss"})
+              .exclude({"--keep"}),
           no_wait_option(options), timeout_option(options).show_default("0")};
 }
 

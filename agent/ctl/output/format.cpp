@@ -153,6 +153,7 @@ std::vector<std::string> scrub_lines(const api::ReplicationRow& disk) {
   if (!scrub.finished_at().empty())
     lines.push_back("scrubbed at " + scrub.finished_at() + ": " + scrub.result());
   if (!scrub.error().empty()) lines.push_back("the last scrub did not finish: " + scrub.error());
+  if (disk.has_saved()) lines.insert(lines.end(), {disk.saved().text(), disk.saved().hint()});
   for (const std::string& host : disk.unverified())
     lines.push_back("the replica on " + host + " has caught up after a crash, and awaits a scrub");
   return lines;

@@ -10,6 +10,7 @@
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo {
@@ -96,8 +97,10 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
   }
   Assignment assignment = add_other_images(cluster, index, desired, std::move(parts));
   for (const Instance& instance : desired.instances) {
-    // For a schedule, `apply` has given this warning.
-    if (!is_manual || !is_included(instance)) continue;
+    if (!is_included(instance)) continue;
+    if (const std::string warning = damage_warning(cluster, instance.name); !warning.empty())
+      assignment.warnings.push_back(warning);
+    if (!is_manual) continue;  // For a schedule, `apply` has given the next warning.
     for (const ExternalDisk& disk : instance.external_disks) {
       if (disk.source == pool_source || disk.source == instance.image) continue;
       assignment.warnings.push_back("the backup lacks the disk " + disk.source + " of " +

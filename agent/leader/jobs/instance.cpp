@@ -11,6 +11,7 @@
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/storage/damage.hpp"
 
 namespace cierzo {
 namespace {
@@ -206,6 +207,8 @@ class RequestJob {
       job_.add_warnings("the disk of " + name_.value + " is not in sync yet" +
                         (why.empty() ? "" : ": " + why));
     }
+    if (const std::string warning = damage_warning(planned_.cluster, name_); !warning.empty())
+      job_.add_warnings(warning);
     const bool has_moved = migrates && job_.request().from() != 0;
     succeed((job_.kind() == jobs::RESTART ? "was restarted, and runs on "
              : job_.kind() == jobs::RESET ? "was reset, and runs on "

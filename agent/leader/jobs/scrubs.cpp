@@ -5,6 +5,7 @@
 
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/scrubber.hpp"
 
@@ -17,6 +18,46 @@ constexpr const char* scrub_yield_note = "waiting for a sync, a start or a migra
 
 bool is_open_scrub(const jobs::Job& job) {
   return job.kind() == jobs::SCRUB && !has_ended(job.state());
+}
+
+bool handles_saved_blocks(const jobs::Scrub& scrub) {
+  return scrub.saved() != jobs::Scrub::SAVED_UNSPECIFIED;
+}
+
+ScrubRecord decode_scrub_record(const jobs::ScrubResult& from) {
+  ScrubRecord record{from.finished_at(), from.repaired_blocks(), from.unresolved_blocks(),
+                     from.result(),      from.generation(),      from.attempted_at(),
+                     from.error(),       from.disputed()};
+  for (const jobs::ScrubResult::Resync& one : from.resyncs()) {
+    record.resyncs.push_back({{one.id(), one.saved_blocks(), one.suspect_blocks(),
+                               one.agreed_blocks(), one.is_partial()},
+                              one.host(),
+                              one.settled()});
+  }
+  return record;
+}
+
+void store_scrub_record(JobRound& round, const std::string& instance, const ScrubRecord& record) {
+  jobs::ScrubResult to;
+  to.set_finished_at(record.finished_at);
+  to.set_repaired_blocks(record.repaired_blocks);
+  to.set_unresolved_blocks(record.unresolved_blocks);
+  to.set_result(record.result);
+  to.set_generation(record.generation);
+  to.set_attempted_at(record.attempted_at);
+  to.set_error(record.error);
+  to.set_disputed(record.disputed);
+  for (const SavedResync& resync : record.resyncs) {
+    jobs::ScrubResult::Resync& one = *to.add_resyncs();
+    one.set_id(resync.found.id);
+    one.set_saved_blocks(resync.found.saved_blocks);
+    one.set_suspect_blocks(resync.found.suspect_blocks);
+    one.set_agreed_blocks(resync.found.agreed_blocks);
+    one.set_is_partial(resync.found.is_partial);
+    one.set_host(resync.host);
+    one.set_settled(resync.settled);
+  }
+  round.changes[scrub_key(instance)] = to.SerializeAsString();
 }
 
 // Returns an open scrub of the same disk, or a running one on one of its hosts, or nullptr.
@@ -51,7 +92,7 @@ bool begin_scrub_step(jobs::Job& job, jobs::Scrub::Step step) {
   scrub.set_first_part(job.parts_size());
   for (const jobs::Scrub::Copy& copy : scrub.copies()) {
     if (step == jobs::Scrub::HASH ||
-        (step == jobs::Scrub::COMPARE ? copy.generation() == 0 : copy.unverified())) {
+        (step == jobs::Scrub::CONFIRM ? copy.unverified() : copy.generation() == 0)) {
       job.add_parts()->set_host(copy.host());
     }
   }
@@ -63,9 +104,7 @@ bool begin_scrub_step(jobs::Job& job, jobs::Scrub::Step step) {
 void Scrubs::catalog_changed(const election::Catalog& catalog) {
   records_.clear();
   for (const auto& [name, one] : records_under<jobs::ScrubResult>(catalog, scrub_key(""))) {
-    records_[{name}] = {one.finished_at(), one.repaired_blocks(), one.unresolved_blocks(),
-                        one.result(),      one.generation(),      one.attempted_at(),
-                        one.error()};
+    records_[{name}] = decode_scrub_record(one);
   }
 }
 
@@ -87,6 +126,7 @@ void Scrubs::after_plan(const ClusterState& cluster, const Plan& plan) {
     for (const Observed* seen : index.observed(disk.instance)) {
       if (seen->host == disk.primary && seen->presence == Presence::present) vm = seen;
     }
+    if (vm) candidate.reported = {vm->primary.findings, index.host_name(disk.primary)};
     const DesiredResource* desired = vm ? cluster.find_desired(vm->resource) : nullptr;
     const Instance* instance =
         desired ? find_instance_or_surplus(*desired, disk.instance) : nullptr;
@@ -123,9 +163,19 @@ void Scrubs::after_plan(const ClusterState& cluster, const Plan& plan) {
   }
 }
 
-std::string Scrubs::obstacle(const InstanceName& name, const std::string& keep) const {
+std::string Scrubs::obstacle(const jobs::Scrub& request) const {
+  const InstanceName name{request.instance()};
+  const std::string& keep = request.keep();
   const Candidate* candidate = find_value(candidates_, name);
   if (!candidate) return "it has no replicated disk";
+  if (request.saved() == jobs::Scrub::DISMISS) return {};
+  if (handles_saved_blocks(request) && candidate->obstacle.empty()) {
+    const std::vector<SavedResync> saved = select_resyncs(value_or(records_, name));
+    if (saved.empty()) return "no resync has saved blocks of its disk";
+    if (find_by(saved, &SavedResync::host, candidate->reported.host)) return {};
+    return "the saved blocks are on " + saved.front().host + ", so first run: agentctl migrate " +
+           name.value + " --to " + saved.front().host;
+  }
   if (!candidate->obstacle.empty() || keep.empty()) return candidate->obstacle;
   const bool has_copy = find_by(candidate->scrub.copies(), &jobs::Scrub::Copy::name, keep);
   return has_copy ? "" : keep + " has no current copy of its disk";
@@ -140,11 +190,19 @@ bool Scrubs::is_busy(const jobs::Scrub& scrub) const {
 void Scrubs::advance(JobRound& round, jobs::Job job) {
   if (const std::string why = jobs_.cancel_reason(job); !why.empty())
     return finish(round, job, why);
+  const bool is_preempted = std::ranges::any_of(round.jobs, [&](const auto& entry) {
+    const jobs::Scrub& other = entry.second.scrub();
+    return is_open_scrub(entry.second) && handles_saved_blocks(other) &&
+           other.instance() == job.scrub().instance();
+  });
+  if (is_preempted && !handles_saved_blocks(job.scrub()))
+    return finish(round, job, "it gave way to disk scrub --saved");
   if (job.state() == jobs::WAITING) return begin(round, std::move(job));
   follow(round, std::move(job));
 }
 
 void Scrubs::end_round(JobRound& round) {
+  record_findings(round);
   const auto is_waiting = [](const auto& job) {
     return job.second.has_scrub() && job.second.state() == jobs::WAITING;
   };
@@ -153,6 +211,23 @@ void Scrubs::end_round(JobRound& round) {
     const DiskRecord* disk = find_value(round.deps.desired.disk_records(), name);
     if (!disk || disk->replication.state == ReplicationState::none)
       round.changes[scrub_key(name.value)] = std::nullopt;
+  }
+}
+
+// The catalog keeps the findings, because the damage outlasts the VM and moves with it.
+void Scrubs::record_findings(JobRound& round) const {
+  for (const auto& [name, candidate] : candidates_) {
+    const SavedResync& reported = candidate.reported;
+    if (reported.found.id == 0 || round.changes.contains(scrub_key(name.value))) continue;
+    const DiskRecord* disk = find_value(round.deps.desired.disk_records(), name);
+    ScrubRecord record = value_or(records_, name);
+    if (!disk || disk->replication.state == ReplicationState::none ||
+        !note_findings(record, reported.found, reported.host))
+      continue;
+    store_scrub_record(round, name.value, record);
+    deps_.events.add(
+        "disk", name.value,
+        (reported.is_open() ? "warning: " : "") + name.value + ": " + describe_findings(reported));
   }
 }
 
@@ -184,7 +259,14 @@ void Scrubs::schedule(JobRound& round) const {
 
 void Scrubs::begin(JobRound& round, jobs::Job job) const {
   const InstanceName name{job.scrub().instance()};
-  const std::string why = obstacle(name, job.scrub().keep());
+  const ScrubRecord last = value_or(records_, name);
+  jobs::Scrub& scrub = *job.mutable_scrub();
+  if (scrub.saved() == jobs::Scrub::DISMISS) {
+    for (const SavedResync& one : last.resyncs) scrub.add_audits(one.found.id);
+    scrub.mutable_result()->set_result("the disk keeps its present data");
+    return finish(round, job, {});
+  }
+  const std::string why = obstacle(scrub);
   if (!why.empty() || !candidates_.at(name).is_ready) {
     const std::string reason = why.empty() ? "its replica is not ready" : why;
     if (jobs_.record_wait(job, reason, scrub_wait_limit)) finish(round, job, reason);
@@ -193,13 +275,18 @@ void Scrubs::begin(JobRound& round, jobs::Job job) const {
   const jobs::Scrub& found = candidates_.at(name).scrub;
   JobCoordinator::Live& live = jobs_.live(job);
   live = {};
-  if (const jobs::Job* rival = find_rival_scrub(round.jobs, found, job.id())) {
+  const bool restores = handles_saved_blocks(scrub);  // That is urgent, and takes seconds.
+  if (const jobs::Job* rival = restores ? nullptr : find_rival_scrub(round.jobs, found, job.id())) {
     live.note = "waiting for the scrub of " + rival->scrub().instance() + ", job " + rival->id();
-  } else if (is_busy(found)) {
+  } else if (!restores && is_busy(found)) {
     live.note = scrub_yield_note;
   } else {
-    *job.mutable_scrub()->mutable_copies() = found.copies();
-    begin_scrub_step(job, jobs::Scrub::HASH);
+    *scrub.mutable_copies() = found.copies();
+    scrub.set_disputed(last.disputed);
+    for (const SavedResync& one : select_resyncs(last)) {
+      if (restores && one.host == found.copies(0).name()) scrub.add_audits(one.found.id);
+    }
+    begin_scrub_step(job, restores ? jobs::Scrub::RESTORE : jobs::Scrub::HASH);
     job.set_state(jobs::RUNNING);
     job.set_started_at(round.deps.wall_seconds());
     round.put(job);
@@ -211,7 +298,7 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
   if (!has_recorded_copies(round, scrub))
     return finish(round, job, "it gave way to a change of the disk's copies");
   JobCoordinator::Live& live = jobs_.live(job);
-  live.yields = is_busy(scrub);
+  live.yields = !handles_saved_blocks(scrub) && is_busy(scrub);
   live.note = live.yields ? scrub_yield_note : "";
   const jobs::Status* last = nullptr;
   bool has_all = true;
@@ -236,6 +323,7 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
     begin_scrub_step(job, jobs::Scrub::COMPARE);
     return round.put(job);
   }
+  if (scrub.step() == jobs::Scrub::RESTORE) *scrub.mutable_result() = last->scrub();
   if (scrub.step() == jobs::Scrub::COMPARE) {
     *scrub.mutable_result() = last->scrub();
     *job.mutable_output() = last->output();
@@ -245,34 +333,58 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
   finish(round, job, {});
 }
 
+void Scrubs::finish_saved(JobRound& round, jobs::Job job, const std::string& error) const {
+  if (!error.empty()) return round.finish(std::move(job), jobs::FAILED, error);
+  const jobs::Scrub scrub = job.scrub();
+  const bool restores = scrub.saved() != jobs::Scrub::DISMISS;
+  ScrubRecord record = value_or(records_, InstanceName{scrub.instance()});
+  for (SavedResync& one : record.resyncs) {
+    if (std::ranges::count(scrub.audits(), one.found.id) == 0) continue;
+    one.settled = true;
+    if (restores && one.found.is_partial) {
+      job.add_warnings(
+          "not all differences were saved; if the guest still finds damage, restore the retained "
+          "replica: agentctl disk list " +
+          scrub.instance());
+    }
+  }
+  if (!record.resyncs.empty()) store_scrub_record(round, scrub.instance(), record);
+  if (restores)
+    job.set_hint("the guest may have cached the former data; run: agentctl restart " +
+                 scrub.instance());
+  round.finish(std::move(job), jobs::SUCCEEDED, scrub.result().result());
+}
+
 // A result counts even if a later step fails. Without one, the record keeps the last.
 void Scrubs::finish(JobRound& round, jobs::Job job, const std::string& error) const {
   const jobs::Scrub scrub = job.scrub();
-  const ScrubRecord last = value_or(records_, InstanceName{scrub.instance()});
   if (!error.empty()) jobs_.cancel_tasks(job);
-  jobs::ScrubResult record = scrub.result();
-  record.set_attempted_at(round.deps.wall_seconds());
-  if (scrub.has_result()) {
-    record.set_finished_at(record.attempted_at());
-    for (const jobs::Scrub::Copy& copy : scrub.copies())
-      record.set_generation(std::max(record.generation(), copy.generation()));
-  } else {
-    record.set_finished_at(last.finished_at);
-    record.set_repaired_blocks(last.repaired_blocks);
-    record.set_unresolved_blocks(last.unresolved_blocks);
-    record.set_result(last.result);
-    record.set_generation(last.generation);
-    record.set_error(error);
+  if (handles_saved_blocks(scrub)) return finish_saved(round, std::move(job), error);
+  const ScrubRecord last = value_or(records_, InstanceName{scrub.instance()});
+  ScrubRecord record = scrub.has_result() ? decode_scrub_record(scrub.result()) : last;
+  record.attempted_at = round.deps.wall_seconds();
+  if (!scrub.has_result()) {
+    record.error = error;
+    store_scrub_record(round, scrub.instance(), record);
+    return round.finish(std::move(job), jobs::FAILED, error);
   }
-  round.changes[scrub_key(scrub.instance())] = record.SerializeAsString();
-  if (!scrub.has_result()) return round.finish(std::move(job), jobs::FAILED, error);
+  record.finished_at = record.attempted_at;
+  for (const jobs::Scrub::Copy& copy : scrub.copies())
+    record.generation = std::max(record.generation, copy.generation());
+  record.resyncs = last.resyncs;
+  for (SavedResync& one : record.resyncs) {
+    one.settled = !one.is_open();  // What a crash explains is no longer shown.
+    if (one.is_open()) job.add_warnings("all copies may be damaged: " + describe_findings(one));
+  }
   if (!error.empty()) job.add_warnings("a replica remains unverified: " + error);
-  if (record.unresolved_blocks() > 0) {
+  if (record.unresolved_blocks > 0) {
+    record.disputed = last.disputed != 0 ? last.disputed : record.generation;
     job.set_hint("name the host with the right data: agentctl disk scrub " + scrub.instance() +
                  " --keep HOST");
   }
-  round.finish(std::move(job), record.unresolved_blocks() > 0 ? jobs::FAILED : jobs::SUCCEEDED,
-               record.result());
+  store_scrub_record(round, scrub.instance(), record);
+  round.finish(std::move(job), record.unresolved_blocks > 0 ? jobs::FAILED : jobs::SUCCEEDED,
+               record.result);
 }
 
 void Scrubs::announce_end(const jobs::Job& job) const {

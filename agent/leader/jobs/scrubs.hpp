@@ -22,8 +22,7 @@ class Scrubs final : public JobKind {
   void describe(const jobs::Job& job, api::JobRow& row) const override;
 
   // Returns why the disk cannot be scrubbed, as of the last plan; empty if it can, or soon can.
-  // `keep` is as in ScrubOrder.
-  [[nodiscard]] std::string obstacle(const InstanceName& name, const std::string& keep) const;
+  [[nodiscard]] std::string obstacle(const jobs::Scrub& request) const;
 
  private:
   // A replicated disk, as of the last plan.
@@ -33,12 +32,15 @@ class Scrubs final : public JobKind {
     bool is_ready = false;  // Its replicas are confirmed too.
     Duration interval{};
     Time stable_since{};
+    SavedResync reported{};  // By its primary.
   };
 
   [[nodiscard]] bool is_busy(const jobs::Scrub& scrub) const;
   void schedule(JobRound& round) const;
   void begin(JobRound& round, jobs::Job job) const;
   void follow(JobRound& round, jobs::Job job) const;
+  void finish_saved(JobRound& round, jobs::Job job, const std::string& error) const;
+  void record_findings(JobRound& round) const;
   void finish(JobRound& round, jobs::Job job, const std::string& error) const;
 
   std::map<InstanceName, ScrubRecord> records_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/reconciler/snapshots/copies.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/records.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -86,6 +87,8 @@ Assignment assign_instance(const ClusterState& cluster, const StateIndex& index,
                                : locate_disks(cluster, index, desired, instance);
   if (located.parts.empty()) return located;
   located.parts.front().set_instance(instance.name.value);
+  if (const std::string warning = damage_warning(cluster, instance.name); !warning.empty())
+    located.warnings.push_back(warning);
   for (const ExternalDisk& disk : instance.external_disks) {
     if (disk.source == pool_source) continue;
     located.warnings.push_back("the snapshot lacks the disk " + disk.source + " of " +

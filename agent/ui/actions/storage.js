@@ -130,7 +130,14 @@ export const storage_actions = {
   })},
 
   scrub_disk: {label: "Scrub disk", dialog(instance) {
-    const {primary, in_sync} = find_vm(instance).vm.replication;
+    const {primary, in_sync, saved: blocks} = find_vm(instance).vm.replication;
+    if (blocks?.suspect_blocks) return {
+      title: `The disk of ${instance} may be damaged`,
+      fields: choice("saved", "The data that a resync has saved",
+        [["restore", "Write it back; restart the VM afterward"], ["dismiss", "Dismiss it; the guest's data is right"]]),
+      name: () => instance,
+      run: ({saved}) => to_disks("scrub")({instance, saved}),
+    };
     return {
       title: `Compare and repair the disk copies of ${instance}`,
       fields: choice("keep", "Where the copies differ and no majority decides",

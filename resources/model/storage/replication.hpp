@@ -44,6 +44,24 @@ struct ReplicationPolicy {
   bool operator==(const ReplicationPolicy&) const = default;
 };
 
+// The blocks that a primary has saved before a resync removed their differences. (rule 25.15)
+struct ResyncFindings {
+  std::uint64_t id = 0;  // Replicate::audit; 0 if there are none.
+  std::uint64_t saved_blocks = 0;
+  std::uint64_t suspect_blocks = 0;  // Those of them that no interrupted write explains.
+  std::uint64_t agreed_blocks = 0;   // The suspect ones on which two other copies agreed.
+  bool is_partial = false;           // More blocks may have differed.
+  bool operator==(const ResyncFindings&) const = default;
+};
+
+struct SavedResync {
+  ResyncFindings found{};
+  std::string host{};    // The name of the host that has the blocks.
+  bool settled = false;  // They were restored or dismissed.
+
+  [[nodiscard]] bool is_open() const { return found.suspect_blocks > 0 && !settled; }
+};
+
 // What the catalog knows of the scrubs of one disk. Times are seconds since 1970, or 0 for never.
 struct ScrubRecord {
   // The last scrub that came to a result. A block has 64 KiB.
@@ -54,6 +72,9 @@ struct ScrubRecord {
   // The end of the last scrub of any outcome, and why it came to no result.
   std::int64_t attempted_at = 0;
   std::string error{};
+  // `generation` of the first scrub that has left the present differences; 0 without any.
+  std::uint64_t disputed = 0;
+  std::vector<SavedResync> resyncs{};  // The open ones and the last, by ID.
 };
 
 // A replica to which the VM is, or may become, attached.
@@ -72,6 +93,9 @@ struct FormerCopy {
   std::uint64_t generation = 0;
   bool is_disk = false;       // It is the disk of a former primary.
   std::uint64_t dropped = 0;  // ReplicationRecord::generation after it ceased to be current.
+  // DiskRecord::incarnation when the copy was given up for the present or the next VM, if it was
+  // current until then. Otherwise zero. (rule 25.15)
+  Incarnation current_after{};
   bool operator==(const FormerCopy&) const = default;
 };
 
@@ -130,6 +154,15 @@ enum class SyncMethod {
   comparison,  // Both hosts hash their files, and it gets the blocks that differ.
 };
 
+// What a replica's host knows of the earlier copy from which it has made the replica.
+struct CopyHistory {
+  std::uint64_t generation = 0;     // As in FormerCopy; 0 if there was none.
+  std::set<std::string> volumes{};  // Those that have its content. The root disk has no name.
+  std::set<std::string> idle{};     // Those that got no write after the primary's last flush.
+  bool has_crashed = false;         // It may have lost writes, or have some that failed elsewhere.
+  bool operator==(const CopyHistory&) const = default;
+};
+
 // A VM's connection to one replica, as the primary reports it.
 struct ReplicaLink {
   enum class State {
@@ -157,6 +190,7 @@ struct PrimaryState {
   std::set<std::uint64_t> bitmaps{};
   // When the VM appeared, or last gained or lost an attached replica. Hosts send an age.
   Time since{};
+  ResyncFindings findings{};  // The newest that this host has for the disk.
   bool operator==(const PrimaryState&) const = default;
 
   [[nodiscard]] const ReplicaLink* link(std::uint64_t generation) const {
@@ -201,6 +235,10 @@ struct Replica {
   // It has caught up by bitmap after its server had died, and no scrub has compared it since.
   bool unverified = false;
   std::string storage_class{};
+  CopyHistory history{};  // Until it is complete.
+  // Replicate::audit of its last `digest`, or else `generation`. It is 0 if it cannot be hashed.
+  std::uint64_t digested_for = 0;
+  bool digesting = false;  // That hashing has not ended.
   bool operator==(const Replica&) const = default;
 };
 
@@ -232,6 +270,7 @@ struct Replicate {
     retain,   // Ends the server and moves the replica to the retention area.
     promote,  // Ends the server and makes the replica the instance's disk on that host.
     inspect,  // Ends the server, checks the replica, and reports Replica::samples.
+    digest,   // Begins to hash a replica that is in sync, for the audit of another one.
   };
   Step step = Step::detach;
   std::uint64_t generation = 0;
@@ -249,7 +288,8 @@ struct Replicate {
   Incarnation incarnation{};
   bool verify = false;  // For `promote`. It fails if the replica is damaged.
   bool spare = false;   // For `retain`. Becomes RetainedDisk::spare.
-  // For `detach`: the replicas that stay. For `serve`: PrimaryState::bitmaps.
+  // For `detach`: the replicas that stay. For `serve`: PrimaryState::bitmaps. For `copy`: the
+  // attached replicas that were hashed for the audit.
   std::set<std::uint64_t> generations{};
   // For `copy` and `attach`: Replica::method and Replica::base. For `serve`, `comparison` rules out
   // `full`, which is not possible beside another replica.
@@ -261,6 +301,10 @@ struct Replicate {
   std::uint64_t reuses = 0;
   bool reuses_disk = false, lacks_space = false;
   std::string storage_class{};  // For `serve`.
+  // For `copy` and `digest`: the ID of the audit, a generation that rises with each. (rule 25.15)
+  std::uint64_t audit = 0;
+  // For `copy`: Replica::history, if that copy was current until this VM began.
+  CopyHistory history{};
 };
 
 }  // namespace cierzo

@@ -393,6 +393,7 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start,
     hypervisor_.processes.follow(made.name, start.incarnation);
     claim_disks(made, start.incarnation, Claim::created);
     begin_deferred_bitmaps(made.handle.get(), bitmaps);
+    if (!test_driver_) replication_.note_start(made);
     const Outcome kept = guarded([&] {
       if (stored) keepers_.attach(made, hypervisor_.processes.process(made.name), stored);
     });

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "resources/reconciler/snapshots/steps.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -83,6 +84,10 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   if (is_needed_for_snapshots(ctx, s, old.host->id, old.replica->generation)) {
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it has snapshots that the current copies lack");
+  }
+  if (age_of(*old.replica) <= generation_before_damage(ctx.cluster, s.name)) {
+    return try_on_replica(ctx, old, Replicate::Step::retain,
+                          "it may have the right data of a damaged disk");
   }
   if (age_of(*old.replica) <= record.before_start) {
     return try_on_replica(ctx, old, Replicate::Step::retain,

@@ -31,6 +31,39 @@ std::string why_sent(const HostView& host, SyncMethod method) {
          (method == SyncMethod::bitmap ? "have changed" : "differ");
 }
 
+// Returns the replicas that the disk is compared with, because a copy of it is about to replace
+// one. The move does not wait for a host that is unfit or about to go. (rule 25.15)
+std::vector<const HostedReplica*> find_references(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.record(s);
+  if (std::ssize(record.replication.replicas) < s.instance.replication.copies) return {};
+  std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, record);
+  std::erase_if(found, [&](const HostedReplica* one) {
+    const HostView& host = *one->host;
+    return one->replica->digested_for == 0 || host.degraded || host.misses_commands ||
+           host.maintenance || host.shutdown_at || ctx.index.host(record.host)->shutdown_at ||
+           ctx.cluster.failure_of(s.name, host.id, Replicate{Replicate::Step::digest});
+  });
+  return found;
+}
+
+// Two outdated copies agree too, so only one that was current until this VM began is audited.
+void order_audit(const Context& ctx, const Subject& s, const HostedReplica& target,
+                 Replicate& copy) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const FormerCopy* former = find_by(record.former, &FormerCopy::host, target.host->id);
+  if (former && former->current_after != Incarnation{} &&
+      former->generation == target.replica->history.generation) {
+    copy.audit = std::max(record.before_start, former->dropped);
+    copy.history = target.replica->history;
+    // No crash explains what a scrub has found before it.
+    if (value_or(ctx.cluster.scrubs, s.name).disputed != 0) {
+      copy.history.idle = copy.history.volumes;
+      copy.history.has_crashed = false;
+    }
+  }
+  if (!copy.generations.empty()) copy.audit = copy.generation;
+}
+
 }  // namespace
 
 std::uint64_t replica_bytes(const Subject& s) {
@@ -126,6 +159,22 @@ Decision ReplicaSync::advance(const Subject& s) {
   if (replica) step.base = replica->base;
   if (link && link->state == SyncState::copied)
     return try_step(s, vm.host, step, "the copy has caught up");
+  if (link && (link->state == SyncState::hashing || link->state == SyncState::hashed)) {
+    const std::vector<const HostedReplica*> references = find_references(ctx_, s);
+    for (const HostedReplica* one : references) {
+      Replicate digest{Replicate::Step::digest, one->replica->generation};
+      digest.audit = recorded.generation;
+      if (one->replica->digested_for != digest.audit)
+        return try_step(s, one->host->id, digest,
+                        "the disk is compared with it before it is copied");
+      if (!one->replica->digesting) {
+        step.generations.insert(digest.generation);
+      } else if (link->state == SyncState::hashed) {
+        pending_.text = "comparing its disk with the copy on " + one->host->name;
+      }
+    }
+    if (step.generations.size() < references.size()) return Decision::pass();
+  }
   if (link && link->state != SyncState::hashed) return Decision::pass();
   if (!replica) return serve(s, recorded);
   if (!StateIndex::answers(host) || (replica->port == 0 && !replica->preparing))
@@ -141,6 +190,7 @@ Decision ReplicaSync::advance(const Subject& s) {
   step.key = replica->key;
   step.with_image = is_same_image(*ctx_.index.host(vm.host), host, vm.spec.image) != true;
   step.method = replica->method;
+  order_audit(ctx_, s, *found, step);
   std::string reason = why_sent(host, step.method);
   return step.method == SyncMethod::full ? take_turn(s, std::move(step), std::move(reason))
                                          : try_step(s, vm.host, std::move(step), std::move(reason));

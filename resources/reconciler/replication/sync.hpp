@@ -3,6 +3,8 @@
 //   full         serve -> copy -> attach
 //   bitmap       serve -> copy -> attach
 //   comparison   serve, which hashes the replica -> hash -> copy -> attach
+//
+// If the new replica replaces another, those that are in sync get `digest` between hash and copy.
 #pragma once
 #include <cstdint>
 #include <map>

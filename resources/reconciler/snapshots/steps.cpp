@@ -34,6 +34,7 @@ Decision roll_back_disk_on(Context& ctx, const Subject& s, HostId host, const Ro
   DiskRecord& record = ctx.ledger().records().edit(s.instance);
   if (has_replica(record.replication) || record.replication.promoted != 0)
     degrade(ctx.cluster, ctx.index, record);
+  outdate_former_copies(record.replication);
   record.volumes.clear();  // The snapshot may be from before they were mounted.
   RollBackDisk work{rollback.id, rollback.snapshot};
   for (const auto& [volume, declared] : s.instance.volumes) work.volumes.insert(volume);

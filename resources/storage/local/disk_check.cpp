@@ -40,7 +40,8 @@ constexpr std::uint64_t sampled_clusters = (512 << 20) / cluster_bytes;
 // The stamp is in the unused end of the header's cluster. QEMU ignores it, and clears it when it
 // rewrites the header, as for a persistent bitmap. A file without a stamp is of unknown age.
 constexpr std::uint64_t stamp_bytes = 512, stamp_offset = cluster_bytes - stamp_bytes;
-constexpr std::string_view stamp_key = "cierzo-start", seal = "sealed\n";
+constexpr std::string_view stamp_key = "cierzo-start", seal = "sealed\n",
+                           changed_line = "changed\n";
 constexpr std::size_t tables_searched = 256;  // For a truncation, when there is no time for all.
 
 class Qcow2File {
@@ -226,6 +227,19 @@ DiskSample sample_disk(const std::string& path) {
   return sample;
 }
 
+ClusterUse find_cluster_use(const std::string& path, std::uint64_t offset) {
+  const Qcow2File file(path, O_RDONLY);
+  if (!file.has_our_layout()) return ClusterUse::shared;
+  const std::vector<std::uint64_t> tables = file.read_l1_table();
+  const std::uint64_t cluster = offset / cluster_bytes, index = cluster / entries_per_table;
+  const std::uint64_t table = index < tables.size() ? tables[index] & offset_mask : 0;
+  const std::uint64_t entry =
+      table == 0 ? 0 : file.read_table(table + cluster % entries_per_table * 8, 1)[0];
+  if ((entry & offset_mask) == 0 || (entry & reads_zero) != 0) return ClusterUse::none;
+  constexpr std::uint64_t has_one_reference = 1ULL << 63;
+  return (entry & has_one_reference) != 0 ? ClusterUse::own : ClusterUse::shared;
+}
+
 void check_disk(const Disks& disks, const StartVm& start) {
   const VolumePaths files = disks.files(start.instance.name, &start.instance.volumes);
   if (!start.existing_disk || start.new_disk || !path_exists(files.at(""))) return;
@@ -260,6 +274,7 @@ void stamp_disk(const Disks& disks, const StartVm& start) {
   const std::string stamp = stamp_block(start.incarnation, false);
   std::string text = stamp.substr(0, stamp.find('\0'));
   const bool is_changed = has_changed_since_stop(disks, start.instance.name);
+  if (is_changed) text += changed_line;
   for (const auto& [volume, path] : disks.files(start.instance.name, &start.instance.volumes)) {
     if (is_changed) remove_bitmaps(path);
     text += inode_line(path);
@@ -302,6 +317,10 @@ bool has_changed_since_stop(const Disks& disks, const InstanceName& name) {
     return stamped.find(identity_line(file.second)) == stamped.npos;
   };
   return stamped.find(seal) != stamped.npos && std::ranges::any_of(disks.files(name), is_changed);
+}
+
+bool was_changed_at_rest(const Disks& disks, const InstanceName& name) {
+  return file_text(disks.stamp_path(name)).find(changed_line) != std::string::npos;
 }
 
 void change_at_rest(const Disks& disks, const InstanceName& name,

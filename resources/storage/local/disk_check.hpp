@@ -23,6 +23,11 @@ namespace cierzo {
 // Summarizes a qcow2 file without its backing file. It reads at most 512 MiB of data.
 [[nodiscard]] DiskSample sample_disk(const std::string& path);
 
+// Whether a file has data for the cluster at that offset of its disk, and shares it with a
+// snapshot. The file may be in use.
+enum class ClusterUse { none, shared, own };
+[[nodiscard]] ClusterUse find_cluster_use(const std::string& path, std::uint64_t offset);
+
 // Refuses if the disk that the start would reuse is damaged, has a file from before the last
 // stamp_disk(), or is behind StartVm::replica. It changes nothing but damaged bitmaps.
 void check_disk(const Disks& disks, const StartVm& start);
@@ -41,6 +46,8 @@ void restamp_disk(const Disks& disks, const InstanceName& name);
 void seal_disk(const Disks& disks, const InstanceName& name);
 // True if the disk is sealed, and a file has been written to or replaced since.
 [[nodiscard]] bool has_changed_since_stop(const Disks& disks, const InstanceName& name);
+// True if that was so at the last stamp_disk().
+[[nodiscard]] bool was_changed_at_rest(const Disks& disks, const InstanceName& name);
 
 // Calls `change`, which changes the files on purpose and keeps their bitmaps correct. The disk
 // keeps its stamps and its seal, unless that is interrupted.

@@ -36,7 +36,7 @@ void plant_seed(const ReplicaDirectory& replica, const std::string& volume,
                 const TaskControl& control) {
   const std::string seed = seed_of(replica, volume), file = replica.file(volume);
   require_plain_header(volume, seed);
-  if (virtual_size(seed) > virtual_size(file)) return;
+  if (virtual_size(seed) > virtual_size(file)) refuse(seed + " is too large");
   if (std::filesystem::hard_link_count(seed) > 1) {
     const std::string duplicate = seed + ".new";
     // Most file systems can share the blocks. For the others, a lack of space ends the copy.
@@ -121,14 +121,16 @@ void link_seeds(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
   }
 }
 
-void plant_seeds(const ReplicaDirectory& replica, const TaskControl& control) {
+void plant_seeds(const ReplicaDirectory& replica, CopyHistory history, const TaskControl& control) {
   for (const auto& entry : replica.files()) {
     const std::string seed = seed_of(replica, entry.first);
-    if (path_exists(seed)) (void)guarded([&] { plant_seed(replica, entry.first, control); });
+    if (!path_exists(seed) || !guarded([&] { plant_seed(replica, entry.first, control); }).ok())
+      history.volumes.erase(entry.first);
     remove_file(seed);
     remove_file(seed + ".new");
     control.check();
   }
+  replica.note_history(history);
 }
 
 }  // namespace cierzo

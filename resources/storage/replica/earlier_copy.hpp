@@ -16,6 +16,7 @@ namespace cierzo {
 struct EarlierCopy {
   VolumePaths files;
   std::string disk_id;  // DiskLayout::id
+  CopyHistory history{};
 };
 
 // True when the copy has the disk's lineage and volumes, and none of them is larger. The image
@@ -39,6 +40,7 @@ void link_seeds(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
 
 // Replaces the replica's empty files by its seeds, or by duplicates of them if they have another
 // name too. A seed that is damaged or too large is left out. It takes as long as the copying does.
-void plant_seeds(const ReplicaDirectory& replica, const TaskControl& control);
+// It notes the history for the volumes that have got their seed.
+void plant_seeds(const ReplicaDirectory& replica, CopyHistory history, const TaskControl& control);
 
 }  // namespace cierzo

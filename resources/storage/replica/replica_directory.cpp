@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <iomanip>
 #include <sstream>
 
 #include "resources/os/files.hpp"
@@ -19,6 +20,7 @@ constexpr const char* marker_file = "/replica";     // One line with the members
 constexpr const char* closed_file = "/closed";      // The identity() when the server ended.
 constexpr const char* in_order_file = "/in-order";  // Empty.
 constexpr const char* progress_file = "/progress";  // A count, and the identity() at that count.
+constexpr const char* history_file = "/history";
 
 std::uint64_t progress_count(const std::string& text) {
   std::uint64_t count = 0;
@@ -81,7 +83,11 @@ void ReplicaDirectory::note_progress() const {
   const std::string noted = file_text(path + progress_file);
   if (noted.ends_with("\n" + identity())) return;
   const std::string count = std::to_string(progress_count(noted) + 1);
-  for (const auto& [volume, one] : files()) write_mark(one, count);
+  for (const auto& [volume, one] : files()) {
+    const auto written = std::filesystem::last_write_time(one);  // It shows an idle volume.
+    write_mark(one, count);
+    std::filesystem::last_write_time(one, written);
+  }
   // Truncating the file would make some file systems write it at once.
   std::fstream out(path + progress_file,
                    noted.empty() ? std::ios::out : std::ios::in | std::ios::out);
@@ -122,6 +128,42 @@ bool ReplicaDirectory::is_rolled_back() const {
   const std::uint64_t count = progress_count(file_text(path + progress_file));
   return std::ranges::any_of(
       files(), [&](const auto& one) { return progress_count(read_mark(one.second)) < count; });
+}
+
+// The primary counts a flush only while its VM runs, and the replica has every write.
+CopyHistory ReplicaDirectory::describe_as_earlier_copy() const {
+  CopyHistory found;
+  (void)guarded([&] {
+    require_unchanged();
+    const ReplicaMarker noted = marker().value_or(ReplicaMarker{});
+    if (!noted.complete || is_rolled_back()) return;
+    found = {.generation = noted.base, .has_crashed = !was_closed_in_order()};
+    const auto flushed = std::filesystem::last_write_time(path + "/" + flush_count_name);
+    for (const auto& [volume, one] : files()) {
+      found.volumes.insert(volume);
+      if (std::filesystem::last_write_time(one) < flushed) found.idle.insert(volume);
+    }
+  });
+  return found;
+}
+
+CopyHistory ReplicaDirectory::history() const {
+  std::istringstream in(file_text(path + history_file));
+  CopyHistory read;
+  in >> read.generation >> read.has_crashed;
+  bool is_idle = false;
+  for (std::string volume; in >> std::quoted(volume) >> is_idle;) {
+    read.volumes.insert(volume);
+    if (is_idle) read.idle.insert(volume);
+  }
+  return read;
+}
+
+void ReplicaDirectory::note_history(const CopyHistory& history) const {
+  std::ofstream out(path + history_file);
+  out << history.generation << ' ' << history.has_crashed << '\n';
+  for (const std::string& volume : history.volumes)
+    out << std::quoted(volume) << ' ' << history.idle.contains(volume) << '\n';
 }
 
 void ReplicaDirectory::remove() const {

@@ -64,6 +64,12 @@ struct ReplicaDirectory {
   // True if a file is from before the last note_progress().
   [[nodiscard]] bool is_rolled_back() const;
 
+  // Describes this closed replica for its successor. It has no volumes if its files were changed.
+  [[nodiscard]] CopyHistory describe_as_earlier_copy() const;
+  // Replica::history. The note is not durable, because the sync ends with the host anyway.
+  [[nodiscard]] CopyHistory history() const;
+  void note_history(const CopyHistory& history) const;
+
   // Ends the server, and deletes the directory.
   void remove() const;
 };

@@ -122,6 +122,12 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
       replica.hashing_bytes = hashing.bytes;
       replica.hashed = hashing.done / allocation_step * allocation_step;
     }
+    replica.digested_for = replica.generation;
+    if (const auto found = digests_.find(path); found != digests_.end()) {
+      const std::optional<Outcome> outcome = found->second.task->outcome();
+      replica.digested_for = outcome && !outcome->ok() ? 0 : found->second.generation;
+      replica.digesting = !outcome;
+    }
     if (const auto taken = samples_.find(path);
         taken != samples_.end() && taken->second.first == directory.identity()) {
       replica.samples = taken->second.second;
@@ -145,6 +151,8 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
     replica.base = marker->base;
     replica.reverts = marker->reverts || has_undo_log;
     replica.unverified = marker->unverified;
+    if (serves && !marker->complete) replica.history = directory.history();
+    if (!serves || !marker->complete) replica.digested_for = 0;
     if (serves || replica.preparing)
       usage[replica.storage_class].promised_bytes +=
           marker->reserved_bytes - std::min(marker->reserved_bytes, replica.bytes);
@@ -217,7 +225,6 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   const ReplicaDirectory old = directory_of(name, step.reuses);
   ReplicaMarker marker{.resource = step.resource.value, .base = step.reuses, .complete = true};
   if (!step.reuses_disk) {
-    stop(name, step.reuses);
     marker = require_marker(old);
     marker.unverified = marker.unverified || !old.was_closed_in_order();
   }
@@ -242,6 +249,9 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   replica.reopen();
   if (copy.disk_id != step.layout.id)
     renew_root_disk(name, replica, image, step.layout.sizes.at(""), make_owner(name, step, image));
+  CopyHistory history = copy.history;
+  if (copy.disk_id != step.layout.id) history.volumes.erase("");
+  replica.note_history(history);
   // With the snapshot, each block that is sent takes new space.
   marker.reverts = !step.lacks_space;
   const bool logs = marker.reverts && has_large_tables(replica.files());
@@ -297,7 +307,7 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
   replica.store(marker);
   auto task =
       std::make_shared<BackgroundTask>([=, this, client = step.address](TaskControl& control) {
-        plant_seeds(replica, control);
+        plant_seeds(replica, seed ? seed->history : CopyHistory{}, control);
         hash_disks(digests, hash_rate_, control);
         start_server(replica, marker, image, client);
       });
@@ -346,6 +356,13 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
   (void)make_owner(name, step, image);
   std::optional<EarlierCopy> copy = find_copy(name, step);
   if (copy && disks_.classes().class_of(copy->files.at("")) != step.storage_class) copy.reset();
+  if (copy && step.reuses_disk) {
+    copy->history = {.generation = step.reuses, .has_crashed = true};
+    for (const auto& file : copy->files) copy->history.volumes.insert(file.first);
+  } else if (copy && step.reuses != 0) {
+    stop(name, step.reuses);
+    copy->history = directory_of(name, step.reuses).describe_as_earlier_copy();
+  }
   if (copy && step.reuses != 0 && reuse_copy(name, step, image, *copy)) return;
   try {
     create(name, step, image, copy);
@@ -391,6 +408,24 @@ ReplicaDirectory ReplicaStore::require_in_sync(const InstanceName& name,
   return replica;
 }
 
+void ReplicaStore::digest(const InstanceName& name, std::uint64_t generation, std::uint64_t audit) {
+  const ReplicaDirectory replica = require_in_sync(name, generation);
+  std::map<std::string, std::string> files;
+  for (const auto& [volume, path] : replica.files())
+    files[path] = digests_path(replica.path, volume);
+  end_digest(replica);
+  const std::lock_guard lock(mutex_);
+  digests_[replica.path] = {
+      audit, std::make_shared<BackgroundTask>(
+                 [=, this](TaskControl& control) { hash_disks(files, hash_rate_, control); })};
+}
+
+void ReplicaStore::end_digest(const ReplicaDirectory& replica) {
+  std::unique_lock lock(mutex_);
+  const auto ended = digests_.extract(replica.path);
+  lock.unlock();  // The task's destructor waits for its thread.
+}
+
 // The lock makes close() wait, so the marker cannot reappear in a replica that is being removed.
 void ReplicaStore::mark_verified(const InstanceName& name, std::uint64_t generation) {
   const std::lock_guard no_close(progress_mutex_);
@@ -403,6 +438,7 @@ void ReplicaStore::mark_verified(const InstanceName& name, std::uint64_t generat
 // ---- Closed replicas
 
 void ReplicaStore::close(const InstanceName& name, std::uint64_t generation) {
+  end_digest(directory_of(name, generation));
   std::unique_lock lock(mutex_);
   const auto found = preparations_.find(name);
   if (found != preparations_.end() && found->second.generation == generation &&

@@ -38,6 +38,8 @@ class ReplicaStore {
   // the primary's. Precondition: with `step.reuses_disk`, the instance has no VM on this host.
   void serve(const InstanceName& name, const Replicate& step);
   void confirm(const InstanceName& name, std::uint64_t generation);
+  // Begins to hash a complete and served replica into the digest files that its server exports.
+  void digest(const InstanceName& name, std::uint64_t generation, std::uint64_t audit);
   // Gives the files of a complete and served replica to the VM that this host expects. The replica
   // stays as it is. (rule 25.13)
   void lend(const Instance& instance, std::uint64_t generation);
@@ -96,6 +98,7 @@ class ReplicaStore {
   void start_server(const ReplicaDirectory& replica, ReplicaMarker marker, const Image& image,
                     const std::string& client);
   void refuse_after_failure(const InstanceName& name);
+  void end_digest(const ReplicaDirectory& replica);
   void close(const InstanceName& name, std::uint64_t generation);
 
   const Disks& disks_;
@@ -108,6 +111,7 @@ class ReplicaStore {
   // By directory, with the identity of the files that they describe. They are not stored, because a
   // file can be damaged while the agent is not running.
   std::map<std::string, std::pair<std::string, DiskSamples>> samples_;
+  std::map<std::string, Preparation> digests_;        // By directory, with the ID of the audit.
   std::map<InstanceName, Preparation> preparations_;  // It is last, because its threads use others.
 };
 

@@ -12,10 +12,6 @@ namespace {
 
 constexpr std::uint64_t saved_bytes_allowed_min = 256 << 20;
 
-std::string saved_blocks_root(const std::string& disks_directory) {
-  return disks_directory + "/scrubbed";
-}
-
 std::uint64_t saved_bytes_in(const std::filesystem::path& directory) {
   std::error_code missing;
   const std::uintmax_t bytes = std::filesystem::file_size(directory / "blocks", missing);
@@ -29,6 +25,10 @@ void append_durably(const std::string& path, const std::string& bytes) {
 }
 
 }  // namespace
+
+std::string saved_blocks_root(const std::string& disks_directory) {
+  return disks_directory + "/scrubbed";
+}
 
 std::string save_blocks(const std::string& disks_directory, const ScrubOrder& order,
                         std::uint64_t disk_bytes, const std::vector<BlockRepair>& repairs) {

@@ -13,6 +13,8 @@ namespace cierzo {
 
 inline constexpr std::chrono::days saved_blocks_lifetime{30};
 
+[[nodiscard]] std::string saved_blocks_root(const std::string& disks_directory);
+
 // Adds the wrong contents durably, and returns the directory. It refuses if the file system is
 // nearly full. Without `order.keep`, it also refuses to let the instance have more than a tenth of
 // `disk_bytes`, or 256 MiB, because a guest can cause differences on purpose.

@@ -461,6 +461,26 @@ TEST_F(ScrubJobs, WaitForOtherSyncsAndEndWithTheirOwnReplica) {
   EXPECT_EQ(last_scrub().finished_at, 0);
 }
 
+TEST_F(ScrubJobs, SuspectBlocksOutlastACleanScrubUntilTheyAreRestored) {
+  add_disk("a");
+  vms_.front().primary.findings = {2, 1, 1};
+  replan();
+  run_for(11min);
+  succeed({"1.0", "1.1"});
+  succeed({"1.2"});
+  EXPECT_EQ(job("1").warnings_size(), 1);
+  EXPECT_TRUE(last_scrub().resyncs.at(0).is_open());
+  jobs::Job restore = leader_->make_job("9", jobs::SCRUB);
+  restore.mutable_scrub()->set_instance(vms_.front().name.value);
+  restore.mutable_scrub()->set_saved(jobs::Scrub::RESTORE_SUSPECT);
+  commit({{job_key("9"), restore.SerializeAsString()}});
+  run_for(3s);
+  succeed({"9.0"});
+  EXPECT_EQ(job("9").state(), jobs::SUCCEEDED);
+  replan();
+  EXPECT_FALSE(last_scrub().resyncs.at(0).is_open());
+}
+
 TEST_F(ScrubJobs, ConfirmAnUnverifiedReplicaOnItsHost) {
   add_disk("a", true);
   run_for(1min);

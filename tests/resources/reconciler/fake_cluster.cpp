@@ -508,6 +508,9 @@ void FakeCluster::replicate(const InstanceName& name, const Replicate& work, Hos
       replica->complete = true;
       replica->base = work.generation;
       return;
+    case Replicate::Step::digest:
+      replica->digested_for = work.audit;
+      return;
     case Replicate::Step::inspect:
       replica->samples[""] = {};
       [[fallthrough]];

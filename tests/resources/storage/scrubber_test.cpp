@@ -111,6 +111,15 @@ TEST_F(ScrubberTest, ANamedHostDoesNotOutvoteAMajority) {
   EXPECT_EQ(scrub(), "repaired 1 block on node3");
 }
 
+TEST_F(ScrubberTest, ACopyOfOneSideDoesNotDecideAKnownDifference) {
+  set_block(0, {"xb", "ab", "xb"});
+  order_.disputed = 4;
+  order_.copies[2].generation = 5;
+  EXPECT_TRUE(scrub().ends_with("it is not known which is right"));
+  order_.keep = "node2";
+  EXPECT_EQ(scrub(), "repaired 1 block on node1 and node3");
+}
+
 TEST_F(ScrubberTest, AnUnreadableCopyIsWrong) {
   set_block(0, {"??", "ab"});
   set_block(1024, {"??", "??"});

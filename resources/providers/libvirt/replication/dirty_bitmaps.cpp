@@ -1,6 +1,7 @@
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <set>
 
 #include "manifests/number.hpp"
@@ -13,8 +14,7 @@
 namespace cierzo::libvirt {
 namespace {
 
-// These are not persistent.
-constexpr const char *tracked_bitmap = "cz-tracked", *recent_bitmap = "cz-recent";
+constexpr const char* recent_bitmap = "cz-recent";  // It is not persistent.
 constexpr const char* marks_node = "cz-marks";  // Also the name of its export and of its bitmap.
 // Each takes 2 MiB of memory for 1 TiB of disk. Most disks have one or two.
 constexpr std::size_t replica_bitmaps_max = 8;
@@ -63,16 +63,34 @@ void remove_marks(BlockNodes& nodes) {
   nodes.remove(marks_node);
 }
 
+// A bitmap of this granularity has 256 KiB, unless the disk is larger than 128 GiB.
+std::uint64_t fine_granularity(const GraphDisk& disk) {
+  return std::clamp<std::uint64_t>(std::bit_ceil(disk.bytes >> 21), 512, block_bytes);
+}
+
+void add_marks(BlockNodes& nodes, std::uint64_t bytes, std::uint64_t granularity) {
+  nodes.add(marks_node, {{"driver", "null-co"}, {"size", bytes}});
+  nodes.call("block-dirty-bitmap-add",
+             {{"node", marks_node}, {"name", marks_node}, {"granularity", granularity}});
+}
+
+// Returns the socket. An exported bitmap cannot be merged.
+std::string export_marks(BlockNodes& nodes, bool with_bitmap) {
+  const std::string socket = private_directory(nodes.domain) + "/marks.sock";
+  nodes.call("nbd-server-start", {{"addr", {{"type", "unix"}, {"data", {{"path", socket}}}}}});
+  Json options = {
+      {"type", "nbd"}, {"id", marks_node}, {"node-name", marks_node}, {"writable", true}};
+  if (with_bitmap) options["bitmaps"] = Json::array({marks_node});
+  nodes.call("block-export-add", std::move(options));
+  return socket;
+}
+
 // QMP cannot set bits, but writes to a node without storage do.
 void mark_blocks(BlockNodes& nodes, std::uint64_t bytes, const Extents& blocks,
                  const TaskControl& control) {
-  const std::string socket = private_directory(nodes.domain) + "/marks.sock";
-  nodes.add(marks_node, {{"driver", "null-co"}, {"size", bytes}});
-  nodes.call("block-dirty-bitmap-add", add_action(marks_node, marks_node, false).at("data"));
-  nodes.call("nbd-server-start", {{"addr", {{"type", "unix"}, {"data", {{"path", socket}}}}}});
-  nodes.call("block-export-add",
-             {{"type", "nbd"}, {"id", marks_node}, {"node-name", marks_node}, {"writable", true}});
-  NbdClient(socket, marks_node, control).write_zeroes(coarsen(blocks, marked_extents_max));
+  add_marks(nodes, bytes, block_bytes);
+  NbdClient(export_marks(nodes, false), marks_node, control)
+      .write_zeroes(coarsen(blocks, marked_extents_max));
 }
 
 }  // namespace
@@ -97,6 +115,28 @@ void track_writes(BlockNodes& nodes) { restart_bitmap(nodes, tracked_bitmap); }
 void forget_writes(BlockNodes& nodes) {
   remove_marks(nodes);
   for (GraphDisk& disk : nodes.disks) drop_bitmap(nodes, disk, tracked_bitmap);
+}
+
+void track_writes_since_start(BlockNodes& nodes) {
+  for (const GraphDisk& disk : nodes.disks) {
+    nodes.call("block-dirty-bitmap-add", {{"node", disk.top},
+                                          {"name", since_start_bitmap},
+                                          {"granularity", fine_granularity(disk)}});
+  }
+}
+
+Extents read_bitmap(BlockNodes& nodes, const GraphDisk& disk, const std::string& name,
+                    const TaskControl& control) {
+  remove_marks(nodes);
+  add_marks(nodes, disk.bytes, fine_granularity(disk));
+  const Json source = {{"node", disk.top}, {"name", name}};
+  nodes.call(
+      "transaction",
+      {{"actions", Json::array({merge_action(marks_node, marks_node, Json::array({source}))})}});
+  Extents marked =
+      NbdClient(export_marks(nodes, true), marks_node, control, marks_node).dirty_extents();
+  remove_marks(nodes);
+  return marked;
 }
 
 void begin_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation, std::uint64_t base,

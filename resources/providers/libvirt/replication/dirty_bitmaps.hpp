@@ -15,12 +15,22 @@
 
 namespace cierzo::libvirt {
 
+// The bitmaps of track_writes() and track_writes_since_start(). They are not persistent.
+inline constexpr const char *tracked_bitmap = "cz-tracked", *since_start_bitmap = "cz-started";
+
 // Returns the dirty bytes of each generation that has a valid bitmap on all disks.
 [[nodiscard]] std::map<std::uint64_t, std::uint64_t> find_valid_bitmaps(const BlockNodes& nodes);
 
 // Records the writes from now on, until begin_bitmap() takes them or forget_writes() is called.
 void track_writes(BlockNodes& nodes);
 void forget_writes(BlockNodes& nodes);
+// Records all writes of a VM that has not written yet, in finer steps than a block. (rule 25.15)
+void track_writes_since_start(BlockNodes& nodes);
+
+// Returns the ranges that a bitmap marks, including the writes that were in progress at the call.
+// Precondition: as for begin_bitmap().
+[[nodiscard]] Extents read_bitmap(BlockNodes& nodes, const GraphDisk& disk, const std::string& name,
+                                  const TaskControl& control);
 
 // Adds the bitmap of a generation to one disk. It covers these blocks, and those of the bitmap
 // `base`, or of track_writes() if that is 0. Refuses if that bitmap is not valid. Precondition: no

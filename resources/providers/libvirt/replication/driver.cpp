@@ -11,6 +11,7 @@
 #include "resources/common/text.hpp"
 #include "resources/model/storage/metadata_cache.hpp"
 #include "resources/os/files.hpp"
+#include "resources/providers/libvirt/replication/auditor.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/replication/link_sockets.hpp"
 #include "resources/storage/local/disk_check.hpp"
@@ -37,7 +38,8 @@ constexpr auto step_wait_limit = std::chrono::seconds(2);
 // A catch-up that ends within this time is attached by the same step.
 constexpr auto quick_catch_up = std::chrono::milliseconds(700);
 constexpr auto catch_up_poll_interval = std::chrono::milliseconds(10);
-// A bitmap is shrunk when it marks this much, and otherwise at this interval.
+// A bitmap is shrunk when it marks this much or has stopped growing, and otherwise at this
+// interval. The flush after the last write tells the replica that the disk is idle.
 constexpr std::uint64_t shrink_above_bytes = 4 << 20;
 constexpr auto idle_shrink_interval = std::chrono::seconds(60);
 // Hashing needs no network, so it may read faster than a copy sends.
@@ -92,6 +94,19 @@ std::string LibvirtReplication::links_directory(const InstanceName& name) const 
 
 VolumePaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
   return disks_.files(vm.instance, &vm.volumes);
+}
+
+// They are in the default class, so that they outlast a change of the disk's class.
+AuditFiles LibvirtReplication::audits_of(const InstanceName& name) const {
+  return {saved_blocks_root(config_.state_directory + "/disks"), name, disks_.disk_id(name)};
+}
+
+void LibvirtReplication::note_start(const DomainFound& domain) const {
+  if (!storage_traits(domain.metadata->disk).replicated) return;
+  (void)guarded([&] {
+    BlockNodes nodes(domain.handle.get(), paths_of(*domain.metadata));
+    track_writes_since_start(nodes);
+  });
 }
 
 std::timed_mutex& LibvirtReplication::step_mutex(const InstanceName& name) {
@@ -171,6 +186,8 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
         return replicas_.erase(name, step.generation);
       case Replicate::Step::retain:
         return replicas_.retain(name, step.generation, step.spare);
+      case Replicate::Step::digest:
+        return replicas_.digest(name, step.generation, step.audit);
       case Replicate::Step::inspect:
         return replicas_.inspect(name, step.generation);
       case Replicate::Step::promote:
@@ -276,11 +293,18 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
   joining.in_quorum.insert(generation);
   remember(domain, std::move(joining));
   if (!compares && step.base == 0) refuse("no bitmap covers the replica");
+  const InstanceName& name = domain.metadata->instance;
+  ResyncAuditor auditor(graph.nodes(), step, audits_of(name), was_changed_at_rest(disks_, name));
   for (GraphDisk& disk : graph.nodes().disks) {
     // A replica that a bitmap covers has digests only for the blocks that it has changed itself.
     if (!compares) clear_digests(connection->own_digests(disk.volume), disk.bytes);
-    begin_bitmap(graph.nodes(), disk, generation, compares ? 0 : step.base,
-                 connection->find_differences(disk.volume, disk.bytes), connection->control());
+    const Extents differences = connection->find_differences(disk.volume, disk.bytes);
+    auditor.audit_target(disk, *connection, differences);
+    for (const std::uint64_t other : step.generations)
+      auditor.audit_attached(disk, other, *connection_to(domain, other),
+                             connection->own_digests(disk.volume));
+    begin_bitmap(graph.nodes(), disk, generation, compares ? 0 : step.base, differences,
+                 connection->control());
     remove_file(connection->own_digests(disk.volume));
   }
   forget_writes(graph.nodes());
@@ -389,6 +413,7 @@ void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
   const InstanceName& name = domain.metadata->instance;
   graph.primary.layout.id = disks_.disk_id(name);
   graph.primary.layout.image_sample = disks_.image_sample(name);
+  graph.primary.findings = audits_of(name).newest();
   const std::lock_guard lock(mutex_);
   Known& known = known_of(domain);
   for (const ReplicaLink& link : graph.primary.links)
@@ -430,8 +455,11 @@ void LibvirtReplication::shrink_bitmaps(const InstanceName& name) {
       std::unique_lock lock(mutex_);
       Peer* peer = find_value(known_of(*domain).peers, generation);
       if (!peer || !peer->error.empty()) continue;
-      if (dirty < shrink_above_bytes && Clock::now() - peer->shrunk_at < idle_shrink_interval)
+      const bool grows = std::exchange(peer->dirty_bytes, dirty) != dirty;
+      if (grows && dirty < shrink_above_bytes &&
+          Clock::now() - peer->shrunk_at < idle_shrink_interval)
         continue;
+      peer->dirty_bytes = 0;
       peer->shrunk_at = Clock::now();
       const auto connection = peer->connection;
       lock.unlock();

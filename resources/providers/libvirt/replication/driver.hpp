@@ -15,6 +15,7 @@
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 #include "resources/providers/libvirt/replication/replica_connection.hpp"
 #include "resources/providers/replication.hpp"
+#include "resources/storage/replica/audit_files.hpp"
 #include "resources/storage/replica/replica_store.hpp"
 
 namespace cierzo::libvirt {
@@ -37,6 +38,9 @@ class LibvirtReplication : public Replication {
   // Has a directory for each ReplicaConnection of the instance, named after its generation.
   [[nodiscard]] std::string links_directory(const InstanceName& name) const;
   [[nodiscard]] VolumePaths paths_of(const VmMetadata& vm) const;
+  [[nodiscard]] AuditFiles audits_of(const InstanceName& name) const;
+  // Call it for each new VM before it runs. A failure costs only the audit of its resyncs.
+  void note_start(const DomainFound& domain) const;
   // Calls `work` during a pause that no poll shows. Throws Refused.
   void with_vm_paused(const DomainFound& domain, const std::function<void()>& work);
 
@@ -66,6 +70,7 @@ class LibvirtReplication : public Replication {
     std::optional<std::uint64_t> received{};
     Clock::time_point waiting_since{};
     Clock::time_point shrunk_at{};
+    std::uint64_t dirty_bytes = 0;  // Of its bitmap at the last look.
   };
   // What the hypervisor last said about one VM.
   struct Known {

@@ -19,6 +19,7 @@ class ReplicaConnection {
 
   void store(const std::string& host, std::uint16_t port, const std::string& key) const;
   [[nodiscard]] std::optional<NbdAddress> address() const;
+  [[nodiscard]] NbdAddress require_address() const;
   [[nodiscard]] const std::string& directory() const { return directory_; }
   // The digest file of the primary's own disk, for a comparison with this replica.
   [[nodiscard]] std::string own_digests(const std::string& volume) const;
@@ -37,8 +38,6 @@ class ReplicaConnection {
   [[nodiscard]] const TaskControl& control() const { return control_; }
 
  private:
-  [[nodiscard]] NbdAddress require_address() const;
-
   const std::string directory_;
   TaskControl control_;
 };

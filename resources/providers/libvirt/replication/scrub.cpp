@@ -95,6 +95,11 @@ class LibvirtScrub::LiveCopies final : public DiskCopies {
     return findings;
   }
 
+  bool has_block(const DiskBlock& block) const {
+    const GraphDisk* disk = find_by(disks_, &GraphDisk::volume, block.volume);
+    return disk && block.offset + block.length <= disk->bytes;
+  }
+
   std::optional<std::string> read(std::size_t copy, const DiskBlock& block) override {
     if (copy == 0 && !held_) pace_.await_turn(block.length);
     if (held_ && std::chrono::steady_clock::now() - held_since_ > held_read_limit)
@@ -276,13 +281,42 @@ void LibvirtScrub::hash(const ScrubOrder& order, std::size_t copy, ScrubControl 
   hash_readable_blocks(files, std::bind_front(&ScrubPace::await_turn, &pace), control.task);
 }
 
-ScrubFindings LibvirtScrub::compare(const ScrubOrder& order, ScrubControl control) {
-  ScrubFindings findings;
+void LibvirtScrub::with_copies(const ScrubOrder& order, ScrubControl control,
+                               const std::function<void(LiveCopies&)>& work) {
   hypervisor_.block_jobs.register_scrub(order.instance, control.task);
-  const Outcome outcome = guarded([&] { findings = LiveCopies(*this, order, control).compare(); });
+  const Outcome outcome = guarded([&] {
+    LiveCopies copies(*this, order, control);
+    work(copies);
+  });
   hypervisor_.block_jobs.unregister_scrub(order.instance);
   require_ok(outcome);
+}
+
+ScrubFindings LibvirtScrub::compare(const ScrubOrder& order, ScrubControl control) {
+  ScrubFindings findings;
+  with_copies(order, control, [&](LiveCopies& copies) { findings = copies.compare(); });
   return findings;
+}
+
+RestoredPages LibvirtScrub::restore(const ScrubOrder& order,
+                                    const std::vector<std::uint64_t>& audits, bool all,
+                                    ScrubControl control) {
+  std::vector<SavedBlock> blocks;
+  for (const std::uint64_t id : audits) {
+    auto audit = replication_.audits_of(order.instance).load(id);
+    if (!audit) {
+      refuse(
+          "the saved blocks have expired or are damaged; restore a retained disk or a backup, and "
+          "then use --saved dismiss");
+    }
+    std::ranges::move(audit->blocks, std::back_inserter(blocks));
+  }
+  RestoredPages pages;
+  with_copies(order, control, [&](LiveCopies& copies) {
+    std::erase_if(blocks, [&](const SavedBlock& one) { return !copies.has_block(one.block); });
+    pages = restore_saved_blocks(blocks, all, copies, order.copies.size());
+  });
+  return pages;
 }
 
 void LibvirtScrub::mark_verified(const ScrubOrder& order, std::size_t copy) {

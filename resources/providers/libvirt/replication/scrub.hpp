@@ -13,10 +13,16 @@ class LibvirtScrub final : public ScrubDriver {
 
   void hash(const ScrubOrder& order, std::size_t copy, ScrubControl control) override;
   ScrubFindings compare(const ScrubOrder& order, ScrubControl control) override;
+  RestoredPages restore(const ScrubOrder& order, const std::vector<std::uint64_t>& audits, bool all,
+                        ScrubControl control) override;
   void mark_verified(const ScrubOrder& order, std::size_t copy) override;
 
  private:
   class LiveCopies;
+
+  // Calls `work`, which a detach or a live migration cancels.
+  void with_copies(const ScrubOrder& order, ScrubControl control,
+                   const std::function<void(LiveCopies&)>& work);
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;

@@ -26,6 +26,7 @@ void continue_bitmaps(const DomainFound& domain, const RootDisk& disk) {
   for (const VolumeDisk& volume : disk.volumes) files[volume.name] = volume.path;
   (void)guarded([&] {
     BlockNodes nodes(domain.handle.get(), files);
+    track_writes_since_start(nodes);
     inherit_bitmaps(nodes, standby_bitmap);
   });
 }

@@ -120,6 +120,21 @@ class ReplicaStoreTest : public testing::Test {
   std::optional<ReplicaStore> store_;
 };
 
+TEST_F(ReplicaStoreTest, ASuccessorKnowsWhichVolumesWereIdleUnlessTheyWereChanged) {
+  make_closed_replica();
+  Replicate step = reusing(2, 4);
+  step.generations.clear();
+  fs::last_write_time(store_->directory_of(name_, 2).path + "/" + flush_count_name,
+                      fs::last_write_time(volume_of(2)));
+  store_->serve(name_, step);
+  EXPECT_EQ(await_server().history, (CopyHistory{2, {"", "data"}, {""}}));
+  store_->erase(name_, 4);
+  ASSERT_TRUE(run({"qemu-io", "-c", "write 0 4k", volume_of(2)}).ok);
+  step.generation = 6;
+  store_->serve(name_, step);
+  EXPECT_EQ(await_server().history, CopyHistory{});
+}
+
 TEST_F(ReplicaStoreTest, a_promoted_replica_has_the_data_and_the_identity_of_the_disk) {
   store_->serve(name_, serving(2));
   const std::string key = list().at(0).key.reveal();

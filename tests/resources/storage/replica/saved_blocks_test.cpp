@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "resources/os/files.hpp"
+#include "resources/storage/replica/audit_files.hpp"
 
 namespace cierzo::saved_blocks_test {
 namespace {
@@ -42,6 +43,23 @@ TEST_F(SavedBlocksTest, OnlyAnAdministratorExceedsTheShareOfAnInstance) {
   EXPECT_NO_THROW(save(10ULL << 30));
   order_.keep = "node2";
   EXPECT_NO_THROW(save());
+}
+
+TEST_F(SavedBlocksTest, AnAuditOutlastsHarmlessOnesAndNoticesItsOwnDamage) {
+  const AuditFiles files{state_ + "/disks/scrubbed", order_.instance, "db-main-1-0123"};
+  ResyncAudit audit{.compared = {{2, ""}}};
+  audit.add(2, LostWrites::none, {"", 65536, 4}, "\n ab", " \ncd");
+  files.store(3, audit);
+  for (std::uint64_t id = 4; id < 14; ++id) files.store(id, {});
+  EXPECT_EQ(list_directory(files.root).size(), 8U);
+  EXPECT_EQ(files.newest(), (ResyncFindings{3, 1, 1}));
+  const ResyncAudit read = files.load(3).value();
+  EXPECT_EQ(read.compared, audit.compared);
+  EXPECT_EQ(read.blocks.at(0).own + read.blocks.at(0).other, "\n ab \ncd");
+  EXPECT_EQ((AuditFiles{files.root, order_.instance, "db-main-1-4567"}.newest().id), 0U);
+  const std::string path = files.root + "/db-main-1.resync-3/audit";
+  write_whole_file(path, file_text(path) + "x");
+  EXPECT_FALSE(files.load(3));
 }
 
 TEST_F(SavedBlocksTest, TheyExpire) {

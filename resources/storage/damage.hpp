@@ -1,0 +1,33 @@
+// What the cluster knows of damage to a replicated disk, and the words for it. Pure.
+// (docs/design/STORAGE.md, "Silent damage")
+#pragma once
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+// Adds what the primary on `host` reports. Returns false if the record has it already.
+bool note_findings(ScrubRecord& record, const ResyncFindings& found, const std::string& host);
+
+// Returns the resyncs that `disk scrub --saved` applies to: the open ones, or else the last.
+[[nodiscard]] std::vector<SavedResync> select_resyncs(const ScrubRecord& record);
+
+// These two return what a resync has found, and what the administrator can do about it.
+[[nodiscard]] std::string describe_findings(const SavedResync& resync);
+[[nodiscard]] std::string advise_on_findings(const InstanceName& name, const SavedResync& resync,
+                                             const std::string& primary);
+
+// Returns 0 unless the disk may have wrong data. Replicas up to that generation may have the right.
+[[nodiscard]] std::uint64_t generation_before_damage(const ClusterState& cluster,
+                                                     const InstanceName& name);
+
+// Returns the warning for any copy that is made of the disk; empty if nothing is known against it.
+[[nodiscard]] std::string damage_warning(const ClusterState& cluster, const InstanceName& name);
+// The same for an action. It is empty unless the action copies the disk, or changes to a replica.
+[[nodiscard]] std::string damage_warning(const ClusterState& cluster, const InstanceName& name,
+                                         const ActionSpec& work);
+
+}  // namespace cierzo

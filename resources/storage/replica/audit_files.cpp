@@ -1,0 +1,118 @@
+#include "resources/storage/replica/audit_files.hpp"
+
+#include <algorithm>
+#include <fstream>
+#include <iomanip>
+#include <sstream>
+
+#include "resources/common/digest.hpp"
+#include "resources/os/files.hpp"
+#include "resources/storage/disk_lineage.hpp"
+#include "resources/storage/nbd/digests.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr const char *audit_infix = ".resync-", *audit_file = "/audit";
+constexpr std::size_t audits_per_instance_max = 8;  // A guest can cause differences on purpose.
+constexpr std::size_t audited_blocks_without_space = 16;
+
+std::string audit_directory(const AuditFiles& files, std::uint64_t id) {
+  return files.root + "/" + files.instance.value + audit_infix + std::to_string(id);
+}
+
+Paths list_audits(const AuditFiles& files) {
+  Paths found = try_list_directory(files.root);
+  std::erase_if(found, [&](const std::filesystem::path& one) {
+    return !one.filename().string().starts_with(files.instance.value + audit_infix);
+  });
+  return found;
+}
+
+// The first line. The checksum covers the rest, because the drive is known to change data.
+struct AuditHeader {
+  ResyncFindings found{};
+  std::string checksum{};
+};
+
+AuditHeader read_audit_header(const AuditFiles& files, const std::string& directory) {
+  std::ifstream in(directory + audit_file);
+  AuditHeader header;
+  ResyncFindings& found = header.found;
+  std::string disk_id;
+  in >> std::quoted(disk_id) >> found.id >> found.saved_blocks >> found.suspect_blocks >>
+      found.agreed_blocks >> found.is_partial >> header.checksum;
+  return in && lineage_of(disk_id) == lineage_of(files.disk_id) ? header : AuditHeader{};
+}
+
+}  // namespace
+
+std::optional<ResyncAudit> AuditFiles::load(std::uint64_t id) const {
+  const std::string directory = audit_directory(*this, id);
+  const AuditHeader header = read_audit_header(*this, directory);
+  std::string body = file_text(directory + audit_file);
+  body.erase(0, body.find('\n') + 1);
+  if (sha256(body) != header.checksum) return std::nullopt;
+  std::istringstream in(std::move(body));
+  ResyncAudit audit{.is_partial = header.found.is_partial};
+  std::string kind;
+  for (SavedBlock one; in >> kind >> one.reference >> std::quoted(one.block.volume);) {
+    if (kind == "compared") {
+      audit.compared.emplace(one.reference, one.block.volume);
+      continue;
+    }
+    int verdict = 0;
+    (in >> one.block.offset >> one.block.length >> verdict >> one.is_agreed).ignore();
+    one.verdict = static_cast<SavedBlock::Verdict>(verdict);
+    for (std::string* data : {&one.own, &one.other}) {
+      data->resize(one.block.length);
+      in.read(data->data(), std::ssize(*data));
+    }
+    audit.blocks.push_back(one);
+  }
+  return audit;
+}
+
+void AuditFiles::store(std::uint64_t id, ResyncAudit audit) const {
+  const std::string directory = audit_directory(*this, id);
+  make_private_directory(root);
+  if (const Paths all = list_audits(*this);
+      all.size() >= audits_per_instance_max && !path_exists(directory)) {
+    remove_tree(std::ranges::min(all, {}, [&](const std::filesystem::path& one) {
+      const ResyncFindings found = read_audit_header(*this, one).found;
+      return std::pair(found.suspect_blocks > 0, found.id);
+    }));
+  }
+  if (!guarded([&] { require_free_space(root, 2 * block_bytes * audit.blocks.size()); }).ok()) {
+    const std::size_t stored = read_audit_header(*this, directory).found.saved_blocks;
+    audit.limit(std::max(stored, audited_blocks_without_space));
+  }
+  std::ostringstream body, header;
+  for (const auto& [reference, volume] : audit.compared)
+    body << "compared " << reference << ' ' << std::quoted(volume) << '\n';
+  for (const SavedBlock& one : audit.blocks) {
+    body << "block " << one.reference << ' ' << std::quoted(one.block.volume) << ' '
+         << one.block.offset << ' ' << one.block.length << ' ' << static_cast<int>(one.verdict)
+         << ' ' << one.is_agreed << '\n'
+         << one.own << one.other << '\n';
+  }
+  const ResyncFindings found = audit.findings(id);
+  header << std::quoted(disk_id) << ' ' << found.id << ' ' << found.saved_blocks << ' '
+         << found.suspect_blocks << ' ' << found.agreed_blocks << ' ' << found.is_partial << ' '
+         << sha256(body.view()) << '\n';
+  make_private_directory(directory);
+  write_whole_file(directory + audit_file, header.str().append(body.view()));
+  sync_directory(root);
+  sync_directory(std::filesystem::path(root).parent_path());
+}
+
+ResyncFindings AuditFiles::newest() const {
+  ResyncFindings last;
+  for (const std::filesystem::path& one : list_audits(*this)) {
+    if (const ResyncFindings found = read_audit_header(*this, one).found; found.id > last.id)
+      last = found;
+  }
+  return last;
+}
+
+}  // namespace cierzo
