@@ -68,6 +68,21 @@ def outer_vm_options(kernel_options):
             "-device", "virtio-rng-pci", "-append", kernel_options]
 
 
+def prepare_outer_vm(shared, layer):
+    """Formats the file `layer` for a VM's changes, and returns the VM's command line.
+
+    The directory `shared` has `kernel` and `command`; see tests/kvm/init.
+    """
+    subprocess.run(["truncate", "--size=8G", layer], check=True)
+    subprocess.run(["/sbin/mkfs.ext4", "-q", "-O", "^has_journal", layer], check=True)
+    share = "local,security_model=passthrough,multidevs=remap"
+    return ["qemu-system-x86_64", *outer_vm_options(f'shared="{shared}"'), "-no-reboot",
+            "-kernel", shared / "kernel/vmlinuz", "-initrd", shared / "kernel/initrd.img",
+            "-virtfs", f"{share},mount_tag=machine,path=/,readonly=on",
+            "-virtfs", f"{share},mount_tag=shared,path={shared}",
+            "-drive", f"file={layer},if=virtio,format=raw,cache=unsafe"]
+
+
 def run_in_outer_vm(command):
     """Runs a command in the outer VM, and returns its exit status."""
     subprocess.run([enclosure.REPOSITORY / "tests/kvm/kernel", SHARED / "kernel"], check=True)
@@ -76,17 +91,9 @@ def run_in_outer_vm(command):
     (SHARED / "command").write_text(COMMAND.format(
         slowdown=1 if has_nested_kvm() else EMULATED_SLOWDOWN, command=shlex.join(command),
         repository=shlex.quote(str(enclosure.REPOSITORY))), encoding="utf-8")
-    share = "local,security_model=passthrough,multidevs=remap"
     with tempfile.NamedTemporaryFile(dir=SHARED) as layer:
-        layer.truncate(8 << 30)
-        subprocess.run(["/sbin/mkfs.ext4", "-q", "-O", "^has_journal", layer.name], check=True)
-        subprocess.run(
-            ["qemu-system-x86_64", *outer_vm_options(f'shared="{SHARED}"'), "-no-reboot",
-             "-kernel", SHARED / "kernel/vmlinuz", "-initrd", SHARED / "kernel/initrd.img",
-             "-virtfs", f"{share},mount_tag=machine,path=/,readonly=on",
-             "-virtfs", f"{share},mount_tag=shared,path={SHARED}",
-             "-drive", f"file={layer.name},if=virtio,format=raw,cache=unsafe", "-serial", "stdio"],
-            stdin=subprocess.DEVNULL, preexec_fn=enclosure.die_with_parent, check=True)
+        subprocess.run([*prepare_outer_vm(SHARED, layer.name), "-serial", "stdio"],
+                       stdin=subprocess.DEVNULL, preexec_fn=enclosure.die_with_parent, check=True)
     if not status.exists():
         sys.exit("the outer VM ended before its command")
     return int(status.read_text(encoding="ascii"))
