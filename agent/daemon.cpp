@@ -20,6 +20,7 @@
 #include "agent/crash_files.hpp"
 #include "agent/guard/client/client.hpp"
 #include "agent/images/tasks.hpp"
+#include "agent/links/bandwidth_budget.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/notify/curl_sender.hpp"
 #include "agent/proto/api.pb.h"
@@ -41,6 +42,7 @@
 #include "agent/worker/upgrade/programs.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/link_speed.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/ec2/driver.hpp"
 #include "resources/providers/libvirt/factory.hpp"
@@ -77,6 +79,9 @@ TransportConfig transport_config(const Config& config) {
 
 constexpr Duration port_release_limit = std::chrono::milliseconds(500);
 
+// Hashing needs no network, but a bandwidth limit may have been set to spare the disks.
+constexpr std::uint64_t hash_rate_factor = 8;
+
 LibvirtConfig provider_config(const Config& config) {
   LibvirtConfig made;
   made.uri = config.hypervisor;
@@ -88,6 +93,7 @@ LibvirtConfig provider_config(const Config& config) {
   made.shared_storage = config.shared_storage;
   made.storage_classes = config.storage_classes;
   made.replication = config.replication;
+  made.replication.hash_rate = config.bandwidth_limit.value_or(0) * hash_rate_factor;
   const std::string listens_on = host_of(endpoint_of(config.listen.front()).value_or(""));
   // A replica's server has a single address, and must be reachable over every link.
   if (listens_on != "*" && config.listen.size() == 1) made.replication.address = listens_on;
@@ -140,7 +146,10 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         agent_(config, boot_, dependencies(config)),
         transport_config_(transport_config(config)),
         tunnel_(tunnel_config(config), log_),
-        backups_(*drivers_->backup, config.state + "/backup"),
+        bandwidth_(
+            executor_, *drivers_->transfers, *this, log_,
+            {config.self, config.bandwidth_limit, config.migration_link, read_link_speed_to}),
+        backups_(*drivers_->backup, *drivers_->transfers, config.state + "/backup"),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
                                               std::bind_front(&Agent::request, &agent_))) {
@@ -318,12 +327,21 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         tunnel_.disconnect(peer.id);
     }
     peers_ = std::move(peers);
+    std::map<HostId, std::vector<std::string>> addresses;
+    for (const Peer& peer : peers_) addresses[peer.id] = addresses_of(peer.id);
+    bandwidth_.set_addresses(std::move(addresses));
     transport_->set_peers(std::move(with_removed));
     executor_.after(removed_peer_linger, [this] { transport_->set_peers(peers_); });
   }
 
   Transport::Events transport_events() {
-    return {[this](HostId from, PeerMessage message) { agent_.received(from, std::move(message)); },
+    return {[this](HostId from, PeerMessage message) {
+              if (const auto* request = std::get_if<BandwidthRequest>(&message))
+                return bandwidth_.received(from, *request);
+              if (const auto* grant = std::get_if<BandwidthGrant>(&message))
+                return bandwidth_.received(from, *grant);
+              agent_.received(from, std::move(message));
+            },
             [this](HostId peer, bool up) {
               if (!up) agent_.connection_broken(peer);
             },
@@ -394,6 +412,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   std::set<std::string> invited_;
   LogSink log_;
   SocketTunnel tunnel_;
+  BandwidthBudget bandwidth_;
   BackupPerformer backups_;
   TaskRunner tasks_;
   std::unique_ptr<api::Server> server_;

@@ -340,6 +340,13 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
        }},
+      {"bandwidth_limit", "half of the link's speed",
+       "The most data per second that image copies, resyncs and backups together send from this "
+       "host, such as `200 MiB`, or 0 for no limit. It receives as much. Live migrations, restores "
+       "and the VMs' own writes are not limited.",
+       [](Draft& d, const Field& f) {
+         if (const auto kib = f.memory_kib(0)) d.config.bandwidth_limit = *kib * 1024;
+       }},
       {"migration.shutdown_time", "5m",
        "How long this host live-migrates its VMs when it is powered off or rebooted. The VMs that "
        "have not left by then are shut down.",
@@ -353,13 +360,6 @@ const std::vector<Key>& keys() {
        "is down, new replicas use another link.",
        [](Draft& d, const Field& f) {
          keep(f.number(0, links_max - 1), d.config.replication_link);
-       }},
-      {"replication.rate_limit", "100 MiB",
-       "The most data per second that a sync sends from this host for each root disk or volume, or "
-       "0 "
-       "for no limit. The VM's own writes are not limited.",
-       [](Draft& d, const Field& f) {
-         if (const auto kib = f.memory_kib(0)) d.config.replication.rate = *kib * 1024;
        }},
       {"replication.scrub_rate_limit", "50 MiB",
        "The most data per second that a scrub reads on this host, or 0 for no limit.",

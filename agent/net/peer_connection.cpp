@@ -20,6 +20,7 @@ constexpr std::uint64_t malformed_in_a_row_max = 64;
 constexpr std::uint64_t unread_log_interval = 100'000;
 // Image chunks are requested one at a time, so more would be duplicates.
 constexpr int bulk_queued_max = 4;
+constexpr std::size_t image_header_bytes = 1024;
 constexpr milliseconds replaced_link_linger{1000};
 constexpr milliseconds bulk_idle_timeout{10'000};
 constexpr milliseconds held_message_lifetime{1000};
@@ -113,6 +114,8 @@ bool PeerConnection::is_idle() const {
 
 bool PeerConnection::send(const PeerMessage& message, Instant now) {
   note_use(now);
+  if (std::holds_alternative<ImageRequest>(message))
+    rate_limit_.expect(image_bytes_max + image_header_bytes);
   const std::uint64_t copy_id = links_.size() > 1 ? redundancy_.on_send(message) : 0;
   const std::string bytes = encode(message, copy_id);
   if (bytes.size() > message_bytes_max) {

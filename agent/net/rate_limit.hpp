@@ -42,6 +42,12 @@ class RateLimit {
     return true;
   }
 
+  // Adds the tokens for one message that this host has asked for.
+  void expect(std::size_t bytes) {
+    messages_ += 1;
+    bytes_ += static_cast<double>(bytes);
+  }
+
  private:
   RateLimit(Instant now, const Rates& rates, double messages, double bytes)
       : rates_(rates), filled_(now), messages_(messages), bytes_(bytes) {}

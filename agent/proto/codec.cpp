@@ -41,6 +41,16 @@ void describe(Table<ReachMessage>& table) {
   table.add("hosts", &ReachMessage::hosts);
 }
 
+void describe(Table<BandwidthRequest>& table) {
+  table.add("link", &BandwidthRequest::link);
+  table.add("uses", &BandwidthRequest::uses);
+}
+
+void describe(Table<BandwidthGrant>& table) {
+  table.add("link", &BandwidthGrant::link);
+  table.add("rate", &BandwidthGrant::rate);
+}
+
 void describe(Table<AddressTest>& table) {
   table.add("id", &AddressTest::id);
   table.add("host", &AddressTest::host);

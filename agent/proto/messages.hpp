@@ -135,8 +135,8 @@ struct ImageBytes {
   std::string bytes;
   std::string error;  // Empty on success.
 };
-// The limit for one ImageBytes, which takes 10 ms at 100 Mbit/s.
-inline constexpr std::size_t image_bytes_max = 128 * 1024;
+// The limit for one ImageBytes.
+inline constexpr std::size_t image_bytes_max = 512 * 1024;
 
 // Source to target of a live migration: prepares the target for the VM. `id` is the ID of the
 // leader's command to the source. (rule 24)
@@ -186,10 +186,22 @@ struct JobMessage {
   std::string bytes;
 };
 
+// Sender to receiver, once a second: the measured rate of each transfer between them on that link,
+// in bytes per second. (agent/links/bandwidth_budget.hpp)
+struct BandwidthRequest {
+  std::uint32_t link = 0;
+  std::vector<std::uint64_t> uses{};
+};
+// The response: the bytes per second that each of those transfers may take.
+struct BandwidthGrant {
+  std::uint32_t link = 0;
+  std::uint64_t rate = 0;
+};
+
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
                  JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer,
-                 PathReport, ReachMessage>;
+                 PathReport, ReachMessage, BandwidthRequest, BandwidthGrant>;
 
 }  // namespace cierzo

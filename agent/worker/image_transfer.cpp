@@ -20,12 +20,22 @@ constexpr Duration report_interval = 1s;
 constexpr Duration seen_within = 5s;  // The time for a poll to list a finished copy.
 // Chunks in progress for other hosts. Further requests are dropped.
 constexpr int reading_max = 16;
+// A small chunk takes 10 ms at 100 Mbit/s. Large ones need a high rate and a quick round trip,
+// because a switch on the way may be slower than both hosts.
+constexpr std::size_t small_chunk_bytes = 128 * 1024;
+constexpr std::uint64_t large_chunk_rate = 48 << 20;
+constexpr Duration quick_round_trip = 20ms;
 
 }  // namespace
 
 ImageCopier::ImageCopier(Executor& executor, ImageStore& store, PeerSender& peers,
-                         ReportTrigger& trigger, LogSink& log)
-    : executor_(executor), store_(store), peers_(peers), trigger_(trigger), log_(log) {}
+                         ReportTrigger& trigger, LogSink& log, Transfers* transfers)
+    : executor_(executor),
+      store_(store),
+      peers_(peers),
+      trigger_(trigger),
+      log_(log),
+      transfers_(transfers) {}
 
 template <class Result>
 void ImageCopier::call(const char* strand, std::function<Result()> work,
@@ -157,6 +167,9 @@ void ImageCopier::fail(const std::string& why) {
 
 void ImageCopier::tidy() {
   const Time now = executor_.now();
+  std::erase_if(uploads_, [&](const auto& entry) {
+    return !entry.second->pending && now - entry.second->sent_at >= ask_again;
+  });
   std::erase_if(ended_, [&](const auto& entry) {
     const auto& [image, copy] = entry;
     const bool old = now - copy.failure.last >= (copy.in_progress ? seen_within : kept_for);
@@ -186,29 +199,39 @@ std::vector<ImageCopy> ImageCopier::copies() const {
 
 void ImageCopier::asked(HostId by, const ImageRequest& request) {
   if (reading_ >= reading_max) return;
+  std::shared_ptr<Upload>& upload = uploads_[by];
+  if (!upload) {
+    upload = std::make_shared<Upload>();
+    upload->transfer = transfers_ ? transfers_->open({by}) : Transfers().open({by});
+  }
+  // At a low rate, answering the repeated requests would use up all of it.
+  if (std::exchange(upload->pending, request.offset) == request.offset) return;
+  const bool is_fast = upload->transfer->rate >= large_chunk_rate &&
+                       executor_.now() - upload->sent_at < quick_round_trip;
   ++reading_;
   using Read = std::pair<Outcome, std::string>;
   call<Read>(
       read_strand,
-      [&store = store_, request] {
+      [&store = store_, request, count = is_fast ? image_bytes_max : small_chunk_bytes] {
         std::string bytes;
-        Outcome outcome =
-            store.read(request.image, request.digest, request.offset, image_bytes_max, bytes);
+        Outcome outcome = store.read(request.image, request.digest, request.offset, count, bytes);
         return Read(std::move(outcome), std::move(bytes));
       },
-      [this, by, request](std::optional<Read> read) {
+      [this, by, request, upload](std::optional<Read> read) {
         if (!read) {
           --reading_;
-          return;
+          return upload->pending.reset();
         }
         const Time now = executor_.now();
-        const std::chrono::duration<double> needs(static_cast<double>(read->second.size()) /
-                                                  static_cast<double>(bytes_per_second));
-        sent_until_ = std::max(sent_until_, now) + std::chrono::duration_cast<Duration>(needs);
+        const Time due =
+            upload->pacer.admit(read->second.size(), upload->transfer->rate, now, quick_round_trip);
         auto part = std::make_shared<ImageBytes>(
             ImageBytes{request.image, request.digest, request.offset, std::move(read->second),
                        read->first.ok() ? "" : read->first.text});
-        executor_.after(sent_until_ - now, lifetime_.bind([this, by, part] {
+        executor_.after(due - now, lifetime_.bind([this, by, part, upload] {
+          upload->pending.reset();
+          upload->sent_at = executor_.now();
+          upload->transfer->moved += part->bytes.size();
           --reading_;
           (void)peers_.send(by, std::move(*part));
         }));

@@ -3,7 +3,7 @@
 //   CopyImage -> begin() -> ImageRequest -> source -> ImageBytes -> disk -> next ImageRequest
 //
 // The destination requests one chunk at a time, after it has written the previous one, and repeats
-// a lost request. The source limits its total rate to leave bandwidth for heartbeats.
+// a lost request. The source keeps each copy to its part of the bandwidth budget.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -19,28 +19,28 @@
 #include "agent/worker/report_trigger.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/model/cluster_state.hpp"
+#include "resources/os/transfers.hpp"
 #include "resources/storage/image_store.hpp"
 
 namespace cierzo {
 
 class ImageCopier {
  public:
-  // The rate limit of a source for all destinations together: 200 Mbit/s.
-  static constexpr std::uint64_t bytes_per_second = 24 * 1024 * 1024;
   static constexpr Duration ask_again = std::chrono::seconds(2);
   // A copy fails after this long without data. Its partial file is kept, so another source can
   // resume.
   static constexpr Duration silence_timeout = std::chrono::seconds(10);
   static constexpr Duration kept_for = std::chrono::hours(1);
 
+  // Without `transfers`, each copy stays at starting_rate.
   ImageCopier(Executor& executor, ImageStore& store, PeerSender& peers, ReportTrigger& trigger,
-              LogSink& log);
+              LogSink& log, Transfers* transfers);
   ImageCopier(const ImageCopier&) = delete;
   ImageCopier& operator=(const ImageCopier&) = delete;
 
   // Hashes the images whose content is not known yet, in small steps.
   void learn();
-  // Deletes the partial files of abandoned copies. Call it periodically.
+  // Deletes the partial files of abandoned copies, and ends idle uploads. Call it periodically.
   void tidy();
 
   // ---- Destination
@@ -63,6 +63,13 @@ class ImageCopier {
     bool writing = false;  // A chunk that arrives during a write is a duplicate.
   };
 
+  struct Upload {
+    std::shared_ptr<Transfer> transfer;
+    Pacer pacer;
+    std::optional<std::uint64_t> pending;  // The offset of the chunk that has yet to be sent.
+    Time sent_at{};
+  };
+
   void hash_more();
   void ask();
   void write(std::string bytes);
@@ -78,13 +85,14 @@ class ImageCopier {
   PeerSender& peers_;
   ReportTrigger& trigger_;
   LogSink& log_;
+  Transfers* const transfers_;
   bool hashing_ = false, hashed_ = false;
   std::optional<Copy> copy_;
   std::uint64_t requests_ = 0;  // Numbers the requests; only the latest timer counts.
   // By image: failed copies, and finished ones before the next poll.
   std::map<std::string, ImageCopy> ended_;
-  int reading_ = 0;    // Chunks that are being read or wait to be sent.
-  Time sent_until_{};  // When the rate limit has covered all chunks so far.
+  int reading_ = 0;  // Chunks that are being read or wait to be sent.
+  std::map<HostId, std::shared_ptr<Upload>> uploads_;
   Lifetime lifetime_;
 };
 

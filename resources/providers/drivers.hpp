@@ -23,6 +23,7 @@ class DiskWatch;
 class NetworkProbe;
 class ScrubDriver;
 class SnapshotDriver;
+class Transfers;
 class UsageSource;
 
 struct HostDrivers {
@@ -41,6 +42,7 @@ struct HostDrivers {
   UsageSource* usage = nullptr;         // See usage.hpp.
   CheckProbe* checks = nullptr;         // See check_probe.hpp.
   DiskWatch* disk_watch = nullptr;      // See disk_watch.hpp.
+  Transfers* transfers = nullptr;       // See os/transfers.hpp.
 };
 
 }  // namespace cierzo

@@ -33,7 +33,7 @@ class Replication {
 
   // Asks the hypervisor about the VM's links, for the next poll. Only a state that is `unknown`,
   // and a link that is not attached yet, need that. It blocks as long as the VM's process is
-  // stopped.
+  // stopped. It also gives a running copy its current rate.
   virtual void refresh(const InstanceName& name) = 0;
 
   // Flushes the attached replicas, and clears the bits of the blocks that they then have on their

@@ -25,7 +25,6 @@
 namespace cierzo::api {
 namespace {
 
-constexpr std::uint64_t default_backup_rate = 200 << 20;  // Bytes per second.
 constexpr std::size_t repositories_max = 32, query_hosts_max = 3;
 constexpr std::size_t extracted_path_bytes_max = 1024;
 
@@ -214,7 +213,7 @@ std::string read_repository(const RepositoryChange& change, const backup::Reposi
   }
   const std::uint64_t rate = to_integer(change.rate());
   if (rate != 0 && rate < 1024) return "the rate must be at least 1 KiB per second";
-  if (rate != 0 || !stored) repository.set_rate(rate != 0 ? rate : default_backup_rate);
+  if (change.has_rate()) repository.set_rate(rate);
   return {};
 }
 

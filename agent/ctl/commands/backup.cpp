@@ -289,7 +289,9 @@ int run_repo_add(Context& context, const BackupOptions& options) {
     if (value != nullptr && options.url.starts_with("s3:"))
       (*change.mutable_credentials())[name] = value;
   }
-  if (!options.rate.empty()) {
+  if (options.rate == "0") {
+    change.set_rate(0);
+  } else if (!options.rate.empty()) {
     const auto kib = parse_memory_kib(options.rate);
     if (!kib || options.rate.find_first_of("KMG") == std::string::npos)
       throw Refusal{exit_usage, "--rate must be a size such as 50M, got '" + options.rate + "'"};
@@ -326,7 +328,7 @@ int run_repo_list(Context& context) {
   for (const api::RepositoryRow& one : view.repositories()) {
     rows.push_back({{one.name()},
                     {one.url()},
-                    {size_text(one.rate()) + "/s"},
+                    {one.rate() > 0 ? size_text(one.rate()) + "/s" : "-"},
                     {or_dash(join(one.resources(), ","))}});
   }
   return print_answer(
@@ -433,13 +435,13 @@ std::vector<Option> declare_backup_cancel(BackupOptions& options) {
 }
 
 std::vector<Option> declare_repo_add(BackupOptions& options) {
-  return {
-      Option("NAME", &options.name, "Name for `backup.to` in manifests").require(),
-      Option("URL", &options.url, "/PATH, sftp:USER@HOST:/PATH or s3:https://SERVER/BUCKET")
-          .require(),
-      Option("--password-file FILE", &options.password_file,
-             "File with the password, or - for standard input"),
-      Option("--rate SIZE", &options.rate, "Data that a backup reads per second (default: 200M)")};
+  return {Option("NAME", &options.name, "Name for `backup.to` in manifests").require(),
+          Option("URL", &options.url, "/PATH, sftp:USER@HOST:/PATH or s3:https://SERVER/BUCKET")
+              .require(),
+          Option("--password-file FILE", &options.password_file,
+                 "File with the password, or - for standard input"),
+          Option("--rate SIZE", &options.rate,
+                 "Most data per second for each backup (default: 0, none)")};
 }
 
 std::vector<Option> declare_repo_change(BackupOptions& options) {

@@ -15,8 +15,8 @@ constexpr Duration recovery_interval = std::chrono::seconds(2);
 
 }  // namespace
 
-BackupPerformer::BackupPerformer(BackupDriver& driver, std::string directory)
-    : driver_(driver), directory_(std::move(directory)) {
+BackupPerformer::BackupPerformer(BackupDriver& driver, Transfers& transfers, std::string directory)
+    : driver_(driver), transfers_(transfers), directory_(std::move(directory)) {
   if (std::error_code error; std::filesystem::exists(directory_, error)) begin_recovery();
 }
 
@@ -45,7 +45,7 @@ void BackupPerformer::take_snapshot(RunningTask& running, SnapshotDriver& snapsh
 void BackupPerformer::perform(RunningTask& running) {
   begin_recovery();
   make_qemu_directory(directory_);
-  perform_backup_task(running, driver_, directory_);
+  perform_backup_task(running, driver_, transfers_, directory_);
 }
 
 }  // namespace cierzo

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "agent/worker/jobs/task.hpp"
+#include "resources/os/transfers.hpp"
 #include "resources/providers/backup.hpp"
 
 namespace cierzo {
@@ -13,9 +14,9 @@ class SnapshotDriver;
 
 class BackupPerformer {
  public:
-  // `driver` must outlive it, and it must outlive the tasks. `directory` is for its own files. A
+  // The references outlive it, and it must outlive the tasks. `directory` is for its own files. A
   // host that has never had a task has no such directory, and then there is no thread.
-  BackupPerformer(BackupDriver& driver, std::string directory);
+  BackupPerformer(BackupDriver& driver, Transfers& transfers, std::string directory);
   ~BackupPerformer();
 
   // Runs on the task's thread, blocks, and throws Refused.
@@ -27,6 +28,7 @@ class BackupPerformer {
   void begin_recovery();
 
   BackupDriver& driver_;
+  Transfers& transfers_;
   const std::string directory_;
   TaskControl recovery_control_;
   std::once_flag recovery_begun_;

@@ -155,16 +155,20 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
 
 }  // namespace
 
-void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::string& directory) {
+void perform_backup_task(RunningTask& running, BackupDriver& driver, Transfers& transfers,
+                         const std::string& directory) {
   const jobs::Task& task = running.task;
   const backup::Repository& given = task.repository();
-  Restic repository({given.name(),
-                     given.url(),
-                     given.password(),
-                     {given.credentials().begin(), given.credentials().end()},
-                     given.rate(),
-                     task.kind() == jobs::VERIFY},
-                    directory, running.control);
+  // Somebody is waiting for a restore or an extraction.
+  const bool is_limited = task.kind() == jobs::BACKUP || task.kind() == jobs::VERIFY;
+  Restic repository(
+      {given.name(),
+       given.url(),
+       given.password(),
+       {given.credentials().begin(), given.credentials().end()},
+       given.rate(),
+       is_limited ? transfers.open({.is_download = task.kind() == jobs::VERIFY}) : nullptr},
+      directory, running.control);
   const TaskContext context{
       task,           driver,   repository, running.control, running.free_memory_kib,
       running.result, directory};

@@ -14,7 +14,8 @@ namespace cierzo {
 
 // Performs a task of any kind, and fills in the details of its result. `directory` is for restic
 // and for the records of incremental backups.
-void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::string& directory);
+void perform_backup_task(RunningTask& running, BackupDriver& driver, Transfers& transfers,
+                         const std::string& directory);
 
 inline constexpr std::uint32_t backup_format = 4;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";

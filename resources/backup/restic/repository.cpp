@@ -252,18 +252,43 @@ std::vector<StoredSnapshot> Restic::snapshots(std::string& damage) {
   return found;
 }
 
-// Passes the file on at the repository's rate, and reports the progress.
+std::uint64_t Restic::current_rate() const {
+  if (!access_.transfer) return unlimited_rate;
+  return std::min(access_.transfer->rate.load(), access_.rate == 0 ? unlimited_rate : access_.rate);
+}
+
+void Restic::pace(Pacer& pacer, std::span<const char> bytes,
+                  const std::function<void()>& watch) const {
+  if (!access_.transfer || bytes.empty() || is_all_zeros(bytes)) return;
+  const Time due = pacer.admit(bytes.size(), current_rate(), steady_now(), rate_credit);
+  for (; due > steady_now(); watch()) control_.pause(std::min(due - steady_now(), watch_interval));
+  access_.transfer->moved += bytes.size();
+}
+
+// Runs a restic that reads files itself, and returns its output. Its limit cannot be changed later,
+// and counts as used.
+std::string Restic::upload(Words arguments, Words wrapper,
+                           const std::function<void()>& watch) const {
+  const std::uint64_t rate = current_rate();
+  arguments.push_back("--limit-upload=" + std::to_string(rate / 1024));
+  std::string output;
+  Time counted = steady_now();
+  finish(*start(arguments, std::move(wrapper)), bulk_limit, [&](std::span<const char> text) {
+    watch();
+    for (; access_.transfer && counted < steady_now(); counted += 100ms)
+      access_.transfer->moved += rate / 10;
+    output.append(text.data(), text.size());
+  });
+  return output;
+}
+
+// Passes the file on at the current rate, and reports the progress.
 void Restic::read_source(const Source& source, const std::function<void()>& watch,
                          const Consumer& consume) const {
   std::uint64_t done = 0;
-  Time paid_until{};
+  Pacer pacer;
   source.produce([&](std::span<const char> bytes) {
-    if (access_.rate > 0 && !is_all_zeros(bytes)) {
-      paid_until = std::max(paid_until, steady_now() - rate_credit) +
-                   Duration(static_cast<std::int64_t>(bytes.size() * 1'000'000'000 / access_.rate));
-      for (; paid_until > steady_now(); watch())
-        control_.pause(std::min(paid_until - steady_now(), watch_interval));
-    }
+    pace(pacer, bytes, watch);
     watch();
     consume(bytes);
     control_.set_done(done += bytes.size());
@@ -348,20 +373,16 @@ Restic::Stored Restic::store_addition(const std::string& parent, const std::vect
     ::inotify_add_watch(accesses.get(), path.c_str(), IN_ACCESS);
   }
   const std::string lost = "repository " + access_.name + " has lost data of snapshot " + parent;
-  const Words arguments =
-      backup_arguments(tags, {"--parent=" + parent, "--ignore-inode", time_option(source.file),
-                              "--limit-upload=" + std::to_string(access_.rate / 1024), "."});
+  const Words arguments = backup_arguments(
+      tags, {"--parent=" + parent, "--ignore-inode", time_option(source.file), "."});
   std::string output;
   retry_after_unlock([&] {
-    output.clear();
-    finish(*start(arguments, {"env", "--chdir=" + directory}), bulk_limit,
-           [&](std::span<const char> text) {
-             source.watch();
-             std::array<char, 1024> events{};
-             if (::read(accesses.get(), events.data(), events.size()) > 0)
-               refuse(FailureKind::damaged, lost);
-             output.append(text.data(), text.size());
-           });
+    output = upload(arguments, {"env", "--chdir=" + directory}, [&] {
+      source.watch();
+      std::array<char, 1024> events{};
+      if (::read(accesses.get(), events.data(), events.size()) > 0)
+        refuse(FailureKind::damaged, lost);
+    });
   });
   // After a failed write to this host's disk, restic may have read other data. This writes nothing.
   if (::sync_file_range(staged.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0)
@@ -379,10 +400,11 @@ Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
     if (!UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC))) refuse_errno(path);
   }
   // libvirt changes the owner of an image at each start, and with it the ctime.
-  Words rest{"--ignore-ctime", "--limit-upload=" + std::to_string(access_.rate / 1024)};
+  Words rest{"--ignore-ctime"};
   rest.insert(rest.end(), paths.begin(), paths.end());
   Stored stored;
-  retry_after_unlock([&] { stored = read_summary(run(backup_arguments(tags, rest), bulk_limit)); });
+  retry_after_unlock(
+      [&] { stored = read_summary(upload(backup_arguments(tags, rest), {}, [] {})); });
   return stored;
 }
 
@@ -430,9 +452,12 @@ std::string Restic::read(const std::string& snapshot, const std::string& path) {
 }
 
 void Restic::read(const std::string& snapshot, const std::string& path, const Consumer& consume) {
-  const std::string kib = std::to_string(access_.limits_fetch ? access_.rate / 1024 : 0);
-  finish(*start({"dump", "--no-lock", "--limit-download=" + kib, "--", snapshot, path}),
-         stream_limit, consume);
+  Pacer pacer;
+  finish(*start({"dump", "--no-lock", "--", snapshot, path}), stream_limit,
+         [&](std::span<const char> bytes) {
+           pace(pacer, bytes, [] {});
+           consume(bytes);
+         });
 }
 
 std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path,

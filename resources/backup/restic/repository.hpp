@@ -15,6 +15,7 @@
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/transfers.hpp"
 
 namespace cierzo {
 
@@ -23,8 +24,9 @@ struct RepositoryAccess {
   // restic gets these in its environment, never as arguments.
   Secret password;
   Secrets credentials{};
-  std::uint64_t rate = 0;     // The limit for storing, in bytes per second; 0 means none.
-  bool limits_fetch = false;  // The rate also applies to fetch().
+  std::uint64_t rate = 0;  // The repository's own limit, in bytes per second; 0 means none.
+  // The task's part of the host's bandwidth. Without it, nothing is limited.
+  std::shared_ptr<Transfer> transfer{};
 };
 
 class Restic {
@@ -94,6 +96,9 @@ class Restic {
   void watch_program(const Child& restic, Time since, Duration limit) const;
   void finish(Child& restic, Duration limit, const Consumer& consume) const;
   std::string run(const Words& arguments, Duration limit, std::string* errors = nullptr) const;
+  [[nodiscard]] std::uint64_t current_rate() const;
+  void pace(Pacer& pacer, std::span<const char> bytes, const std::function<void()>& watch) const;
+  std::string upload(Words arguments, Words wrapper, const std::function<void()>& watch) const;
   void read_source(const Source& source, const std::function<void()>& watch,
                    const Consumer& consume) const;
   Stored copy_stream(const Source& source, const Words& arguments) const;

@@ -246,8 +246,8 @@ struct Replica {
 struct ReplicationConfig {
   std::string address{};  // Where the servers of replicas listen; empty for all addresses.
   std::uint16_t first_port = 7700, last_port = 7899;  // Each replica takes one.
-  std::uint64_t rate = 100 << 20;  // The limit of a disk's sync in bytes per second; 0 means none.
-  std::uint64_t scrub_rate = 50 << 20;  // The same as `rate`, for what a scrub reads.
+  // What a comparison and a scrub may read, in bytes per second; 0 means no limit.
+  std::uint64_t hash_rate = 0, scrub_rate = 50 << 20;
 };
 
 // The action for one step of replication. Every step is idempotent and ends within seconds. The

@@ -72,7 +72,8 @@ struct Host {
                             &snapshots,
                             &usage,
                             nullptr,
-                            compute.is_test_driver() ? nullptr : &disk_watch};
+                            compute.is_test_driver() ? nullptr : &disk_watch,
+                            &hypervisor.transfers};
 };
 
 }  // namespace cierzo::libvirt

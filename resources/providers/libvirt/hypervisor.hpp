@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "resources/os/transfers.hpp"
 #include "resources/providers/libvirt/block_jobs.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 #include "resources/providers/libvirt/domains.hpp"
@@ -49,6 +50,7 @@ struct Hypervisor {
   DomainList domains;
   ProcessWatch processes;
   BlockJobs block_jobs;
+  Transfers transfers;
   Link link;  // It is last so that it ends first, and nothing calls back into a destroyed member.
 };
 

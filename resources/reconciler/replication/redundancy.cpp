@@ -27,7 +27,7 @@ using ReplicaStep = Replicate::Step;
 // After so many failures of one step, the sync is given up and another host is preferred.
 constexpr int step_failures_max = 3;
 // A disk waits for the host of a former copy for about three times as long as a full copy takes at
-// the default rate. A small disk is copied sooner than any host boots.
+// 100 MiB/s. A small disk is copied sooner than any host boots.
 constexpr Duration replica_timeout_per_gib = std::chrono::seconds(30);
 constexpr Duration replica_timeout_max = std::chrono::minutes(30);
 constexpr std::uint64_t small_disk_bytes = 512 << 20;

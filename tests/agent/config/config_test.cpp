@@ -78,11 +78,12 @@ TEST(Config, a_dotted_key_is_unknown) {
 }
 
 TEST(Config, replication_settings_are_read) {
-  const ConfigRead given = read(cluster() + "replication: {ports: 9000-9009, rate_limit: 2 MiB}\n");
+  const ConfigRead given =
+      read(cluster() + "replication: {ports: 9000-9009}\nbandwidth_limit: 2 MiB\n");
   ASSERT_TRUE(given.config) << errors_of(given);
   EXPECT_EQ(given.config->replication.first_port, 9000);
   EXPECT_EQ(given.config->replication.last_port, 9009);
-  EXPECT_EQ(given.config->replication.rate, 2U << 20);
+  EXPECT_EQ(given.config->bandwidth_limit, 2U << 20);
   for (const std::string ports : {"9000", "9-1", "0-5", "1-70000", "1--2", "1-2x"}) {
     const std::string why = errors_of(cluster() + "replication: {ports: " + ports + "}\n");
     EXPECT_EQ(why.find("agentd.yaml:7:22: replication.ports: must be a range"), 0U) << why;

@@ -150,5 +150,13 @@ TEST(RateLimit, large_messages_count_by_their_bytes) {
   EXPECT_TRUE(rate_limit.admit(8 << 20, start + 500ms));
 }
 
+TEST(RateLimit, requested_messages_are_not_limited) {
+  RateLimit rate_limit = RateLimit::for_host(start);
+  for (int i = 0; i < 10'000; ++i) {
+    rate_limit.expect(1 << 20);
+    ASSERT_TRUE(rate_limit.admit(1 << 20, start));
+  }
+}
+
 }  // namespace
 }  // namespace cierzo::connection_limiter_test

@@ -118,7 +118,7 @@ TEST_F(TransportTest, image_chunks_use_a_separate_connection) {
   ASSERT_TRUE(eventually(
       io_, [&] { return first.up() && second.up(); }, 15s));
   const std::uint64_t sent = first.link().sent;
-  ImageBytes part{"web.qcow2", "digest", 0, std::string(image_bytes_max, 'x'), ""};
+  ImageBytes part{"web.qcow2", "digest", 0, std::string(image_bytes_max / 4, 'x'), ""};
   for (; part.offset < 100; ++part.offset) {
     EXPECT_TRUE(first.transport->send(two, part)) << part.offset;
     // Chunks are requested one at a time.

@@ -101,7 +101,9 @@ inline std::vector<PeerMessage> one_of_each() {
   add(UsageAnswer{});
   add(PathReport{});
   add(ReachMessage{});
-  static_assert(std::variant_size_v<PeerMessage> == 21, "a new kind of message: add it above");
+  add(BandwidthRequest{});
+  add(BandwidthGrant{});
+  static_assert(std::variant_size_v<PeerMessage> == 23, "a new kind of message: add it above");
   return all;
 }
 

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::uint64_t image_bytes = 48 * 1024 * 1024;
+constexpr std::uint64_t image_bytes = 48 * 1024 * 1024, chunk_bytes = 128 * 1024;
 
 // Hosts 1, 2 and 3: the first two have the image.
 class ImageCopierTest : public ::testing::Test {
@@ -19,7 +19,8 @@ class ImageCopierTest : public ::testing::Test {
   struct Host : PeerSender, ReportTrigger, LogSink {
     Host(ImageCopierTest& test, std::uint32_t number, std::map<std::string, std::string> images)
         : network(test), id{number}, directory(std::move(images), image_bytes) {
-      copier = std::make_unique<ImageCopier>(test.executor_, directory, *this, *this, *this);
+      copier =
+          std::make_unique<ImageCopier>(test.executor_, directory, *this, *this, *this, &transfers);
     }
     bool send(HostId to, const PeerMessage& message) override {
       return network.carry(id, to, message);
@@ -31,6 +32,7 @@ class ImageCopierTest : public ::testing::Test {
     ImageCopierTest& network;
     HostId id;
     FakeImageStore directory;
+    Transfers transfers;
     std::unique_ptr<ImageCopier> copier;
     int changes = 0, arrivals = 0;
   };
@@ -79,7 +81,7 @@ TEST_F(ImageCopierTest, a_copy_is_complete_and_rate_limited) {
   EXPECT_GT(copy().done, 0U);
   EXPECT_LE(hosts_[2]->changes, 3) << "progress is reported once a second";
   executor_.run_for(400ms);
-  EXPECT_FALSE(is_there()) << "48 MiB take two seconds";
+  EXPECT_FALSE(is_there()) << "48 MiB take over two seconds";
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 3s));
   executor_.run_for(10ms);
   EXPECT_EQ(hosts_[2]->arrivals, 1);
@@ -106,8 +108,7 @@ TEST_F(ImageCopierTest, another_source_resumes_the_copy) {
   const int before = parts_;
   ASSERT_TRUE(hosts_[2]->copier->begin(order(2)).ok());
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
-  EXPECT_LT(parts_ - before, static_cast<int>(image_bytes / image_bytes_max))
-      << "not from the start";
+  EXPECT_LT(parts_ - before, static_cast<int>(image_bytes / chunk_bytes)) << "not from the start";
 }
 
 TEST_F(ImageCopierTest, a_corrupt_copy_is_discarded) {
@@ -139,16 +140,19 @@ TEST_F(ImageCopierTest, a_second_copy_and_unrequested_chunks_are_refused) {
   EXPECT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
 }
 
-// Two destinations share the source's rate limit.
-TEST_F(ImageCopierTest, all_destinations_share_the_rate_limit) {
-  hosts_[1]->directory.set({});
-  const CopyImage wanted = order(1);
-  ASSERT_TRUE(hosts_[1]->copier->begin(wanted).ok());
-  ASSERT_TRUE(hosts_[2]->copier->begin(wanted).ok());
-  executor_.run_for(3900ms);
-  EXPECT_FALSE(is_there() && hosts_[1]->directory.has("web.qcow2"));
-  EXPECT_TRUE(executor_.run_until(
-      [this] { return is_there() && hosts_[1]->directory.has("web.qcow2"); }, 3s));
+TEST_F(ImageCopierTest, a_copy_follows_its_rate_and_then_leaves_the_budget) {
+  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  executor_.run_for(100ms);
+  hosts_[0]->transfers.list().at(0)->rate = chunk_bytes / 3;
+  const int before = parts_;
+  executor_.run_for(31s);
+  EXPECT_EQ(copy().failure.count, 0) << "repeated requests do not use up a low rate";
+  EXPECT_NEAR(parts_ - before, 11, 1);
+  hosts_[0]->transfers.list().at(0)->rate = 200 << 20;
+  ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 3s));
+  executor_.run_for(3s);
+  hosts_[0]->copier->tidy();
+  EXPECT_TRUE(hosts_[0]->transfers.list().empty());
 }
 
 TEST_F(ImageCopierTest, an_abandoned_copy_is_deleted) {
@@ -164,7 +168,7 @@ TEST_F(ImageCopierTest, an_abandoned_copy_is_deleted) {
   const int before = parts_;
   ASSERT_TRUE(hosts_[2]->copier->begin(order(2)).ok());
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
-  EXPECT_EQ(parts_ - before, static_cast<int>(image_bytes / image_bytes_max)) << "from the start";
+  EXPECT_EQ(parts_ - before, static_cast<int>(image_bytes / chunk_bytes)) << "from the start";
 }
 
 }  // namespace

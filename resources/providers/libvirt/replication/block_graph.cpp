@@ -147,7 +147,7 @@ struct BlockGraph::Impl : BlockNodes {
                              {"bitmap", todo_bitmap},
                              {"bitmap-mode", "always"},
                              {"filter-node-name", catch_up_prefix + disk.node},
-                             {"speed", rate},
+                             {"speed", rate / disks.size()},
                              {"auto-dismiss", false}});
   }
 
@@ -317,7 +317,7 @@ void BlockGraph::mirror(std::uint64_t generation, bool with_image, std::uint64_t
                                     {"target", impl_->client(generation, disk)},
                                     {"sync", with_image || disk.has_snapshot ? "full" : "top"},
                                     {"copy-mode", "write-blocking"},
-                                    {"speed", rate},
+                                    {"speed", rate / impl_->disks.size()},
                                     {"auto-dismiss", false}});
   }
   impl_->read_jobs();
@@ -343,6 +343,23 @@ void BlockGraph::catch_up(std::uint64_t generation, std::uint64_t rate) {
   for (const GraphDisk& disk : impl_->disks)
     impl_->start_catch_up(generation, disk, disk.top, replica_bitmap(generation), rate);
   impl_->read_jobs();
+}
+
+// QEMU wakes a job whenever its speed rises, so small changes are left out.
+void BlockGraph::set_rate(std::uint64_t rate) {
+  std::map<std::string, std::uint64_t> speeds;
+  for (const Json& job : impl_->call("query-block-jobs")) {
+    const std::string id = job.at("device");
+    if (id.starts_with(job_prefix) && job.at("status") == "running") speeds[id] = job.at("speed");
+  }
+  for (const auto& job : speeds) {
+    const std::uint64_t each = rate / speeds.size();
+    if (std::max(each, job.second) - std::min(each, job.second) <= each / 20) continue;
+    // The job may have just ended.
+    (void)guarded([&] {
+      impl_->call("block-job-set-speed", {{"device", job.first}, {"speed", each}});
+    });
+  }
 }
 
 void BlockGraph::attach(std::uint64_t generation, const std::function<void()>& flush) {

@@ -47,7 +47,7 @@ class BlockGraph {
   // Adds a link, which has `failed` until the calls below have been made for it.
   void add_link(std::uint64_t generation, const std::string& key);
   void connect(std::uint64_t generation, const NbdAddress& server);
-  // Starts a full copy. `rate` is in bytes per second for each disk; 0 means no limit.
+  // Starts a full copy. `rate` is in bytes per second for all disks together.
   // Precondition: the VM has no other link.
   void mirror(std::uint64_t generation, bool with_image, std::uint64_t rate);
   // Makes every write depend on the replica, so that no further block can come to differ.
@@ -55,6 +55,8 @@ class BlockGraph {
   void join(std::uint64_t generation, const NbdAddress& server);
   // Starts to send the blocks that the bitmap marks. It clears no bit.
   void catch_up(std::uint64_t generation, std::uint64_t rate);
+  // Divides the rate among the disks that are still being copied.
+  void set_rate(std::uint64_t rate);
   // Ends the jobs, calls `flush` while no write can happen, and makes the replica a full member of
   // the quorums. Precondition: the link is `copied`, and the VM is paused.
   void attach(std::uint64_t generation, const std::function<void()>& flush);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -42,8 +43,8 @@ constexpr auto catch_up_poll_interval = std::chrono::milliseconds(10);
 // interval. The flush after the last write tells the replica that the disk is idle.
 constexpr std::uint64_t shrink_above_bytes = 4 << 20;
 constexpr auto idle_shrink_interval = std::chrono::seconds(60);
-// Hashing needs no network, so it may read faster than a copy sends.
-constexpr std::uint64_t hash_rate_factor = 8;
+// In the directory of a link. It has Replicate::address, and need not outlast the VM.
+constexpr const char* receiver_file = "/receiver";
 
 // Finds a full file system, and a failing disk whose event came while the agent was not running.
 // Root may use blocks that QEMU may not, so the free space counts too.
@@ -86,7 +87,7 @@ LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& 
           disks,
           {config.replication.address, config.replication.first_port, config.replication.last_port,
            std::bind_front(&Firewall::admit_replica, &firewall)},
-          config.replication.rate * hash_rate_factor) {}
+          config.replication.hash_rate) {}
 
 std::string LibvirtReplication::links_directory(const InstanceName& name) const {
   return config_.state_directory + "/links/" + name.value;
@@ -255,11 +256,11 @@ void LibvirtReplication::hash(const DomainFound& domain, BlockGraph& graph,
   with_vm_paused(domain, [&] { track_writes(graph.nodes()); });
   lock.lock();
   peer_of(domain, generation).hashing = std::make_shared<BackgroundTask>(
-      std::bind_front(hash_disks, files, config_.replication.rate * hash_rate_factor));
+      std::bind_front(hash_disks, files, config_.replication.hash_rate));
 }
 
 void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, const Replicate& step) {
-  const std::uint64_t generation = step.generation, rate = config_.replication.rate;
+  const std::uint64_t generation = step.generation;
   const auto connection = connection_to(domain, generation);
   const bool compares = step.method == SyncMethod::comparison;
   if (const std::lock_guard lock(mutex_); compares) {
@@ -267,6 +268,9 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
     const auto hashed = hashing ? hashing->outcome() : std::nullopt;
     if (!hashed || !hashed->ok()) refuse("the disk has not been hashed");
   }
+  std::ofstream(connection->directory() + receiver_file) << replica_host(step.address);
+  const auto rate = [&] { return account(domain, {LinkIs::copying, generation}); };
+  (void)rate();  // The replica's host grants a rate while QEMU connects.
   graph.add_link(generation, step.key.reveal());
   connection->store(probe_replica_server(replica_host(step.address), step.port), step.port,
                     step.key.reveal());
@@ -285,7 +289,7 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
   };
   graph.connect(generation, server);
   tune_sockets();
-  if (step.method == SyncMethod::full) return graph.mirror(generation, step.with_image, rate);
+  if (step.method == SyncMethod::full) return graph.mirror(generation, step.with_image, rate());
   // The VM is about to depend on the link, so polls must watch it even if this step hangs.
   GraphState joining = graph.state();
   *find_by(joining.primary.links, &ReplicaLink::generation, generation) = {LinkIs::copying,
@@ -310,10 +314,11 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
   forget_writes(graph.nodes());
   with_vm_paused(domain, [&] { graph.join(generation, server); });
   tune_sockets();
-  graph.catch_up(generation, rate);
+  graph.catch_up(generation, rate());
   const auto state = [&] { return graph.state().primary.link(generation)->state; };
   for (const auto until = Clock::now() + quick_catch_up;
        state() == LinkIs::copying && Clock::now() < until; graph.read_jobs()) {
+    graph.set_rate(rate());
     std::this_thread::sleep_for(catch_up_poll_interval);  // libvirt drops the events of our jobs.
   }
   if (state() == LinkIs::copied) attach(domain, graph, step);
@@ -348,7 +353,7 @@ void LibvirtReplication::detach(const DomainFound& domain, BlockGraph& graph,
   if (leaving.empty()) return;
   graph.yank(leaving);
   hypervisor_.block_jobs.end_for_detach(domain);
-  const auto detach_all = [&] { graph.detach(leaving, config_.replication.rate); };
+  const auto detach_all = [&] { graph.detach(leaving, starting_rate); };  // Until refresh().
   if (!graph.needs_pause_to_detach()) return detach_all();
   with_vm_paused(domain, detach_all);
 }
@@ -409,6 +414,17 @@ std::shared_ptr<ReplicaConnection> LibvirtReplication::connection_to(const Domai
   return connection;
 }
 
+std::uint64_t LibvirtReplication::account(const DomainFound& domain, const ReplicaLink& link) {
+  const std::string receiver =
+      file_text(connection_to(domain, link.generation)->directory() + receiver_file);
+  const std::lock_guard lock(mutex_);
+  Peer& peer = peer_of(domain, link.generation);
+  if (!peer.transfer) peer.transfer = hypervisor_.transfers.open({.address = receiver});
+  peer.transfer->moved += link.done - std::min(link.done, peer.counted);
+  peer.counted = link.done;
+  return peer.transfer->rate;
+}
+
 void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
   const InstanceName& name = domain.metadata->instance;
   graph.primary.layout.id = disks_.disk_id(name);
@@ -416,8 +432,11 @@ void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
   graph.primary.findings = audits_of(name).newest();
   const std::lock_guard lock(mutex_);
   Known& known = known_of(domain);
-  for (const ReplicaLink& link : graph.primary.links)
-    peer_of(domain, link.generation).hashing.reset();
+  for (const ReplicaLink& link : graph.primary.links) {
+    Peer& peer = peer_of(domain, link.generation);
+    peer.hashing.reset();
+    if (link.state != LinkIs::copying) peer.transfer.reset();
+  }
   std::erase_if(known.peers, [&](const auto& entry) {
     return !entry.second.hashing && !graph.primary.link(entry.first);
   });
@@ -436,7 +455,12 @@ void LibvirtReplication::refresh(const InstanceName& name) {
   (void)guarded([&] {
     const auto domain = hypervisor_.find(name);
     if (!domain || !domain->metadata || is_occupied(domain->handle)) return;
-    remember(*domain, BlockGraph(domain->handle.get(), paths_of(*domain->metadata)).state());
+    BlockGraph graph(domain->handle.get(), paths_of(*domain->metadata));
+    const GraphState state = graph.state();
+    remember(*domain, state);
+    for (const ReplicaLink& link : state.primary.links) {
+      if (link.state == LinkIs::copying) graph.set_rate(account(*domain, link));
+    }
   });
 }
 

@@ -71,6 +71,8 @@ class LibvirtReplication : public Replication {
     Clock::time_point waiting_since{};
     Clock::time_point shrunk_at{};
     std::uint64_t dirty_bytes = 0;  // Of its bitmap at the last look.
+    std::shared_ptr<Transfer> transfer{};  // Set while the link is `copying`.
+    std::uint64_t counted = 0;             // The progress that `transfer` knows of.
   };
   // What the hypervisor last said about one VM.
   struct Known {
@@ -94,6 +96,8 @@ class LibvirtReplication : public Replication {
   Peer& peer_of(const DomainFound& domain, std::uint64_t generation);
   std::shared_ptr<ReplicaConnection> connection_to(const DomainFound& domain,
                                                    std::uint64_t generation);
+  // Counts the progress of the link's copy, and returns the rate that it may take now.
+  std::uint64_t account(const DomainFound& domain, const ReplicaLink& link);
   void remember(const DomainFound& domain, GraphState graph);
   void check_links(const PolledVm& vm, Known& known, bool is_unwritable);
   [[nodiscard]] std::set<InstanceName> probe_own_disks(const HostPoll& poll);
