@@ -45,7 +45,7 @@ cierzo_library(cluster guard/client cluster notify login links usage problems
 cierzo_library(net net tunnel DEPENDS cluster LINKS OpenSSL::SSL PkgConfig::ZMQ)
 cierzo_library(worker worker worker/backup worker/network worker/checks worker/jobs worker/standby
   worker/upgrade worker/disk
-  DEPENDS cluster local_storage)
+  DEPENDS cluster remote_storage)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/planning leader/snapshots
   leader/upgrade telemetry
   DEPENDS clouds cluster LINKS ${CCTZ})

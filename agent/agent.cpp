@@ -170,6 +170,7 @@ void Agent::start() {
   if (!shared_.tokens.empty() || !shared_.notify_targets.empty())
     worker_.set_shared_digest("unconfirmed");
   use_shared_state();
+  worker_.migrator().on_departure = deps_.on_departure;
   worker_.start();
   if (const std::string& subject = deps_.crashes.last.subject; names_route(subject))
     router_.suspend(subject, crash_remembered);

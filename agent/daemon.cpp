@@ -36,6 +36,7 @@
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
 #include "agent/tunnel/socket_tunnel.hpp"
+#include "agent/worker/backup/chain_courier.hpp"
 #include "agent/worker/backup/performer.hpp"
 #include "agent/worker/checks/socket_probe.hpp"
 #include "agent/worker/jobs/scrub_task.hpp"
@@ -150,6 +151,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
             executor_, *drivers_->transfers, *this, log_,
             {config.self, config.bandwidth_limit, config.migration_link, read_link_speed_to}),
         backups_(*drivers_->backup, *drivers_->transfers, config.state + "/backup"),
+        chains_(executor_, *this, *drivers_->backup, config.state + "/backup"),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
                                               std::bind_front(&Agent::request, &agent_))) {
@@ -263,6 +265,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     made.tokens = &tokens_;
     made.logins = &logins_;
     made.tasks = &tasks_;
+    made.on_departure = std::bind_front(&ChainCourier::send, &chains_);
     made.crashes = crashes_.history();
     made.upgrade =
         make_upgrade_performer({config.upgrade_program, config.reboot_program,
@@ -340,6 +343,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                 return bandwidth_.received(from, *request);
               if (const auto* grant = std::get_if<BandwidthGrant>(&message))
                 return bandwidth_.received(from, *grant);
+              if (const auto* chains = std::get_if<BackupChains>(&message))
+                return chains_.received(*chains);
               agent_.received(from, std::move(message));
             },
             [this](HostId peer, bool up) {
@@ -414,6 +419,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   SocketTunnel tunnel_;
   BandwidthBudget bandwidth_;
   BackupPerformer backups_;
+  ChainCourier chains_;
   TaskRunner tasks_;
   std::unique_ptr<api::Server> server_;
   std::unique_ptr<TcpListener> web_;

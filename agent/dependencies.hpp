@@ -13,6 +13,7 @@
 #include "agent/store/store.hpp"
 #include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/migration_tunnel.hpp"
+#include "agent/worker/migrator.hpp"
 #include "agent/worker/upgrade/orders.hpp"
 #include "election/membership/members.hpp"
 #include "resources/cloud/driver.hpp"
@@ -75,6 +76,7 @@ struct AgentDependencies {
   notify::Send send_notification{};       // Without it every notification fails.
   bool may_fork = false;  // Without it admission runs in this process, and has no limits.
   CrashHistory crashes{};
+  Migrator::Departed on_departure{};  // Without it the backup after a live migration is full.
 };
 
 }  // namespace cierzo

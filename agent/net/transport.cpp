@@ -474,7 +474,8 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   }
   const auto link = peers_.find(to);
   if (link == peers_.end()) return false;
-  const bool bulk = std::holds_alternative<ImageBytes>(message);
+  const bool bulk =
+      std::holds_alternative<ImageBytes>(message) || std::holds_alternative<BackupChains>(message);
   return bulk ? link->second.send_bulk(encode(message), instant_now())
               : link->second.send(message, instant_now());
 }

@@ -147,6 +147,11 @@ void describe(Table<VmExpected>& table) {
   table.add("ticket", &VmExpected::ticket);
 }
 
+void describe(Table<BackupChains>& table) {
+  table.add("instance", &BackupChains::instance, required);
+  table.add("chains", &BackupChains::chains);
+}
+
 void describe(Table<Event>& table) {
   table.add("process", &Event::process, required);
   table.add("number", &Event::number, required);

@@ -160,6 +160,13 @@ struct VmExpected {
   TunnelTicket ticket{};
 };
 
+// Source to target after a live migration: what the VM's next backup can build on. It uses the
+// connection of ImageBytes. If it is lost, that backup is full.
+struct BackupChains {
+  InstanceName instance;
+  std::string chains;  // A serialized backup::Chains.
+};
+
 // Voter to voter: replicates events for future leaders, on a best-effort basis
 // (event_replication.hpp). With `asks`, the sender requests the events that it lacks.
 struct ReplicatedEvents {
@@ -202,6 +209,6 @@ using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
                  JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer,
-                 PathReport, ReachMessage, BandwidthRequest, BandwidthGrant>;
+                 PathReport, ReachMessage, BandwidthRequest, BandwidthGrant, BackupChains>;
 
 }  // namespace cierzo

@@ -190,6 +190,7 @@ void Migrator::take_progress(const InstanceName& name, const MigrationProgress& 
   if (!progress.outcome.ok() && !move.given_up.empty()) {
     return end(name, {FailureKind::timeout, move.given_up});
   }
+  if (progress.departed && on_departure) on_departure(move.order.to, name, progress.departed);
   if (progress.finished || !progress.outcome.ok()) return end(name, progress.outcome);
   Leave& leave = leaves_[name];
   const auto percent = [](std::uint64_t done, std::uint64_t bytes) {

@@ -54,6 +54,10 @@ class Migrator {
   void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
              std::function<bool()> is_canceled, Done done);
   void received(HostId from, const VmExpected& answer);
+  // If it is set, it gets the destination and the changes of each backed-up VM that has left.
+  using Departed =
+      std::function<void(HostId, const InstanceName&, std::shared_ptr<const DepartedDisks>)>;
+  Departed on_departure;
   // Aborts a migration whose VM the guard has paused, or that an earlier agent process began.
   void abandon(const InstanceName& name);
   // Cancels the outgoing migrations, because the host is out of time.

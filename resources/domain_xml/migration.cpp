@@ -92,7 +92,7 @@ void copy_console_log(xml_node devices, xml_node destination) {
 }  // namespace
 
 std::string migrated_xml(const std::string& running, const std::string& destination,
-                         const std::string& disk_id) {
+                         const std::string& disk_id, const std::string& backup_mark) {
   const pugi::xml_document document = load(running), other = load(destination);
   xml_node domain = document.document_element();
   const xml_node destination_domain = other.document_element();
@@ -112,6 +112,7 @@ std::string migrated_xml(const std::string& running, const std::string& destinat
   std::map<std::string, std::string> history;  // It belongs to the guest, and not to its host.
   for (const char* key : {"booted", "resizes", "last_reset"})
     history[key] = domain.child("metadata").child(ours.c_str()).attribute(key).value();
+  history["backup_mark"] = backup_mark;
   replace_child(domain, destination_domain, "metadata");
   for (const auto& [key, value] : history) {
     if (!value.empty())
@@ -124,6 +125,10 @@ std::string migrated_xml(const std::string& running, const std::string& destinat
 
 std::string migrated_disk_id(const std::string& metadata) {
   return load(metadata).document_element().attribute("disk_id").value();
+}
+
+std::string migrated_backup_mark(const std::string& metadata) {
+  return load(metadata).document_element().attribute("backup_mark").value();
 }
 
 std::string disk_target(const std::string& xml, const std::string& path) {

@@ -20,6 +20,7 @@
 #include "resources/model/instance.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/os/task_control.hpp"
+#include "resources/providers/migration.hpp"
 #include "resources/storage/driver.hpp"
 
 namespace cierzo {
@@ -29,6 +30,8 @@ struct ChangeTracking {
   std::string since;           // The mark that this capture can be compared with; may be empty.
   std::string next;            // Its own mark.
   std::set<std::string> kept;  // The changes since all other marks are forgotten.
+  // By volume: the changes on earlier hosts, which count as changes since `since`.
+  std::map<std::string, ChangedRanges> carried{};
 };
 
 struct CapturedDisk {
@@ -114,6 +117,10 @@ class BackupDriver {
                                                              const ChangeTracking& tracking,
                                                              const std::string& directory,
                                                              TaskControl& control) = 0;
+
+  // Returns CapturedDisk::identity by volume for a VM that has arrived with that disk ID.
+  [[nodiscard]] virtual std::map<std::string, std::string> identify_disks(
+      const InstanceName& name, const std::string& disk_id) = 0;
 
   // Refuses with `not_found` if this host has no such image.
   [[nodiscard]] virtual Image find_image(const std::string& name) const = 0;

@@ -2,7 +2,11 @@
 // of a migration. drivers.hpp has the rules for threads and errors.
 #pragma once
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "resources/common/outcome.hpp"
 #include "resources/model/action.hpp"
@@ -17,6 +21,21 @@ struct MigrationSockets {
   std::string disks;       // To its QEMU, for the disk (NBD).
 };
 
+// The offsets and lengths of parts of a disk, in bytes and in order.
+using ChangedRanges = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+
+// What a VM had written since its backups when it left the source. backup.hpp defines the terms.
+struct DepartedDisks {
+  struct Changes {
+    std::string identity;  // These two are as in CapturedDisk.
+    std::uint64_t bytes = 0;
+    std::map<std::string, ChangedRanges> since{};  // By mark.
+  };
+  std::string mark;  // The destination records all later writes under it, or none at all.
+  std::string disk_id;
+  std::map<std::string, Changes> disks{};  // By volume.
+};
+
 struct MigrationProgress {
   Outcome outcome;  // After a failure the VM continues to run on the source.
   // It is certain that the VM is gone from the source, and complete and paused on the destination.
@@ -24,6 +43,7 @@ struct MigrationProgress {
   std::uint64_t bytes = 0, done = 0;  // Memory and disk together. Zero while unknown.
   // The guest cannot work: it is paused for the switchover, or its hypervisor waits for an answer.
   bool holds_vm = false;
+  std::shared_ptr<const DepartedDisks> departed{};  // Null unless `finished`, and they are known.
 };
 
 class Migration {

@@ -4,12 +4,15 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <mutex>
 #include <vector>
 
 #include "agent/runtime/clock.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/storage/nbd/digests.hpp"
 
 namespace cierzo {
 namespace {
@@ -23,6 +26,56 @@ constexpr int tracked_repositories_max = 4;  // Each costs a VM two bitmaps for 
 constexpr std::size_t mark_digits = 16;
 // The record of an instance that was deleted or has left this host is removed after this time.
 constexpr auto chain_record_lifetime = std::chrono::days(400);
+// For all disks and repositories of a VM, so that they fit into one message.
+constexpr std::size_t carried_ranges_max = 1'000'000;
+
+// A record that is missing or damaged is empty.
+backup::Chains read_chains(const std::string& path) {
+  backup::Chains all;
+  if (!all.ParseFromString(file_text(path))) all.Clear();
+  return all;
+}
+
+// The record of a migration can arrive while a backup ends. Either is true.
+void write_chains(const std::string& path, const backup::Chains& all) {
+  static std::mutex writing;
+  const std::lock_guard lock(writing);
+  make_private_directory(std::filesystem::path(path).parent_path());
+  write_whole_file(path, all.SerializeAsString());
+}
+
+// The whole disk counts as changed if the numbers do not fit it.
+ChangedRanges read_carried(const backup::Chain::Disk& disk) {
+  const std::uint64_t clusters = (disk.bytes() + layer_cluster_bytes - 1) / layer_cluster_bytes;
+  ChangedRanges ranges;
+  std::uint64_t at = 0;
+  for (int i = 0; i < disk.carried_size(); at += disk.carried(i++)) {
+    if (disk.carried(i) > clusters - at) return {{0, disk.bytes()}};
+    if (i % 2 == 1)
+      ranges.emplace_back(at * layer_cluster_bytes, disk.carried(i) * layer_cluster_bytes);
+  }
+  return ranges;
+}
+
+void add_carried(backup::Chain::Disk& disk, const ChangedRanges& more, std::size_t count_max) {
+  ChangedRanges all = read_carried(disk);
+  all.insert(all.end(), more.begin(), more.end());
+  std::ranges::sort(all);
+  Extents clusters;
+  std::uint64_t end = 0;
+  for (const auto& [offset, length] : all) {
+    const std::uint64_t first = std::max(end, offset / layer_cluster_bytes);
+    end = std::max(end, (offset + length + layer_cluster_bytes - 1) / layer_cluster_bytes);
+    if (end > first) append_extent(clusters, {first, end - first});
+  }
+  disk.clear_carried();
+  end = 0;
+  for (const Extent& one : coarsen(clusters, count_max)) {
+    disk.add_carried(one.offset - end);
+    disk.add_carried(one.length);
+    end = one.offset + one.length;
+  }
+}
 
 // Returns why no increment can be added to `parent`, or an empty string.
 std::string find_full_reason(const backup::Chain::Disk* parent, const CapturedDisk& disk) {
@@ -83,6 +136,7 @@ class DiskWriter {
       return "this host lacks the space for an increment of " + format_bytes(map.file_bytes());
     const Restic::Source layer = begin_layer(map, parent.layers_size());
     stored.chain = parent;
+    stored.chain.clear_carried();
     note_layer(map, layer,
                repository_.store_addition(parent.snapshot(), kept, layer, source_.tags,
                                           source_.directory));
@@ -129,8 +183,7 @@ ChainRecord::ChainRecord(std::string directory, const std::string& instance,
     : directory_(std::move(directory)),
       path_(directory_ + "/" + instance),
       repository_(sha256(repository_url)) {
-  backup::Chains all;
-  if (!all.ParseFromString(file_text(path_))) all.Clear();
+  const backup::Chains all = read_chains(path_);
   for (const backup::Chain& chain : all.chains()) {
     (chain.repository() == repository_ ? last_ : *others_.add_chains()) = chain;
     tracking_.kept.insert(chain.mark());
@@ -138,6 +191,7 @@ ChainRecord::ChainRecord(std::string directory, const std::string& instance,
   if (others_.chains_size() >= tracked_repositories_max)
     others_.mutable_chains()->DeleteSubrange(0, 1);
   tracking_.since = last_.mark();
+  for (const auto& disk : last_.disks()) tracking_.carried[disk.first] = read_carried(disk.second);
   tracking_.next = random_hex(mark_digits);
 }
 
@@ -146,14 +200,44 @@ void ChainRecord::replace(backup::Chain chain) const {
   chain.set_mark(tracking_.next);
   backup::Chains all = others_;
   *all.add_chains() = std::move(chain);
-  make_private_directory(directory_);
-  write_whole_file(path_, all.SerializeAsString());
+  write_chains(path_, all);
   const auto expired = std::filesystem::file_time_type::clock::now() - chain_record_lifetime;
   for (const std::filesystem::path& other : try_list_directory(directory_)) {
     std::error_code error;
     if (std::filesystem::last_write_time(other, error) < expired && !error)
       std::filesystem::remove(other, error);
   }
+}
+
+backup::Chains pack_chains(const std::string& directory, const std::string& instance,
+                           const DepartedDisks& departed) {
+  backup::Chains all = read_chains(directory + "/" + instance);
+  all.set_disk_id(departed.disk_id);
+  const std::size_t count = departed.disks.size() * static_cast<std::size_t>(all.chains_size());
+  for (backup::Chain& chain : *all.mutable_chains()) {
+    auto& disks = *chain.mutable_disks();
+    for (auto disk = disks.begin(); disk != disks.end();) {
+      const DepartedDisks::Changes* left = find_value(departed.disks, disk->first);
+      const bool is_known = left && left->since.contains(chain.mark()) &&
+                            left->identity == disk->second.identity() &&
+                            left->bytes == disk->second.bytes();
+      if (is_known)
+        add_carried(disk->second, left->since.at(chain.mark()), carried_ranges_max / count);
+      disk = is_known ? std::next(disk) : disks.erase(disk);
+    }
+    chain.set_mark(departed.mark);
+  }
+  return all;
+}
+
+void adopt_chains(const std::string& directory, const std::string& instance, backup::Chains all,
+                  const std::map<std::string, std::string>& identities) {
+  all.clear_disk_id();
+  for (backup::Chain& chain : *all.mutable_chains()) {
+    for (auto& disk : *chain.mutable_disks())
+      disk.second.set_identity(value_or(identities, disk.first));
+  }
+  write_chains(directory + "/" + instance, all);
 }
 
 StoredDisk store_disk(Restic& repository, const DiskToStore& source, const backup::Chain& last,

@@ -11,6 +11,8 @@
 
 namespace cierzo {
 
+inline constexpr const char* chains_directory = "/chains";  // In the directory of backups.
+
 // This host's record of an instance's last backup in one repository. Without it, the next backup is
 // full.
 class ChainRecord {
@@ -31,6 +33,14 @@ class ChainRecord {
   backup::Chain last_;
   ChangeTracking tracking_;
 };
+
+// Returns the records of a VM that has left, with its changes and its new mark. A disk is left out
+// unless its changes are known. `directory` is as for ChainRecord.
+[[nodiscard]] backup::Chains pack_chains(const std::string& directory, const std::string& instance,
+                                         const DepartedDisks& departed);
+// Stores them on the destination, where the disks have these identities.
+void adopt_chains(const std::string& directory, const std::string& instance, backup::Chains all,
+                  const std::map<std::string, std::string>& identities);
 
 struct StoredDisk {
   backup::Chain::Disk chain;

@@ -37,8 +37,8 @@ class PartWriter {
     context_.repository.with_pack_check([&] {
       if (part_.instance.empty()) return;
       const Instance& instance = require_instance(desired_, part_.instance);
-      store_disks(instance, record.emplace(context_.state_directory + "/chains", part_.instance,
-                                           task_.repository().url()));
+      store_disks(instance, record.emplace(context_.state_directory + chains_directory,
+                                           part_.instance, task_.repository().url()));
     });
     for (const std::string& image : task_.part().images()) add_image(image);
     context_.control.begin_step("storing the declaration and the images");

@@ -123,8 +123,7 @@ void BlockJobs::begin_migration(DomainFound domain, const MigrationSockets& sock
     refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
                                      " or to run its `post_backup`; check its guest agent");
   }
-  // libvirt would send them along, although only this host knows the backups that they belong to.
-  (void)guarded([&] { remove_persistent_backup_bitmaps(domain.handle.get()); });
+  (void)guarded([&] { make_backup_bitmaps_transient(domain.handle.get()); });
   migrations_.begin(std::move(domain), sockets, destination, disk);
 }
 

@@ -431,6 +431,7 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
     storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before the VM can write.
+    arrivals_.begin_tracking(found, storage_.of(found.metadata->disk));
     resume_cpus(found);
     standbys_.announce(found);
   });
@@ -468,6 +469,7 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
       keepers_.attach(found, hypervisor_.processes.process(found.name));
     }
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
+    if (arrived) arrivals_.note(found);
     if (arrived) storage.arrived(name, *arrived);
     if (!test_driver_) ports_.connect(*found.metadata, resume.leases);
     if (renewed) return;

@@ -8,6 +8,7 @@
 
 #include "resources/guest/ssh/guests.hpp"
 #include "resources/providers/compute.hpp"
+#include "resources/providers/libvirt/backup/departure.hpp"
 #include "resources/providers/libvirt/capacity.hpp"
 #include "resources/providers/libvirt/console.hpp"
 #include "resources/providers/libvirt/firmware/keepers.hpp"
@@ -114,6 +115,7 @@ class LibvirtCompute : public ComputeDriver {
   RequirementChecker requirements_;
   FirmwareKeepers keepers_;
   Originals originals_;
+  ArrivalMarks arrivals_;
 };
 
 }  // namespace cierzo::libvirt

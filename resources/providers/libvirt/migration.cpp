@@ -12,6 +12,8 @@
 #include "resources/domain_xml/migration.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/backup/bitmaps.hpp"
+#include "resources/providers/libvirt/backup/departure.hpp"
 #include "resources/providers/libvirt/compute.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 
@@ -157,7 +159,9 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
   unsigned flags = VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED;
   // Auto-converge throttles a guest that dirties memory faster than the network can copy it.
   if (run->is_live) flags |= VIR_MIGRATE_LIVE | VIR_MIGRATE_AUTO_CONVERGE;
-  parameters->add(VIR_MIGRATE_PARAM_DEST_XML, migrated_xml(xml.get(), arrival.domain, disk.id));
+  parameters->add(
+      VIR_MIGRATE_PARAM_DEST_XML,
+      migrated_xml(xml.get(), arrival.domain, disk.id, disk.departure ? disk.departure->mark : ""));
   parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + sockets.memory);
   // libvirt cannot know that the two files are equal. A write that the replica has failed pauses
   // the VM, and the `detach` that follows must not have to wait for the migration.
@@ -179,10 +183,11 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
   virDomainMigrateSetMaxDowntime(migrating.handle.get(), downtime_ms, 0);
 
   runs_[name] = run;
+  const std::string socket = disk.departure ? disk.departure->socket : sockets.hypervisor;
   // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
   std::thread([run, connection = migrating.connection,
                handle = std::shared_ptr<virDomain>(std::move(migrating.handle)), parameters, flags,
-               name, to = "qemu+unix:///system?socket=" + sockets.hypervisor] {
+               name, departure = disk.departure, to = "qemu+unix:///system?socket=" + socket] {
     const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
                                              parameters->count(), flags) == 0;
     const std::string error = left ? "" : explain_failed_migration(connection);
@@ -192,6 +197,7 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     const std::lock_guard run_lock(run->mutex);
     run->over = true;
     run->progress.finished = gone;
+    if (gone && departure) run->progress.departed = departure->result();
     if (!left) run->progress.outcome = {FailureKind::other, error};
     if (left && !gone) {
       run->progress.outcome = {FailureKind::other,
@@ -221,7 +227,10 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
   }
   const auto now = steady_clock::now();
   std::unique_lock run_lock(run->mutex);
-  if (run->over || now - run->asked < progress_interval) return run->progress;
+  // The changes are large, so they are not kept for a second call.
+  if (run->over)
+    return std::exchange(run->progress, {run->progress.outcome, run->progress.finished});
+  if (now - run->asked < progress_interval) return run->progress;
   run->asked = now;
   run_lock.unlock();
   virDomainJobInfo info{};
@@ -299,10 +308,16 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
     }
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const StorageTraits traits = storage_traits(found.metadata->disk);
+    std::shared_ptr<Departure> departure;
+    (void)guarded([&] {  // Without it, the next backup is full.
+      if (!has_backup_bitmaps(found.handle.get())) return;
+      departure = std::make_shared<Departure>(hypervisor_.must_find(name, incarnation), storage,
+                                              sockets.hypervisor);
+    });
     hypervisor_.block_jobs.begin_migration(
         std::move(found), sockets, destination,
         {traits.copied_on_migration ? storage.copied_path(name) : "", storage.disk_id(name),
-         traits.replicated});
+         traits.replicated, departure});
   });
 }
 

@@ -20,10 +20,13 @@ class ReplicaStore;
 
 namespace cierzo::libvirt {
 
+class Departure;
+
 struct LeavingDisk {
   std::string path;            // The file to copy; empty for a shared disk.
   std::string id;              // StorageDriver::disk_id()
   bool is_replicated = false;  // The destination has the disk already, so none is copied.
+  std::shared_ptr<Departure> departure{};  // Null unless backups track the disk.
 };
 
 class Migrations {

@@ -88,7 +88,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(Replicate{});
   add_work(DeleteSnapshot{});
   add_work(RollBackDisk{});
-  static_assert(std::variant_size_v<ActionSpec> == 23, "a new kind of action: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 24, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});
@@ -103,7 +103,8 @@ inline std::vector<PeerMessage> one_of_each() {
   add(ReachMessage{});
   add(BandwidthRequest{});
   add(BandwidthGrant{});
-  static_assert(std::variant_size_v<PeerMessage> == 23, "a new kind of message: add it above");
+  add(BackupChains{});
+  static_assert(std::variant_size_v<PeerMessage> == 24, "a new kind of message: add it above");
   return all;
 }
 

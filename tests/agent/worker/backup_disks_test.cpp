@@ -183,6 +183,34 @@ TEST_F(BackupDisks, EachRepositoryHasAMarkOfItsOwn) {
   EXPECT_EQ(open("/near").tracking().since, "");
 }
 
+TEST_F(BackupDisks, TheChangesOnAllEarlierHostsAreCarriedOrTheDiskIsLeftOut) {
+  const auto record = [&](const std::string& host) {
+    return ChainRecord(root_ + host, "db", "/nas");
+  };
+  const auto migrate = [&](const std::string& from, const std::string& to,
+                           const DepartedDisks::Changes& changes) {
+    adopt_chains(root_ + to, "db",
+                 pack_chains(root_ + from, "db", {"to" + to, "", {{"", changes}}}),
+                 {{"", "on" + to}});
+    return record(to).last().disks().size();
+  };
+  const std::uint64_t bytes = 9 * cluster + 512;
+  backup::Chain chain;
+  (*chain.mutable_disks())[""].set_identity("on/a");
+  (*chain.mutable_disks())[""].set_bytes(bytes);
+  record("/a").replace(chain);
+  const ChangedRanges first{{0, 4 * cluster}, {9 * cluster, 512}};
+  const ChangedRanges second{{cluster, cluster}, {3 * cluster, 2 * cluster}};
+  migrate("/a", "/b", {"on/a", bytes, {{record("/a").tracking().since, first}}});
+  migrate("/b", "/c", {"on/b", bytes, {{"to/b", second}}});
+  EXPECT_EQ(record("/c").tracking().since, "to/c");
+  EXPECT_EQ(record("/c").tracking().carried.at(""),
+            (ChangedRanges{{0, 5 * cluster}, {9 * cluster, cluster}}));
+  EXPECT_EQ(migrate("/b", "/c", {"on/b", bytes, {{"another mark", second}}}), 0U);
+  EXPECT_EQ(migrate("/b", "/c", {"another disk", bytes, {{"to/b", second}}}), 0U);
+  EXPECT_EQ(migrate("/b", "/c", {"on/b", 2 * bytes, {{"to/b", second}}}), 0U);
+}
+
 TEST(SavedDeclaration, AChildProcessValidatesIt) {
   DesiredResource saved;
   saved.resource = std::make_shared<const Resource>();

@@ -18,14 +18,34 @@ def cluster_fixture():
         yield created
 
 
-def test_a_backed_up_vm_migrates_and_is_then_backed_up_in_full(cluster):
-    store = Store(cluster).apply("10.77.7.1", disk="local")
+@pytest.mark.parametrize("disk", ["local", "replicated"])
+def test_the_backup_after_two_live_migrations_is_incremental_and_exact(cluster, disk):
+    """The guest writes each cluster of a volume only once, so no later write hides a lost bit."""
+    store = Store(cluster).apply("10.77.7.1", disk=disk, volumes={
+        "store": {"size": "32M", "mount": "/store"}, "raw": {"size": "512M"}})
+    if disk == "replicated":
+        store.wait_until_in_sync()
     backup(cluster, "create", "db")
-    source, boot = store.primary(), store.shell("cat /proc/sys/kernel/random/boot_id")
-    agentctl(cluster, "drain", source.name, "--yes")
-    agentctl(cluster, "undrain", source.name)
+    boot = store.shell("cat /proc/sys/kernel/random/boot_id")
+    device = store.shell("grep -lx 1048576 /sys/block/*/size").split("/")[3]
+    store.shell(f"""(i=0; while [ ! -e /run/stop ] && [ $i -lt 3000 ]; do
+        echo x | dd of=/dev/{device} bs=64k seek=$i conv=fsync; i=$((i + 1)); usleep 50000
+        done; echo $i >/run/count) >/dev/null 2>&1 &""")
+    for _ in range(2):
+        agentctl(cluster, "migrate", store.name)
+        if disk == "replicated":
+            store.wait_until_in_sync()
+    count = int(cluster.wait_until(lambda: store.shell("touch /run/stop; cat /run/count 2>&- || :"),
+                                   30, "the guest has stopped writing"))
     assert store.shell("cat /proc/sys/kernel/random/boot_id") == boot
-    assert "incremental" not in backups.create(cluster, "db")["notes"]
+    made = backups.create(cluster, "db")
+    assert made["notes"].count("for an incremental backup") == 3, made["notes"]
+    restored = backups.restore_without_cierzo(cluster, cluster.directory / "nas",
+                                              backups.listed(cluster, "db")[-1]["id"],
+                                              f"{store.name}.raw")
+    with restored.open("rb") as file:
+        assert [i for i in range(count) if file.read(65536)[:1] != b"x"] == []
+    assert 0 < count < 3000
     agentctl(cluster, "delete", "--yes", "db")
 
 

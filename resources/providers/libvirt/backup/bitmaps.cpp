@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <vector>
 
+#include "resources/providers/libvirt/replication/block_graph.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/nbd/digests.hpp"
 
 namespace cierzo::libvirt {
 namespace {
+
+constexpr std::size_t departed_ranges_max = 500'000;  // A guest decides how many there are.
 
 Json list_block_nodes(virDomainPtr domain) {
   return call_monitor(domain, "query-named-block-nodes", {{"flat", true}});
@@ -61,12 +65,42 @@ void try_remove_bitmap(virDomainPtr domain, const Json& node, const Json& bitmap
   });
 }
 
+void remove_marks_export(virDomainPtr domain) {
+  (void)guarded([&] { call_monitor(domain, "nbd-server-stop"); });  // It may not have been started.
+  call_monitor(domain, "blockdev-del", {{"node-name", marks_node}});
+}
+
+// Adds a bitmap with these options and the bits of another one. No write falls in between.
+void duplicate_bitmap(virDomainPtr domain, const Json& original, const std::string& node,
+                      const std::string& name, Json add = Json::object()) {
+  add.update(Json{{"node", node}, {"name", name}, {"granularity", layer_cluster_bytes}});
+  const Json merge = {{"node", node}, {"target", name}, {"bitmaps", Json::array({original})}};
+  Json actions = Json::array();
+  actions.push_back({{"type", "block-dirty-bitmap-add"}, {"data", add}});
+  actions.push_back({{"type", "block-dirty-bitmap-merge"}, {"data", merge}});
+  call_monitor(domain, "transaction", {{"actions", actions}});
+}
+
+void export_duplicate(virDomainPtr domain, const Json& original, const std::string& node,
+                      const std::string& name) {
+  duplicate_bitmap(domain, original, node, name, {{"disabled", true}});
+  call_monitor(domain, "block-export-add",
+               {{"type", "nbd"},
+                {"id", name},
+                {"name", name},
+                {"node-name", node},
+                {"bitmaps", Json::array({name})}});
+}
+
 }  // namespace
 
 BitmapState begin_tracking(virDomainPtr domain, const std::string& volume,
                            const BackupTarget& target, const ChangeTracking& tracking,
                            bool persistent) {
   const Json nodes = list_block_nodes(domain), node = find_written_node(nodes, target);
+  for (const Json& one : nodes) {
+    if (one.at("node-name") == marks_node) remove_marks_export(domain);
+  }
   BitmapState previous = BitmapState::missing;
   for (const Json& bitmap : backup_bitmaps_of(node)) {
     const BitmapState state = judge_bitmap(nodes, bitmap);
@@ -96,26 +130,84 @@ void export_bitmap(virDomainPtr domain, const BackupTarget& target, const std::s
   const std::string scratch = find_scratch_node(nodes, target);
   const Json original = {{"node", find_written_node(nodes, target).at("node-name")},
                          {"name", bitmap}};
-  const Json add = {
-      {"node", scratch}, {"name", copy}, {"granularity", layer_cluster_bytes}, {"disabled", true}};
-  const Json merge = {{"node", scratch}, {"target", copy}, {"bitmaps", Json::array({original})}};
-  Json actions = Json::array();
-  actions.push_back({{"type", "block-dirty-bitmap-add"}, {"data", add}});
-  actions.push_back({{"type", "block-dirty-bitmap-merge"}, {"data", merge}});
-  call_monitor(domain, "transaction", {{"actions", actions}});
-  call_monitor(domain, "block-export-add",
-               {{"type", "nbd"},
-                {"id", copy},
-                {"name", copy},
-                {"node-name", scratch},
-                {"bitmaps", Json::array({copy})}});
+  export_duplicate(domain, original, scratch, copy);
 }
 
-void remove_persistent_backup_bitmaps(virDomainPtr domain) {
-  for (const Json& node : list_block_nodes(domain)) {
+bool has_backup_bitmaps(virDomainPtr domain) {
+  const Json nodes = list_block_nodes(domain);
+  return std::ranges::any_of(nodes,
+                             [](const Json& node) { return !backup_bitmaps_of(node).empty(); });
+}
+
+// QMP cannot rename a bitmap. The next capture removes a spare that a crash has left.
+void make_backup_bitmaps_transient(virDomainPtr domain) {
+  const Json nodes = list_block_nodes(domain);
+  for (const Json& node : nodes) {
     for (const Json& bitmap : backup_bitmaps_of(node)) {
-      if (bitmap.value("persistent", false)) try_remove_bitmap(domain, node, bitmap);
+      if (!bitmap.value("persistent", false)) continue;
+      const std::string on = node.at("node-name"), name = bitmap.at("name"), spare = name + "+";
+      const auto copy = [&](const std::string& from, const std::string& to) {
+        return guarded([&] { duplicate_bitmap(domain, from, on, to); }).ok();
+      };
+      const bool is_saved =
+          judge_bitmap(nodes, bitmap) == BitmapState::recording && copy(name, spare);
+      try_remove_bitmap(domain, node, bitmap);
+      if (is_saved && copy(spare, name)) try_remove_bitmap(domain, node, {{"name", spare}});
     }
+  }
+}
+
+// Exporting the disk's own node would activate it, although it now belongs to the destination.
+DepartedDisks::Changes read_backup_bitmaps(virDomainPtr domain, const std::string& volume,
+                                           const BackupTarget& target, const TaskControl& control) {
+  const Json nodes = list_block_nodes(domain), node = find_written_node(nodes, target);
+  DepartedDisks::Changes changes{{}, node.at("image").at("virtual-size").get<std::uint64_t>()};
+  const std::string socket = private_directory(domain) + "/marks.sock";
+  call_monitor(domain, "blockdev-add",
+               {{"driver", "null-co"}, {"node-name", marks_node}, {"size", changes.bytes}});
+  const Outcome outcome = guarded([&] {
+    call_monitor(domain, "nbd-server-start",
+                 {{"addr", {{"type", "unix"}, {"data", {{"path", socket}}}}}});
+    for (const Json& bitmap : backup_bitmaps_of(node)) {
+      const std::string name = bitmap.at("name");
+      const std::size_t at = std::string_view(backup_bitmap_prefix).size();
+      const std::string mark = name.substr(at, name.find_first_of("-+", at) - at);
+      if (name != backup_bitmap(mark, volume) ||
+          judge_bitmap(nodes, bitmap) != BitmapState::recording)
+        continue;
+      const std::string copy = "departed-" + target.device + "-" + mark;
+      export_duplicate(domain, {{"node", node.at("node-name")}, {"name", name}}, marks_node, copy);
+      const Extents dirty = NbdClient(socket, copy, control, copy).dirty_extents();
+      ChangedRanges& ranges = changes.since[mark];
+      for (const Extent& one : coarsen(dirty, departed_ranges_max))
+        ranges.emplace_back(one.offset, one.length);
+    }
+  });
+  remove_marks_export(domain);
+  require_ok(outcome);
+  return changes;
+}
+
+// Somebody else can resume the VM at any time. So bitmaps of another name come first, and are
+// renamed once it is certain that no write has preceded them.
+void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, const std::string& mark,
+                         bool persistent, const std::function<bool()>& is_unwritten) {
+  const Json nodes = list_block_nodes(domain);
+  const std::string spare = backup_bitmap(mark, {}) + "+";
+  for (const auto& [volume, target] : targets) {
+    call_monitor(domain, "block-dirty-bitmap-add",
+                 {{"node", find_written_node(nodes, target).at("node-name")},
+                  {"name", spare},
+                  {"granularity", layer_cluster_bytes}});
+  }
+  const bool is_complete = is_unwritten();
+  for (const auto& [volume, target] : targets) {
+    const Json node = find_written_node(nodes, target);
+    if (is_complete) {
+      duplicate_bitmap(domain, spare, node.at("node-name").get<std::string>(),
+                       backup_bitmap(mark, volume), {{"persistent", persistent}});
+    }
+    try_remove_bitmap(domain, node, {{"name", spare}});
   }
 }
 

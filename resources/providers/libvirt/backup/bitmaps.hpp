@@ -24,7 +24,30 @@ enum class BitmapState { missing, inconsistent, disabled, split, recording };
 void export_bitmap(virDomainPtr domain, const BackupTarget& target, const std::string& bitmap,
                    const std::string& copy);
 
-// Removes the backups' persistent bitmaps from all disks.
-void remove_persistent_backup_bitmaps(virDomainPtr domain);
+// QEMU stores a bitmap when it ends, and a fenced VM must not write to a disk that others reach.
+[[nodiscard]] inline bool keeps_backup_bitmaps(Disk kind) {
+  return !storage_traits(kind).survives_host_loss;
+}
+
+// Returns CapturedDisk::identity. A volume outlives the root disk and its image.
+[[nodiscard]] inline std::string disk_identity(const std::string& volume, const std::string& path,
+                                               const BackupSource& source) {
+  return volume.empty() ? path + " " + source.disk_id + " " + source.base_identity : path;
+}
+
+// ---- Live migration (departure.hpp)
+
+[[nodiscard]] bool has_backup_bitmaps(virDomainPtr domain);
+// Makes the backups' bitmaps end with this QEMU. libvirt would send a persistent one along, and
+// QEMU would unload it at the switchover.
+void make_backup_bitmaps_transient(virDomainPtr domain);
+// Returns the disk's size, and the content of its bitmaps that have recorded every write.
+[[nodiscard]] DepartedDisks::Changes read_backup_bitmaps(virDomainPtr domain,
+                                                         const std::string& volume,
+                                                         const BackupTarget& target,
+                                                         const TaskControl& control);
+// Adds the bitmaps of that mark if `is_unwritten` says that this QEMU has not written to a disk.
+void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, const std::string& mark,
+                         bool persistent, const std::function<bool()>& is_unwritten);
 
 }  // namespace cierzo::libvirt

@@ -142,9 +142,7 @@ class Capturer::Capture final : public DiskCapture {
     }
     for (const auto& [volume, reader] : readers_) {
       disks.push_back(reader->disk);
-      // A volume outlives the root disk and its image.
-      if (volume.empty())
-        disks.back().identity += " " + source.disk_id + " " + source.base_identity;
+      disks.back().identity = disk_identity(volume, reader->disk.identity, source);
     }
     disk_id = source.disk_id;
     shared_format = source.shared_format;
@@ -306,9 +304,7 @@ class Capturer::Capture final : public DiskCapture {
   std::string prepare_job(const DomainFound& domain, const BackupTargets& targets) {
     const std::string socket = private_directory(domain.handle.get()) + "/backup.sock";
     const Disk kind = domain.metadata->disk;
-    // QEMU stores a bitmap when it ends, and a fenced VM must not write to a disk that others
-    // reach.
-    const bool persistent = !storage_traits(kind).survives_host_loss;
+    const bool persistent = keeps_backup_bitmaps(kind);
     for (const auto& [volume, target] : targets) {
       virDomainBlockInfo info{};
       if (virDomainGetBlockInfo(domain.handle.get(), target.device.c_str(), &info, 0) != 0)

@@ -17,7 +17,7 @@ constexpr std::uint64_t changes_read_unasked_bytes_max = 1 << 30;
 std::string explain_untracked(BitmapState state) {
   switch (state) {
     case BitmapState::missing:
-      return "its dirty bitmap is gone, as after a crash, a migration, or the restart of a VM "
+      return "its dirty bitmap is gone, as after a crash, a failover, or the restart of a VM "
              "with a shared or RBD disk";
     case BitmapState::inconsistent:
       return "its dirty bitmap is inconsistent, as after a crash";
@@ -33,6 +33,13 @@ std::string explain_untracked(BitmapState state) {
 
 void mark_as_data(const Extents& extents, LayerMap& map) {
   for (const Extent& one : extents) map.set(one.offset, one.length, LayerMap::Content::data);
+}
+
+// The result is in no order, and may have overlaps.
+Extents with_carried(Extents dirty, const ChangeTracking& tracking, const std::string& volume) {
+  for (const auto& [offset, length] : value_or(tracking.carried, volume))
+    dirty.push_back({offset, length});
+  return dirty;
 }
 
 // A changed cluster without data was trimmed or zeroed.
@@ -57,7 +64,10 @@ class StoppedDiskReader final : public CapturedDiskReader {
  public:
   StoppedDiskReader(const std::string& volume, const std::string& path,
                     const ChangeTracking& tracking, const TaskControl& control)
-      : path_(path), bitmap_(backup_bitmap(tracking.since, volume)), control_(control) {
+      : path_(path),
+        bitmap_(backup_bitmap(tracking.since, volume)),
+        tracking_(tracking),
+        control_(control) {
     const Qcow2Metadata metadata = read_metadata_of(path);
     const bool* is_valid = find_value(metadata.bitmaps, bitmap_);
     disk = {volume, virtual_size(path), path,
@@ -69,7 +79,7 @@ class StoppedDiskReader final : public CapturedDiskReader {
   LayerMap find_data() override { return open_and_map({}); }
   LayerMap find_changes() override {
     const LayerMap data = open_and_map(bitmap_);
-    return select_changes(client_->dirty_extents(), data);
+    return select_changes(with_carried(client_->dirty_extents(), tracking_, disk.volume), data);
   }
 
  private:
@@ -81,6 +91,7 @@ class StoppedDiskReader final : public CapturedDiskReader {
   }
 
   const std::string path_, bitmap_;
+  const ChangeTracking tracking_;
   const TaskControl& control_;
 };
 
@@ -95,7 +106,7 @@ class RunningDiskReader final : public CapturedDiskReader {
   LayerMap find_data() override { return open_and_map(true); }
   // The bitmap also has the writes since the job began. Reading those clusters does no harm.
   LayerMap find_changes() override {
-    const Extents dirty = read_bitmap(tracking_.since);
+    const Extents dirty = with_carried(read_bitmap(tracking_.since), tracking_, job_.volume);
     std::uint64_t bytes = 0;
     for (const Extent& one : dirty) bytes += one.length;
     return select_changes(dirty, open_and_map(bytes > changes_read_unasked_bytes_max));

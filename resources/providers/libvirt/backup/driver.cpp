@@ -8,6 +8,8 @@
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/providers/libvirt/backup/bitmaps.hpp"
+#include "resources/providers/libvirt/backup/departure.hpp"
 #include "resources/providers/libvirt/backup/sandbox.hpp"
 #include "resources/storage/local/retention_area.hpp"
 
@@ -72,6 +74,18 @@ std::string LibvirtBackup::make_work_directory(const std::string& name,
   }
   make_qemu_directory(path);
   return path;
+}
+
+std::map<std::string, std::string> LibvirtBackup::identify_disks(const InstanceName& name,
+                                                                 const std::string& disk_id) {
+  const auto domain = hypervisor_.find(name);
+  if (!domain || !domain->metadata) refuse(name.value + " is not on this host");
+  TrackedDisks disks(*domain, storage_.of(domain->metadata->disk));
+  disks.source.disk_id = disk_id;  // The disk gets it only when the VM resumes.
+  std::map<std::string, std::string> identities;
+  for (const auto& [volume, target] : disks.targets)
+    identities[volume] = disk_identity(volume, target.source, disks.source);
+  return identities;
 }
 
 std::string LibvirtBackup::image_path(const std::string& name) const {

@@ -25,6 +25,8 @@ class LibvirtBackup final : public BackupDriver {
                                        TaskControl& control) override {
     return capturer_.capture(instance, running, scripts, tracking, directory, control);
   }
+  std::map<std::string, std::string> identify_disks(const InstanceName& name,
+                                                    const std::string& disk_id) override;
   Image find_image(const std::string& name) const override {
     const auto device = find_block_device(name);
     return device ? *device : storage_.of(Disk::local).find_image(name);

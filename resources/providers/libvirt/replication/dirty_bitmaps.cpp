@@ -15,7 +15,6 @@ namespace cierzo::libvirt {
 namespace {
 
 constexpr const char* recent_bitmap = "cz-recent";  // It is not persistent.
-constexpr const char* marks_node = "cz-marks";  // Also the name of its export and of its bitmap.
 // Each takes 2 MiB of memory for 1 TiB of disk. Most disks have one or two.
 constexpr std::size_t replica_bitmaps_max = 8;
 constexpr std::size_t marked_extents_max = 1'000'000;  // More might not be marked within a step.

@@ -23,6 +23,10 @@ Json call_monitor(virDomainPtr domain, const std::string& command, Json argument
 inline constexpr const char *quorum_prefix = "cz-pair-", *parking_prefix = "cz-park-",
                             *catch_up_prefix = "cz-filt-";
 
+// A node without storage, through which the agent sets or reads the bits of a bitmap. Whoever needs
+// QEMU's only NBD server and finds this node stops that server, and removes the node.
+inline constexpr const char* marks_node = "cz-marks";
+
 struct GraphDisk {
   struct Bitmap {
     bool is_valid = false;  // It is persistent, and has recorded every write.
