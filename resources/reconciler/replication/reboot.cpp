@@ -1,9 +1,6 @@
 #include "resources/reconciler/replication/reboot.hpp"
 
-#include <algorithm>
-
 #include "resources/reconciler/predicates.hpp"
-#include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo::reconciler {
@@ -21,15 +18,9 @@ bool is_still_reporting(const HostView& host, const Instance& instance) {
 
 }  // namespace
 
-bool awaits_reboot(const Context& ctx, const Subject& s, const HostView& host, bool is_small) {
-  if (host.drained_for_reboot) return true;
-  if (!host.may_be_rebooting) return false;
-  const auto is_in_use = [](const SnapshotCopy& copy) {
-    return copy.holder->retained.empty() && !copy.holder->snapshots.empty();
-  };
-  return !is_small ||
-         std::ranges::any_of(
-             find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.record(s)), is_in_use);
+bool awaits_reboot(const HostView& host) {
+  return host.drained_for_reboot ||
+         (host.may_be_rebooting && host.state == HostState::online && !host.shutdown_at);
 }
 
 Reason await_former_primary(Context& ctx, const Subject& s) {
@@ -46,7 +37,6 @@ Reason await_former_primary(Context& ctx, const Subject& s) {
 }
 
 std::optional<Leaving> wait_for_replica_host(const Context& ctx, const Subject& s) {
-  const HostView& home = *ctx.index.host(s.vm->host);
   std::optional<Leaving> blocked;
   for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
     const HostView* host = ctx.index.host(replica.host);
@@ -54,12 +44,11 @@ std::optional<Leaving> wait_for_replica_host(const Context& ctx, const Subject& 
       continue;
     const auto entry = [&](Leaving::State state, const std::string& why) {
       return Leaving{
-          s.name, home.id, state, false, "its replica is on " + host->name + ", which " + why,
+          s.name, s.vm->host, state, false, "its replica is on " + host->name + ", which " + why,
           true};
     };
     if (is_still_reporting(*host, s.instance))
       return entry(Leaving::State::waiting, "has not reported yet");
-    if (home.shutdown_at) continue;  // It has no time for a boot or an administrator.
     if (host->shutdown_at || !StateIndex::answers(*host))
       return entry(Leaving::State::waiting, "is not available; see: agentctl hosts");
     if (host->drained_for_reboot) {

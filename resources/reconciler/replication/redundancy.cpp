@@ -295,7 +295,7 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   // A host whose copy can catch up gets a second chance, because the alternative is a full copy.
   const int tolerated = request.reusable.contains(record.failed) ? 1 : 0;
   const HostView* failed = ctx_.index.host(record.failed);
-  if (s.vm && tolerated > 0 && failed && (failed->drained_for_reboot || failed->may_be_rebooting)) {
+  if (s.vm && tolerated > 0 && failed && awaits_reboot(*failed)) {
     // Each reboot breaks a link, and may interrupt a step.
     if (s.vm->replication.count > step_failures_max || find_repeated_failure(ctx_, s, failed->id))
       request.avoid = record.failed;
@@ -488,12 +488,8 @@ Decision Redundancy::drop_lost_replicas(const Subject& s) {
 }
 
 bool Redundancy::restores_replica_first(const Subject& s) {
-  if (missing_replicas(s) <= 0 || ctx_.record(s).replication.former.empty()) return false;
-  const HostView* host = place(s, s.vm->host).host;
-  // A shutdown has time for a catch-up, but not for a host that is away.
-  return host &&
-         (!ctx_.index.host(s.vm->host)->shutdown_at ||
-          (host->drain == HostDrain::no && find_reusable_copy(ctx_, s, host->id).has_bitmap));
+  return missing_replicas(s) > 0 && !ctx_.record(s).replication.former.empty() &&
+         place(s, s.vm->host).host;
 }
 
 std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) {
@@ -522,8 +518,7 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
   if (!s.instance.replication.timeout) {  // Not even a small disk is copied for a glitch. (rule 33)
     for (const HostView* host : awaited) {
       until = std::max(until, awaited_until(ctx_, s, *host));
-      if (awaits_reboot(ctx_, s, *host, s.vm->primary.layout.used_bytes < small_disk_bytes))
-        until = std::max(until, s.vm->primary.since + replica_timeout_max);
+      if (awaits_reboot(*host)) until = std::max(until, s.vm->primary.since + replica_timeout_max);
     }
   }
   if (std::ssize(awaited) < missing_replicas(s) || until <= ctx_.cluster.now) return {};
@@ -635,7 +630,7 @@ bool Redundancy::needs_disk_on(const Subject& s, HostId host) const {
     return syncing->host == host || ctx_.index.host(host)->degraded || missing_replicas(s) > 0;
   const HostView& view = *ctx_.index.host(host);
   return current_.pending.code == ReasonCode::replica_sync || view.shutdown_at ||
-         ((view.drained_for_reboot || view.may_be_rebooting) && !current_.pending.empty() &&
+         (awaits_reboot(view) && !current_.pending.empty() &&
           std::ranges::count(find_awaited_hosts(ctx_, s), &view) > 0);
 }
 

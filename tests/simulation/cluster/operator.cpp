@@ -116,8 +116,8 @@ void Operator::add(HostId spare) {
 void Operator::drain(HostId host, bool drained) {
   drained_[host] = drained;
   auto wanted = test::make<api::DrainRequest>(node_name(host), !drained, false, false);
-  wanted.set_for_reboot(host.value % 2 ==
-                        0);  // The schedules draw the host, and so get both kinds.
+  // The schedules draw the host, and so get both kinds.
+  wanted.set_for_reboot(host.value % 2 == 0);
   (void)ask(
       [&](HostId at) {
         return cluster_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted));

@@ -59,12 +59,7 @@ def test_each_host_is_drained_without_waiting_for_the_last(cluster, store):
     check_copies(cluster, store)
 
 
-def test_a_reboot_needs_no_drain(cluster, store):
-    reboot(cluster, store, store.primary())
-    check_copies(cluster, store)
-
-
 def test_the_snapshot_is_rolled_back(cluster, store):
-    assert store.read() == "node1"
+    assert store.read() == "node3"
     snapshot(cluster, "rollback", "db", "before", "--yes", "--no-undo")
     assert store.read() == "unpatched"

@@ -105,12 +105,13 @@ void prefer_replica(Context& ctx, const Subject& s, PlacementRequest& request) {
 }
 
 // Returns the entry of a VM that does not migrate to `to` yet, because a reboot of its host is not
-// worth a full copy. A VM that clients cannot reach does not wait.
+// worth a full copy. A VM does not wait on a host that is faulty or already shutting down.
 std::optional<Leaving> avoid_full_copy(Context& ctx, Redundancy& redundancy, const Subject& s,
                                        const HostView& to) {
   const HostView& home = *ctx.index.host(s.vm->host);
-  if ((!home.drained_for_reboot && !home.shutdown_at) || find_migration_request(ctx, s) ||
-      has_lost_uplink(ctx, s) || replica_on(ctx.record(s).replication, to.id) ||
+  if (!home.drained_for_reboot || home.shutdown_at || vm_leaves_degraded_host(ctx, s) ||
+      find_migration_request(ctx, s) || has_lost_uplink(ctx, s) ||
+      replica_on(ctx.record(s).replication, to.id) ||
       find_reusable_copy(ctx, s, to.id).has_bitmap) {
     return std::nullopt;
   }
