@@ -235,7 +235,8 @@ and it names each disk that is left without redundancy.
 
 With --for-reboot, replicas and their snapshots stay on the host, and get only
 the changes when it is back. The command first names the disks that have one
-copy meanwhile. Undrain the host before you drain the next one.
+copy meanwhile. Undrain the host before you drain the next one. A local disk
+still moves without its snapshots, unless you stop its VM first.
 )",
                                      .examples = {"agentctl drain node2",
                                                   "agentctl drain node2 --for-reboot"}},

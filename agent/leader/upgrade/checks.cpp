@@ -240,7 +240,7 @@ Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& h
     if (upgrade.options().abandon_snapshots()) {
       found.warnings.push_back(text);
     } else {
-      found.obstacles.push_back(text + "; delete them, or pass --abandon-snapshots");
+      found.obstacles.push_back(text + "; to give them up, pass --abandon-snapshots");
     }
   }
   for (const std::string& text : drain.snapshots_weakened()) found.warnings.push_back(text);

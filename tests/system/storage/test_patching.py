@@ -10,7 +10,7 @@ import pytest
 from harness import samples
 from harness.backups import Store
 from harness.cluster import Cluster
-from harness.snapshots import listed, snapshot
+from harness.snapshots import listed, places, snapshot
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -63,3 +63,15 @@ def test_the_snapshot_is_rolled_back(cluster, store):
     assert store.read() == "node3"
     snapshot(cluster, "rollback", "db", "before", "--yes", "--no-undo")
     assert store.read() == "unpatched"
+
+
+def test_a_local_disk_keeps_its_snapshot_only_if_the_vm_is_stopped(cluster):
+    local = Store(cluster, "single").apply("10.77.8.2", disk="local", pool=["node3", "node2"])
+    snapshot(cluster, "create", "single", "precious")
+    leader, drain = cluster.leader(), ("drain", "node3", "--for-reboot")
+    errors = samples.expect_failure(cluster, leader, *drain).errors
+    assert "expires: precious; to keep them, stop the VM" in errors
+    assert local.primary().name == "node3"
+    for words in (("stop", "single"), drain, ("undrain", "node3"), ("start", "single")):
+        cluster.agentctl(leader, *words, seconds=samples.BOOT_SECONDS)
+    assert places(cluster, "single", "precious") == {("disk", "node3")}
