@@ -17,7 +17,8 @@ bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
   return !find_snapshots_on(ctx.cluster, copies, host, std::nullopt).only_there.empty();
 }
 
-// A move would cancel the backup, which may have taken hours.
+// A move would cancel the backup, which may have taken hours. A replica does not wait, because it
+// slows down a VM on a healthy host.
 bool move_awaits_backup(const Context& ctx, const Subject& s, const HostView& from) {
   return ctx.cluster.backing_up.contains(s.instance.resource) && !from.disk_health.failing;
 }
@@ -42,10 +43,7 @@ std::string why_vm_stays_degraded(const Context& ctx, const Subject& s) {
 }  // namespace
 
 bool replica_leaves_degraded_host(const Context& ctx, const Subject& s, const HostView& host) {
-  if (host.moves == DegradedMoves::none || has_sole_snapshots(ctx, s, host.id)) return false;
-  const bool has_begun =
-      std::ssize(ctx.record(s).replication.replicas) >= s.instance.replication.copies;
-  return has_begun || !move_awaits_backup(ctx, s, host);
+  return host.moves != DegradedMoves::none && !has_sole_snapshots(ctx, s, host.id);
 }
 
 bool vm_leaves_degraded_host(const Context& ctx, const Subject& s) {
