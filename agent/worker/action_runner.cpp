@@ -28,6 +28,7 @@ constexpr Duration shutdown_poll = 250ms, slow_shutdown_poll = 1s, shutdown_is_s
 constexpr Duration press_every = 3s;        // A booting guest ignores the power button.
 constexpr Duration set_clock_timeout = 5s;  // A resumed guest agent needs a moment.
 constexpr Duration set_clock_retry = 500ms;
+constexpr Duration next_pause_check = 100ms;
 constexpr Duration blocked_call_check = 2s;
 constexpr Duration configure_timeout = 30s;
 constexpr Duration cloud_init_timeout = 90s;  // The script waits up to a minute for cloud-init.
@@ -78,6 +79,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 
  private:
   void finish(Outcome outcome) {
+    is_finished_ = true;
     const bool forced_off = forced_off_ && outcome.ok();
     done_({false, std::move(outcome), forced_off});
   }
@@ -201,6 +203,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void start_cpus(const StartVm& start);
   void resume_vm(const Resume& resume);
   void set_clock(Time give_up);
+  void finish_at_next_pause();
   void request_reboot(const ResetVm& reset);
   void press_power_button(const StopVm& stop, Time deadline);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
@@ -213,7 +216,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   Action action_;
   ActionContext context_;
   Done done_;
-  bool forced_off_ = false;
+  bool forced_off_ = false, is_finished_ = false;
 };
 
 // libvirt waits without a limit for a process that the guard has paused, and every later call for
@@ -455,23 +458,35 @@ void ActionRunner::resume_vm(const Resume& resume) {
         return outcome;
       },
       after_success([this, resume] {
-        call_cpus(
-            "resuming the VM", on_vm(&ComputeDriver::run, resume.incarnation),
-            after_success([this] { set_clock(context_.executor->now() + set_clock_timeout); }));
+        call_cpus("resuming the VM", on_vm(&ComputeDriver::run, resume.incarnation),
+                  after_success([this] {
+                    set_clock(context_.executor->now() + set_clock_timeout);
+                    finish_at_next_pause();
+                  }));
       }));
 }
 
 // Corrects the guest's clock after a pause. The action succeeds even if this fails, since the guest
 // may be booting or have no guest agent.
 void ActionRunner::set_clock(Time give_up) {
+  if (is_finished_) return;
   call(
       strand(Pool::vm, "clock "), "setting the guest's clock", call_deadline,
       [guests = context_.guests, name = action_.instance] { return guests->set_clock(name); },
       [self = shared_from_this(), give_up](const Outcome& outcome) {
+        if (self->is_finished_) return;
         Executor& executor = *self->context_.executor;
         if (outcome.ok() || executor.now() >= give_up) return self->finish({});
         executor.after(set_clock_retry, [self, give_up] { self->set_clock(give_up); });
       });
+}
+
+// A guest that is paused again cannot set its clock, and its next resume waits for this one.
+void ActionRunner::finish_at_next_pause() {
+  if (is_finished_) return;
+  if (context_.guard->stopped_under(action_.instance) != 0) return finish({});
+  context_.executor->after(next_pause_check,
+                           [self = shared_from_this()] { self->finish_at_next_pause(); });
 }
 
 void ActionRunner::begin(Configure configure) {
