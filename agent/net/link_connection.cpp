@@ -20,6 +20,9 @@ constexpr milliseconds pause_after_hello{300};
 constexpr milliseconds hello_every{5000};    // While the link is up.
 constexpr milliseconds answer_within{2000};  // After this, the link is down.
 constexpr int ticks_until_down = 2;
+// When a connection breaks, half of the host lease is already over. Its next socket therefore
+// repeats its SYN quickly. A peer with a longer round trip is reached by the socket after that one.
+constexpr int quick_connect_timeout_ms = 150, quick_reconnect_ms = 20;
 
 }  // namespace
 
@@ -56,9 +59,7 @@ void LinkConnection::tick(Instant now) {
   if (up_ && (ticks_unconnected_ >= ticks_until_down || silent)) {
     set_up(false);
     connects_ = 0;
-    // If disconnected, libzmq is already reconnecting.
-    next_connect_ = silent ? now : now + hello_backoff.first;
-    next_hello_ = now;
+    connect(now, !open);
   }
   if (!up_ && now >= next_connect_) connect(now);
   if (now >= next_hello_ && send_hello(false, number_)) {
@@ -94,12 +95,17 @@ void LinkConnection::set_up(bool up) {
               (up ? " is up" : " is down"));
 }
 
-void LinkConnection::connect(Instant now) {
+void LinkConnection::connect(Instant now, bool after_break) {
   const std::string endpoint = endpoint_of(address_).value_or("");
   disconnect();
   broken_ = false;
   try {
     socket_ = shared_.socket_to(endpoint, peer_.public_key);
+    if (after_break) {
+      socket_->set(zmq::sockopt::connect_timeout, quick_connect_timeout_ms);
+      socket_->set(zmq::sockopt::reconnect_ivl, quick_reconnect_ms);
+      socket_->set(zmq::sockopt::reconnect_ivl_max, quick_reconnect_ms * 2);
+    }
     watch_events();
     socket_->connect(endpoint);
     connect_error_logged_ = false;

@@ -68,7 +68,7 @@ class LinkConnection {
   [[nodiscard]] const std::string& address() const { return address_; }
 
  private:
-  void connect(Instant now);
+  void connect(Instant now, bool after_break = false);
   void disconnect();
   void watch_events();
   void take_event(const Endpoint::Frames& frames);
