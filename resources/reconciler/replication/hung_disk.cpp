@@ -87,6 +87,7 @@ std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& 
   if (!next) return "no other host has its image and room for it";
   if (next->disk_health.recovering || next->disk_health.failing)
     return "the disk of " + next->name + " has just failed too";
+  if (failed_start(s.copies.tried, next->id)) return "its last start on " + next->name + " failed";
   ctx.ledger().take(next->id, s.instance);
   return {};
 }
