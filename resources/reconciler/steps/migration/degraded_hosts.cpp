@@ -1,5 +1,6 @@
 #include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 
+#include "resources/model/restart_policy.hpp"
 #include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -40,6 +41,19 @@ std::string why_vm_stays_degraded(const Context& ctx, const Subject& s) {
   return has_sole_snapshots(ctx, s, s.vm->host) ? "it would leave snapshots behind" : "";
 }
 
+// A guest gets no commands during a live migration, so its services would be down for all of it.
+bool is_starting_services(const Context& ctx, const Subject& s) {
+  const Observed& vm = *s.vm;
+  if (!needs_guest(s.desired, s.instance) || vm.readiness == Readiness::unresponsive ||
+      ctx.cluster.now >= vm.since + usual_boot_time || vm.configure.count > 0)
+    return false;
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    const RoleObserved& seen = role_of(vm, s.role(i).name);
+    if (s.role(i).start && seen.configured_digest.empty() && seen.start.count == 0) return true;
+  }
+  return vm.network_digest.empty();
+}
+
 }  // namespace
 
 bool replica_leaves_degraded_host(const Context& ctx, const Subject& s, const HostView& host) {
@@ -56,6 +70,12 @@ Decision leave_degraded_host(Context& ctx, LiveMigration& migrations, const Subj
     return Decision::pass();
   }
   const std::string why = why_vm_stays_degraded(ctx, s);
+  if (why.empty() && is_starting_services(ctx, s)) {
+    ctx.requeue(s.vm->since + usual_boot_time);
+    ctx.plan.leaving.push_back({s.name, s.vm->host, Leaving::State::waiting, false,
+                                "waiting for its services to start", true});
+    return Decision::pass();
+  }
   if (why.empty())
     return migrations.migrate_or_stay(s,
                                       "host " + ctx.index.host_name(s.vm->host) + " is degraded");
