@@ -64,7 +64,13 @@ void StorageMonitor::watch(const ReportRequest& request) {
   keep_only(answers_.identities, request.storage);
   keep_only(answers_.requirements, request.requirements);
   keep_only(answers_.images, request.images);
+  std::erase_if(stalled_, [&](const std::string& strand) { return !questions_.contains(strand); });
   identify();
+}
+
+bool StorageMonitor::stalls(const VmMetadata& vm) const {
+  if (!storage_traits(vm.disk).managed) return stalled_.contains(strand_of(vm.spec.image));
+  return vm.external_disks && !stalled_.empty();
 }
 
 void StorageMonitor::add_images(HostInventory& report) const {
@@ -105,6 +111,9 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
         const auto wanted = questions_.find(strand);
         if (wanted == questions_.end()) return;
         if (wanted->second != questions) return identify(strand, wanted->second);
+        const auto is_marked = [](const auto& source) { return source.second; };
+        stalled_.erase(strand);
+        if (!found && std::ranges::any_of(questions.sources, is_marked)) stalled_.insert(strand);
         const Answers before = answers_;
         for (const std::string& path : questions.images) {
           answers_.images[path] =

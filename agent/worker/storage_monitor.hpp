@@ -35,6 +35,9 @@ class StorageMonitor {
 
   // Adds the images that have been checked. The others are unknown, not absent.
   void add_images(HostInventory& report) const;
+  // True if the storage of the VM's external disks does not respond. A VM does not record the disks
+  // of its template, so any storage with external disks counts for those.
+  [[nodiscard]] bool stalls(const VmMetadata& vm) const;
   [[nodiscard]] const StorageIdentities& identities() const { return answers_.identities; }
   [[nodiscard]] const auto& requirements() const { return answers_.requirements; }
   [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
@@ -72,8 +75,8 @@ class StorageMonitor {
   RetentionTimers timers_{policy_.period};
   ReportTrigger& trigger_;
   EventSink& events_;
-  std::map<std::string, Questions> questions_;  // By strand.
-  std::set<std::string> identifying_;           // Strands.
+  std::map<std::string, Questions> questions_;   // By strand.
+  std::set<std::string> identifying_, stalled_;  // Strands.
   Answers answers_;
   std::vector<RetainedDisk> retained_;
   std::set<std::string> deleted_;  // IDs that a poll from before their deletion may still list.

@@ -640,6 +640,7 @@ void Worker::report_soon() {
       local.note_health();
       local.settle_hangs(changed_at_);
       if (local.watch && (disk_.has_stalled_since(changed_at_) ||
+                          (local.vm && storage_.stalls(local.vm->metadata)) ||
                           local.waits_for_storage(last_poll_.disks.pool.access)))
         local.watch->stalls().note_disk_stall(changed_at_);
       checks_.update(local);

@@ -19,14 +19,23 @@ TEST_F(WorkerTest, DoesNotReportAnImageBeforeCheckingIt) {
 TEST_F(WorkerTest, AMountThatHangsAffectsOnlyItsOwnImages) {
   const std::string hung = "/shared/dead/a.img", other = "/shared/live/b.img";
   executor_.hanging = {"storage /shared/dead"};
-  worker_->storage().watch({.images = {hung, other}});
+  worker_->storage().watch({{hung, other}, {hung, other}, {hung, other}});
   executor_.run_for(10s);
+  const auto stalls = [&](const std::string& image) {
+    VmMetadata vm;
+    vm.disk = Disk::shared;
+    vm.spec.image = image;
+    return worker_->storage().stalls(vm);
+  };
+  EXPECT_TRUE(stalls(hung));
+  EXPECT_FALSE(stalls(other));
   const Report report = worker_->report();
   EXPECT_TRUE(report.images.contains(other));
   EXPECT_FALSE(report.images.contains(hung));
   EXPECT_NE(report.contents.at(hung).problem.find("does not respond"), std::string::npos);
   executor_.hanging.clear();
   EXPECT_TRUE(executor_.run_until([&] { return worker_->report().images.contains(hung); }, 30s));
+  EXPECT_FALSE(stalls(hung));
 }
 
 TEST_F(WorkerTest, StartsThatFindADiskLockedDoNotAddUp) {
