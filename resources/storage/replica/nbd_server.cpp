@@ -28,6 +28,8 @@ namespace cierzo {
 namespace {
 
 constexpr const char* server_program = "qemu-storage-daemon";
+// The only directory in which the server can make files or links.
+constexpr const char* server_run_directory = "/run";
 constexpr const char* server_pid_file = "/run/server.pid";
 constexpr const char* server_monitor_file = "/monitor";
 constexpr std::size_t server_key_digits = 64;
@@ -36,7 +38,7 @@ constexpr std::size_t connections_per_disk = 4;
 constexpr timeval server_progress_interval{1, 0};
 constexpr auto server_stall_limit = std::chrono::seconds(50);
 constexpr auto server_start_limit = std::chrono::seconds(20);
-constexpr int kill_ms = 20000;
+constexpr int terminate_ms = 2000, kill_ms = 20000;
 
 // The Diffie-Hellman group ffdhe2048 of RFC 7919. Without this file, QEMU searches for a prime at
 // each start of a server. That takes a random time, and can exceed the limit on a slow host.
@@ -61,16 +63,41 @@ bool signal_and_wait(int process, int signal, int milliseconds) {
   return ::poll(&ended, 1, milliseconds) > 0;
 }
 
+void end_server_process(const std::string& directory) {
+  const pid_t pid = server_pid(directory);
+  if (pid == 0) return;
+  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+  if (server_pid(directory) != pid) return;
+  if (!process) refuse_errno(directory + server_pid_file);
+  // Flushed writes are durable, so a killed server loses none that the guest saw acknowledged.
+  if (signal_and_wait(process.get(), SIGTERM, terminate_ms)) return;
+  if (signal_and_wait(process.get(), SIGKILL, kill_ms)) return;
+  refuse(FailureKind::timeout, "the replica's server does not end; check the disk of this host");
+}
+
+// Returns the command that runs `words` confined, and outside the agent's systemd unit.
+std::vector<std::string> detached_command(const std::string& directory,
+                                          const Confinement& confinement,
+                                          const std::vector<std::string>& words) {
+  auto command = own_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
+  const auto confined = confined_command(confinement, words);
+  command.insert(command.end(), confined.begin(), confined.end());
+  return command;
+}
+
 // The server listens on descriptor 3, and its monitor on descriptor 4.
 std::vector<std::string> server_command(const std::string& directory, const VolumePaths& files,
                                         const Image& image) {
   // It gets single files, so that it cannot replace one by a link that the agent would follow.
   constexpr auto writable = Confinement::File::Access::write;
   Confinement confinement{Confinement::Kind::server,
-                          {{directory + nbd_run_directory, writable},
+                          {{directory + server_run_directory, writable},
                            {directory + "/" + flush_count_name, writable},
                            {directory + nbd_key_file},
                            {directory + server_group_file}}};
+  // The real path may be too long for the address of a socket.
+  if (const std::string undo = directory + undo_directory; path_exists(undo))
+    confinement.files.push_back({.path = undo, .seen_as = undo_directory});
   std::vector<std::string> words;
   using Json = nlohmann::json;
   const auto add = [&](const char* option, const Json& value) {
@@ -92,8 +119,6 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
     for (const BackingFile& below : images) confinement.files.push_back({below.path});
     confinement.files.push_back({path, writable});
     confinement.files.push_back({digests_path(directory, volume)});
-    if (const std::string log = undo_log_path(directory, volume); path_exists(log))
-      confinement.files.push_back({log, writable});
     Json disk = Json::parse(chain_options(std::vector<BackingFile>{{path, "qcow2"}}));
     disk["node-name"] = node;
     disk["backing"] = Json::parse(chain_options(images));
@@ -122,18 +147,14 @@ std::vector<std::string> server_command(const std::string& directory, const Volu
                    {"id", flush_count_name},
                    {"node-name", flush_count_name},
                    {"writable", true}});
-  words = confined_command(confinement, words);
-  const auto scope =
-      own_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
-  words.insert(words.begin(), scope.begin(), scope.end());
-  return words;
+  return detached_command(directory, confinement, words);
 }
 
 }  // namespace
 
 std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths& files,
                                 const Image& image, const std::string& client) {
-  make_private_directory(directory + nbd_run_directory);
+  make_private_directory(directory + server_run_directory);
   write_whole_file(directory + nbd_key_file,
                    std::string(nbd_user) + ":" + random_hex(server_key_digits) + "\n");
   write_whole_file(directory + server_group_file, server_group);
@@ -159,6 +180,36 @@ std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths&
     return port;
   }
   refuse("all ports for replicas are in use; extend replication.ports in agentd.yaml");
+}
+
+// Only an export can write through, and a server that connects to its own export hangs.
+std::string start_undo_server(const std::string& directory, const VolumePaths& logs) {
+  using Json = nlohmann::json;
+  constexpr auto writable = Confinement::File::Access::write;
+  const std::string undo = directory + undo_directory, socket_file = "/socket";
+  make_private_directory(undo + server_run_directory);
+  Confinement confinement{Confinement::Kind::server, {{undo + server_run_directory, writable}}};
+  std::vector<std::string> words{server_program,         "--daemonize",  "--pidfile",
+                                 undo + server_pid_file, "--nbd-server", "addr.type=fd,addr.str=3"};
+  std::size_t position = 0;
+  for (const auto& [volume, path] : logs) {
+    const std::string node = nbd_node_name(position++);
+    confinement.files.push_back({path, writable});
+    // Each sync writes a whole entry of the cache.
+    const Json log = {{"driver", "qcow2"},
+                      {"node-name", node},
+                      {"l2-cache-entry-size", 4096},
+                      {"file", {{"driver", "file"}, {"filename", path}}}};
+    words.insert(words.end(),
+                 {"--blockdev", log.dump(), "--export",
+                  "nbd,writable=on,writethrough=on,id=" + node + ",node-name=" + node});
+  }
+  const UniqueFd socket = listen_unix(undo + socket_file);
+  const ProgramResult started =
+      run_program(detached_command(directory, confinement, words), server_start_limit, {},
+                  {.descriptors = {socket.get()}});
+  if (!started.ok) refuse("cannot start the server of the undo log: " + started.output);
+  return (::geteuid() == 0 ? undo_directory : undo) + socket_file;  // Only root confines a server.
 }
 
 void FrozenServers::check(const std::string& directory, Clock::time_point now) {
@@ -220,16 +271,9 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
   refuse(FailureKind::timeout, "the replica's server does not answer");
 }
 
-void stop_nbd_server(const std::string& directory, std::chrono::milliseconds grace) {
-  const pid_t pid = server_pid(directory);
-  if (pid == 0) return;
-  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
-  if (server_pid(directory) != pid) return;
-  if (!process) refuse_errno(directory + server_pid_file);
-  // Flushed writes are durable, so a killed server loses none that the guest saw acknowledged.
-  if (signal_and_wait(process.get(), SIGTERM, static_cast<int>(grace.count()))) return;
-  if (signal_and_wait(process.get(), SIGKILL, kill_ms)) return;
-  refuse(FailureKind::timeout, "the replica's server does not end; check the disk of this host");
+void stop_nbd_server(const std::string& directory) {
+  end_server_process(directory);
+  end_server_process(directory + undo_directory);
 }
 
 }  // namespace cierzo

@@ -37,14 +37,12 @@ inline constexpr std::size_t flush_count_bytes = 512;
   return directory + "/" + nbd_digests_name(volume);
 }
 
-// The server can write to this file (undo_log.hpp) if it exists at its start.
-[[nodiscard]] inline std::string undo_log_path(const std::string& directory,
-                                               const std::string& volume) {
-  return directory + "/undo-" + nbd_export_name(volume);
-}
+// The subdirectory of a replica that has its undo log (undo_log.hpp).
+inline constexpr const char* undo_directory = "/undo";
 
-// The only directory in which the server can make files or links.
-inline constexpr const char* nbd_run_directory = "/run";
+// Starts a second server, which syncs each write to these qcow2 files before it answers. It names
+// its exports by nbd_node_name(). Returns the path of its socket as the replica's server sees it.
+[[nodiscard]] std::string start_undo_server(const std::string& directory, const VolumePaths& logs);
 
 struct NbdListener {
   std::string address;  // Empty for all addresses of the host.
@@ -99,9 +97,8 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
   return "disk-" + std::to_string(position);
 }
 
-// Ends the server and waits until it has closed its files. Succeeds when there is none.
-// It is killed after `grace`.
-void stop_nbd_server(const std::string& directory,
-                     std::chrono::milliseconds grace = std::chrono::seconds(2));
+// Ends the server and that of its undo log, and waits until they have closed their files. Succeeds
+// when there is none.
+void stop_nbd_server(const std::string& directory);
 
 }  // namespace cierzo

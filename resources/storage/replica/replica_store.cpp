@@ -466,13 +466,14 @@ void ReplicaStore::revert(const InstanceName& name, std::uint64_t generation) {
   if (!marker) return;
   const UndoLog log{replica};
   if (!marker->reverts) return log.remove();
-  if (log.exists()) log.apply();
   close(name, generation);
   replica.require_plain_headers();
   replica.reopen();
+  const bool logs = log.exists();
+  if (logs) log.apply();
   SnapshotChange(replica.file("")).run([&] {
     for (const auto& [volume, path] : replica.files()) {
-      if (!log.exists()) apply_snapshot(path, outdated_snapshot);
+      if (!logs) apply_snapshot(path, outdated_snapshot);
     }
     marker->reverts = false;
     marker->complete = true;

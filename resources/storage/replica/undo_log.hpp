@@ -1,6 +1,6 @@
 // Keeps the former content of the blocks that a catch-up overwrites, in a qcow2 file for each file
-// of a replica. Unlike an internal snapshot, it costs no pass over the tables, but it does not
-// survive a crash of the server. (docs/design/STORAGE.md, "Large disks")
+// of a replica. Unlike an internal snapshot, it costs no pass over the tables. A block is
+// durable in the log before it changes in the replica. (docs/design/STORAGE.md, "Large disks")
 //
 // The functions block, and throw Refused.
 #pragma once
@@ -12,12 +12,11 @@ struct UndoLog {
   ReplicaDirectory replica;
 
   [[nodiscard]] bool exists() const;
-  // Makes the empty files. It must precede the start of the server, which sees no later file.
+  // Makes the empty files. It must precede the start of the server, which sees no later log.
   void create() const;
   // Makes the server fill them. Precondition: no client has written yet.
   void begin() const;
-  // Ends the server, and writes the blocks back. It can be repeated. Refuses with `unfit` if the
-  // server has crashed.
+  // Writes the blocks back. It can be repeated. Precondition: the servers have ended.
   void apply() const;
   // Deletes the files, whether the server runs or not. Succeeds when there are none.
   void remove() const;

@@ -307,6 +307,12 @@ class LargeReplicaTest : public ReplicaStoreTest {
     ASSERT_EQ(list().at(0).method, SyncMethod::bitmap);
     ASSERT_TRUE(through_server("data", list()[0].key.reveal(), "write -P 8 0 128k").ok);
   }
+  void kill_server(const std::string& subdirectory) const {
+    const std::string file = store_->directory_of(name_, 4).path + subdirectory + "/run/server.pid";
+    const pid_t server = pid_file_holder(file);
+    ASSERT_GT(server, 0);
+    ::kill(server, SIGKILL);
+  }
   bool reads(const std::string& what) const {
     return run({"qemu-io", "-r", "-U", volume_of(4), "-c", "read -P " + what}).ok;
   }
@@ -330,12 +336,22 @@ TEST_F(LargeReplicaTest, a_confirmed_catch_up_stays_and_allows_snapshots) {
                                   R"({"device":"disk-0","name":"a"})"));
 }
 
-TEST_F(LargeReplicaTest, the_undo_log_of_a_crashed_server_is_not_trusted) {
-  const pid_t server = pid_file_holder(store_->directory_of(name_, 4).path + "/run/server.pid");
-  ASSERT_GT(server, 0);
-  ::kill(server, SIGKILL);
-  EXPECT_EQ(guarded([&] { store_->revert(name_, 4); }).kind, FailureKind::unfit);
-  EXPECT_FALSE(list().at(0).complete);
+TEST_F(LargeReplicaTest, a_catch_up_is_undone_after_a_crash_of_both_servers) {
+  kill_server("/undo");
+  EXPECT_FALSE(through_server("data", list()[0].key.reveal(), "write -P 9 128k 64k").ok);
+  kill_server("");
+  store_->revert(name_, 4);
+  EXPECT_TRUE(list().at(0).complete);
+  EXPECT_TRUE(reads("7 0 64k") && reads("0 64k 128k"));
+}
+
+TEST_F(LargeReplicaTest, a_partly_undone_catch_up_stays_incomplete) {
+  const std::string undo = store_->directory_of(name_, 4).path + "/undo";
+  for (const std::string& lost : {undo + "/volume-data", undo}) {
+    fs::remove_all(lost);
+    EXPECT_THROW(store_->revert(name_, 4), Refused);
+    EXPECT_FALSE(list().at(0).complete);
+  }
 }
 
 TEST_F(LargeReplicaTest, a_promotion_leaves_the_bitmap_to_the_first_vm_on_the_unchanged_file) {
