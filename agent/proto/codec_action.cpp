@@ -307,7 +307,7 @@ void describe(Table<Replicate>& table) {
   table.add("key", &Replicate::key);
   table.add("with_image", &Replicate::with_image);
   table.add("incarnation", &Replicate::incarnation, required);
-  table.add("verify", &Replicate::verify);
+  table.add("hurries", &Replicate::hurries);
   table.add("spare", &Replicate::spare);
   table.add("generations", &Replicate::generations);
   table.add("method", &Replicate::method);

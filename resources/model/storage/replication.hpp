@@ -286,8 +286,8 @@ struct Replicate {
   bool with_image = false;  // The hosts' images may differ, so their content is copied too.
   // For `promote`. The disk counts as last used by it, which makes it the newest.
   Incarnation incarnation{};
-  bool verify = false;  // For `promote`. It fails if the replica is damaged.
-  bool spare = false;   // For `retain`. Becomes RetainedDisk::spare.
+  bool hurries = false;  // For `promote`. A large replica in use gets only a short check.
+  bool spare = false;    // For `retain`. Becomes RetainedDisk::spare.
   // For `detach`: the replicas that stay. For `serve`: PrimaryState::bitmaps. For `copy`: the
   // attached replicas that were hashed for the audit.
   std::set<std::uint64_t> generations{};

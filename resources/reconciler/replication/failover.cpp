@@ -136,8 +136,7 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
     reason = "host " + primary->name + " " + describe_loss(*primary);
   if (record.host == HostId{}) reason = "no host has its disk";
   Replicate step{Replicate::Step::promote, record.replication.promoted};
-  // A damaged replica must not replace a disk that is good, or whose host returns. (rule 25.10)
-  step.verify = true;
+  step.hurries = !primary || !StateIndex::answers(*primary);  // (rule 25.10)
   return ctx.emit(s.name, host->id, std::move(step), std::move(reason));
 }
 

@@ -42,7 +42,9 @@ constexpr std::uint64_t sampled_clusters = (512 << 20) / cluster_bytes;
 constexpr std::uint64_t stamp_bytes = 512, stamp_offset = cluster_bytes - stamp_bytes;
 constexpr std::string_view stamp_key = "cierzo-start", seal = "sealed\n",
                            changed_line = "changed\n";
-constexpr std::size_t tables_searched = 256;  // For a truncation, when there is no time for all.
+// Without time for `qemu-img check`, the L2 tables are searched for this long, and at least these.
+constexpr auto table_search_limit = std::chrono::seconds(1);
+constexpr std::size_t tables_searched_min = 256;
 
 class Qcow2File {
  public:
@@ -84,6 +86,11 @@ class Qcow2File {
   [[nodiscard]] bool has_our_layout() const {
     return low_half(16) == cluster_bits && word(72) == 0;
   }
+  // True without the magic number, with the flag `corrupt`, or with the L1 table beyond that size.
+  [[nodiscard]] bool has_bad_header(std::uint64_t size) const {
+    const bool has_flags = low_half(0) >= 3;
+    return read(0, 4) != "QFI\xfb" || (has_flags && (word(72) & 2) != 0) || word(40) >= size;
+  }
   [[nodiscard]] std::vector<std::uint64_t> read_l1_table() const {
     return read_table(word(40), std::min(low_half(32), l1_entries_max));
   }
@@ -116,24 +123,28 @@ std::string stamp_block(const Incarnation& start, bool sealed) {
   return text;
 }
 
-// A file grows at its end, so the last L2 tables are those that point to the last data.
-bool is_truncated(const std::string& path) {
+// Looks for an offset beyond the end of the file, as a truncation or garbage leaves it. A file
+// grows at its end, so the search begins with the last L2 tables.
+bool has_bad_tables(const std::string& path, std::chrono::steady_clock::time_point until) {
   const Qcow2File file(path, O_RDONLY);
   std::error_code error;
   const std::uint64_t size = std::filesystem::file_size(path, error);
+  if (!error && file.has_bad_header(size)) return true;
   if (error || !file.has_our_layout()) return false;
   std::vector<std::uint64_t> tables = file.read_l1_table();
   for (std::uint64_t& entry : tables) entry &= offset_mask;
   std::erase(tables, 0);
   std::ranges::sort(tables, std::greater{});
-  tables.resize(std::min(tables.size(), tables_searched));
   const auto is_cut_off = [size](std::uint64_t entry) {
     return (entry & (compressed | reads_zero)) == 0 && (entry & offset_mask) >= size;
   };
-  return std::ranges::any_of(tables, [&](std::uint64_t table) {
-    return table >= size ||
-           std::ranges::any_of(file.read_table(table, entries_per_table), is_cut_off);
-  });
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    if (i >= tables_searched_min && std::chrono::steady_clock::now() > until) break;
+    if (tables[i] >= size ||
+        std::ranges::any_of(file.read_table(tables[i], entries_per_table), is_cut_off))
+      return true;
+  }
+  return false;
 }
 
 // `qemu-img check` has one exit status for a header that it cannot read and for these errors.
@@ -192,7 +203,7 @@ bool check_structure(const VolumePaths& files, Duration limit) {
     if (ended.status == check_incomplete && blames_the_host(ended.output))
       refuse("cannot check " + path + ": " + ended.output);
     if (is_complete ? ended.status == check_incomplete || ended.status == check_corrupt
-                    : is_truncated(path)) {
+                    : has_bad_tables(path, until + table_search_limit)) {
       refuse(FailureKind::unfit, path + " is damaged; examine it with qemu-img check");
     }
   }

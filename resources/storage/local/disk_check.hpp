@@ -13,7 +13,7 @@
 namespace cierzo {
 
 // Checks the structure of qcow2 files. Leaked clusters, which any crash can leave, are no damage.
-// Returns false if it could not finish within `limit`, and has only looked for a truncation.
+// Returns false if it could not finish within `limit`, and has only searched the tables briefly.
 [[nodiscard]] bool check_structure(const VolumePaths& files, Duration limit);
 
 // The limit for files that were in order a moment ago, while a VM waits or has a single copy. It is

@@ -21,7 +21,7 @@ namespace cierzo {
 namespace {
 
 constexpr auto reuse_check_limit = std::chrono::seconds(20);  // A third of the time for a step.
-// The disk has one copy meanwhile, so a large replica is only checked for a truncation.
+// The disk has one copy meanwhile, so a large replica gets only a short check.
 constexpr auto quick_check_limit = std::chrono::seconds(2);
 
 std::string seed_of(const ReplicaDirectory& replica, const std::string& volume) {

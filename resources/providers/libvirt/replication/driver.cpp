@@ -195,7 +195,8 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
         if (hypervisor_.find(name)) {
           refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         }
-        const bool is_checked = step.verify && replicas_.verify(name, step.generation, true);
+        // A damaged replica must not replace a disk, even one whose host is down. (rule 25.10)
+        const bool is_checked = replicas_.verify(name, step.generation, step.hurries);
         replicas_.promote(name, step.generation, step.incarnation);
         if (is_checked) note_checked(disks_, name);
     }

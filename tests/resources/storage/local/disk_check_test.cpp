@@ -80,6 +80,12 @@ TEST_P(DiskCheckTest, a_check_that_takes_too_long_still_finds_a_truncation) {
   EXPECT_EQ(guarded(check).kind, FailureKind::unfit);
 }
 
+TEST_P(DiskCheckTest, a_check_that_takes_too_long_still_finds_a_damaged_header) {
+  std::fstream(file_, std::ios::in | std::ios::out) << std::string(512, 'x');
+  const auto check = [&] { (void)check_structure({{"", file_}}, Duration::zero()); };
+  EXPECT_EQ(guarded(check).kind, FailureKind::unfit);
+}
+
 TEST_P(DiskCheckTest, the_file_of_a_stopped_vm_wins_over_a_replica_that_was_rolled_back) {
   save();
   start_.replica[GetParam()] = sample_disk(file_);
