@@ -3,6 +3,7 @@
 #include <SQLiteCpp/SQLiteCpp.h>
 #include <SQLiteCpp/VariadicBind.h>
 #include <fcntl.h>
+#include <sqlite3.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include <cstring>
 
 #include "agent/proto/codec.hpp"
+#include "resources/os/space_reserve.hpp"
 
 namespace cierzo {
 namespace {
@@ -108,6 +110,7 @@ UniqueFd lock_state(const std::string& directory) {
     throw StoreError("cannot set the permissions of " + directory + ": " + errno_text());
   }
   const std::string path = directory + "/lock";
+  draw_on_reserve(path, SpaceNeed::recovery);
   UniqueFd lock(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
   if (!lock) throw StoreError("cannot open " + path + ": " + errno_text());
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
@@ -123,6 +126,16 @@ UniqueFd lock_state(const std::string& directory) {
     throw StoreError("cannot write " + path + ": " + errno_text());
   }
   return lock;
+}
+
+// Moves space from the reserve into the write-ahead log, where no other program can take it. SQLite
+// holds no lock on that file, so closing it releases none.
+void extend_write_ahead_log(const std::string& database) {
+  constexpr off_t bytes = 2 << 20;
+  const UniqueFd log(::open((database + "-wal").c_str(), O_WRONLY | O_CLOEXEC));
+  draw_on_reserve(database, SpaceNeed::recovery);
+  if (log)
+    (void)::fallocate(log.get(), FALLOC_FL_KEEP_SIZE, ::lseek(log.get(), 0, SEEK_END), bytes);
 }
 
 }  // namespace
@@ -226,9 +239,18 @@ void Database::note_boot(const std::string& boot) {
 }
 
 void Database::write(const std::vector<Batch>& batches) {
-  SQLite::Transaction transaction(database_);
-  for (const Batch& batch : batches) write(batch);
-  transaction.commit();
+  constexpr int attempts_max = 3;  // Another program may take the freed space first.
+  for (int attempt = 1;; ++attempt) {
+    try {
+      SQLite::Transaction transaction(database_);
+      for (const Batch& batch : batches) write(batch);
+      return transaction.commit();
+    } catch (const SQLite::Exception& error) {
+      // After any other error, such as a failed sync, the content of the file is unknown.
+      if (error.getErrorCode() != SQLITE_FULL || attempt == attempts_max) throw;
+    }
+    extend_write_ahead_log(path_);
+  }
 }
 
 void Database::write(const Batch& batch) {

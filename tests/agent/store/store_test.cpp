@@ -16,6 +16,8 @@
 #include <utility>
 
 #include "agent/runtime/asio.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/space_reserve.hpp"
 
 namespace cierzo::store_test {
 namespace {
@@ -379,6 +381,33 @@ TEST_F(StoreTest, a_full_disk_at_the_start_is_reported) {
   const std::string why = refusal();
   EXPECT_NE(why.find(directory_), std::string::npos) << why;
   EXPECT_NE(why.find("disk"), std::string::npos) << why;
+  EXPECT_EQ(std::system(("umount " + disk.string()).c_str()), 0);
+  directory_ = before;
+}
+
+TEST_F(StoreTest, the_reserve_outlasts_a_program_that_takes_every_free_byte) {
+  // Only root can mount a small file system. CI runs as root.
+  if (geteuid() != 0) GTEST_SKIP() << "needs root, to mount a disk of 64 MiB";
+  const fs::path disk = fs::path(directory_).parent_path() / "disk";
+  fs::create_directory(disk);
+  ASSERT_EQ(std::system(("mount -t tmpfs -o size=64m tmpfs " + disk.string()).c_str()), 0);
+  const std::string before = std::exchange(directory_, (disk / "state").string());
+  const std::string fill = "cat /dev/zero >>" + (disk / "filler").string() + " 2>/dev/null";
+  bool acknowledged = false;
+  {
+    const auto store = open();
+    keep_reserve(directory_);
+    int written = 0;
+    for (int i = 0; i < 8; ++i) {
+      EXPECT_NE(std::system(fill.c_str()), 0);
+      written += guarded([&] { write_whole_file(directory_ + "/note", "text"); }).ok();
+    }
+    EXPECT_EQ(written, 4) << "small files get half of 2 MiB, in parts of 256 KiB";
+    store->commit(catalog(true, 0, 1, {{"big", std::string(100'000, 'x')}}),
+                  [&] { acknowledged = true; });
+    for (int i = 0; i < 500 && failure_.empty() && !acknowledged; ++i) io_.run_one_for(20ms);
+  }
+  EXPECT_TRUE(acknowledged) << failure_;
   EXPECT_EQ(std::system(("umount " + disk.string()).c_str()), 0);
   directory_ = before;
 }
