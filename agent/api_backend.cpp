@@ -12,6 +12,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/storage/space_judge.hpp"
 
 namespace cierzo {
 namespace {
@@ -94,6 +95,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (report != nullptr && facts.state == HostState::online) {
       for (const NetworkState& state : leader->network_states(facts.id, all)) {
         add(api::HostReason::network_fault, describe_network(state));
+      }
+      for (const SpaceShortage& shortage : report->space_shortages) {
+        add(api::HostReason::low_space, describe_shortage(shortage));
+        if (shortage.is_full)
+          add(api::HostReason::out_of_space, "VMs that need space there are paused");
       }
       if (!report->safe_mode.empty()) {
         add(api::HostReason::safe_mode,

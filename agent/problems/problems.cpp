@@ -362,7 +362,7 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
     return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
-  if (code == ReasonCode::resize_blocked) return true;
+  if (code == ReasonCode::resize_blocked || code == ReasonCode::out_of_space) return true;
   if (code == ReasonCode::cloud_error || code == ReasonCode::guest_unresponsive ||
       code == ReasonCode::health_check_unknown) {
     return true;

@@ -47,6 +47,8 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
       [[fallthrough]];
     case ReasonCode::storage_mismatch:
       return {{"abandon_disk", {name}}};
+    case ReasonCode::out_of_space:
+      return {{"show_storage"}};
     case ReasonCode::guest_unresponsive:
       return {{"reset_vm", {name}}};
     case ReasonCode::network_fault:

@@ -314,6 +314,7 @@ void describe(Table<Replicate>& table) {
   table.add("base", &Replicate::base);
   table.add("reuses", &Replicate::reuses);
   table.add("reuses_disk", &Replicate::reuses_disk);
+  table.add("reserved_disks", &Replicate::reserved_disks);
   table.add("lacks_space", &Replicate::lacks_space);
   table.add("storage_class", &Replicate::storage_class);
   table.add("audit", &Replicate::audit);

@@ -163,6 +163,7 @@ void describe(Table<Observed>& table) {
   table.add("guarding", &Observed::guarding);
   table.add("last_reset", &Observed::last_reset);
   table.add("crashed", &Observed::crashed);
+  table.add("awaits_space", &Observed::awaits_space);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);
@@ -238,6 +239,7 @@ void describe(Table<Replica>& table) {
   table.add("preparing", &Replica::preparing);
   table.add("hashing_bytes", &Replica::hashing_bytes);
   table.add("hashed", &Replica::hashed);
+  table.add("outgrown", &Replica::outgrown);
   table.add("unverified", &Replica::unverified);
   table.add("storage_class", &Replica::storage_class);
   table.add("history", &Replica::history);
@@ -303,6 +305,16 @@ void describe(Table<Standby>& table) {
   table.add("error", &Standby::error);
 }
 
+void describe(Table<SpaceShortage>& table) {
+  table.add("storage_class", &SpaceShortage::storage_class);
+  table.add("directory", &SpaceShortage::directory);
+  table.add("free_bytes", &SpaceShortage::free_bytes);
+  table.add("promised_bytes", &SpaceShortage::promised_bytes);
+  table.add("is_low", &SpaceShortage::is_low);
+  table.add("is_full", &SpaceShortage::is_full);
+  table.add("was_full", &SpaceShortage::was_full);
+}
+
 void describe(Table<DiskHealth>& table) {
   table.add("latency_ms", &DiskHealth::latency_ms);
   table.add("stalled", &DiskHealth::stalled);
@@ -337,6 +349,7 @@ void describe(Table<HostInventory>& table) {
   table.add("foreign_vms", &HostInventory::foreign_vms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables);
   table.add("standbys", &HostInventory::standbys);
+  table.add("space_shortages", &HostInventory::space_shortages);
   table.add("disk_health", &HostInventory::disk_health);
 }
 

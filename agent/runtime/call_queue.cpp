@@ -51,6 +51,7 @@ PoolRow row_of(Pool pool) {
     case Pool::console:      return {{4, 4},  none};
     case Pool::snapshot:     return {{5, 4},  routine};
     case Pool::storage:      return {{32, 32}, none};  // Each mount that hangs keeps one.
+    case Pool::space:        return {{1, 1},  none};
     case Pool::image:        return {{3, 3},  none};
     case Pool::network:      return {{2, 2},  none};
     case Pool::usage:        return {{5, 5},  none};

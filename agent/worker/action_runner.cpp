@@ -458,6 +458,9 @@ void ActionRunner::resume_vm(const Resume& resume) {
         return outcome;
       },
       after_success([this, resume] {
+        // The end of the guard's pause does not end one for space.
+        if (resume.generation != 0 && context_.awaits_space && context_.awaits_space())
+          return finish({});
         call_cpus("resuming the VM", on_vm(&ComputeDriver::run, resume.incarnation),
                   after_success([this] {
                     set_clock(context_.executor->now() + set_clock_timeout);

@@ -55,6 +55,8 @@ struct ActionContext {
   // Is told before a VM is destroyed whether its guest has failed to shut down. A poll may report
   // the end of the VM before the action ends. May be empty.
   std::function<void(bool)> note_forced_off;
+  // True when the VM must not run for lack of disk space. May be empty.
+  std::function<bool()> awaits_space;
   // Starts to copy an image from another host.
   std::function<Outcome(const CopyImage&)> copy_image;
   // Live-migrates the VM, and calls back when the migration has ended.

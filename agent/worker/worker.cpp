@@ -285,6 +285,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
   };
+  action_context.awaits_space = [this, name] { return space_.holds(name); };
   action_context.in_cloud = in_cloud != nullptr;
   action_context.watch = [this, name, cloud_watch = in_cloud ? in_cloud->watch : nullptr] {
     if (cloud_watch) return cloud_watch;
@@ -331,6 +332,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
     LocalInstance* const in_cloud = cloud_guest_of(command.action);
     (in_cloud ? *in_cloud : local)
         .note_outcome(command.action, result.outcome, deps_.executor.now());
+    if (result.outcome.ok()) space_.note_success(command.action);
     if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
   }
   if (result.forced_off)
@@ -453,6 +455,7 @@ void Worker::poll() {
         if (poll.outcome.ok()) poll.host.originals = drivers.compute.hold_originals(originals);
         if (poll.outcome.ok() && drivers.snapshots != nullptr)
           poll.host.snapshot_holders = drivers.snapshots->list(poll);
+        if (drivers.space_watch != nullptr) poll.space = drivers.space_watch->measure_space();
         return poll;
       },
       lifetime_.bind(
@@ -490,7 +493,8 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     take_vms(*poll);           // The poll lists only disks.
     end_commands_shown_by(0);  // The previous boot's commands can have left only disks.
   }
-  if (poll && poll->disks_known) storage_.update(poll->disks);
+  if (poll && poll->space) space_.update(*poll->space);
+  if (poll && poll->disks_known) storage_.update(space_.for_eviction(poll->disks));
   report_soon();
   if (poll_wanted_) return this->poll();
   const unsigned turn = ++poll_turns_;
@@ -588,6 +592,8 @@ void Worker::note_run(const InstanceName& name, Local& local) {
   const Time now = deps_.executor.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};
   if (std::exchange(local.run, run) != run) local.since = now;
+  // No backoff may be left when there is space again.
+  if (local.vm->disk_fails && !stopped && space_.holds(name)) local.resume = Failure{};
   // The hypervisor paused the VM after a disk error and will do so again. Counting a failure makes
   // the resumes back off until the VM has run for a while.
   const Incarnation& current = local.vm->metadata.incarnation;
@@ -740,6 +746,7 @@ Report Worker::report() const {
     if (local.vm && local.run == RunState::paused)
       seen.paused_under = deps_.guard.stopped_under(name);
   }
+  space_.describe(report);
   report.storage = storage_.identities();
   report.requirements = storage_.requirements();
   report.standbys = standbys_.report();

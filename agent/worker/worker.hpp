@@ -23,6 +23,7 @@
 #include "agent/worker/checks/check_sender.hpp"
 #include "agent/worker/cloud_gateway.hpp"
 #include "agent/worker/disk/disk_monitor.hpp"
+#include "agent/worker/disk/space_monitor.hpp"
 #include "agent/worker/hang_monitor.hpp"
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
@@ -180,6 +181,8 @@ class Worker final : private MigratorOwner {
   StorageMonitor storage_;
   DiskMonitor disk_{deps_.executor, deps_.drivers.disk_watch, config_.hung_disk_timeout, *this,
                     deps_.log};
+  SpaceMonitor space_{deps_.executor, deps_.drivers, *this,
+                      std::bind_front(&Worker::find_local, this)};
   NetworkMonitor network_;
   ClaimedAddressReader claims_;
   ActivityReader activity_;

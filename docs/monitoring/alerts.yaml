@@ -63,6 +63,13 @@ groups:
           summary: "The guard is not running on {{ $labels.instance }}"
           description: >-
             The host starts no VMs and pauses its running ones. On that host, check: systemctl status cierzo-guard
+      - alert: CierzoDiskSpaceLow
+        expr: cierzo_disk_free_bytes < clamp_max(cierzo_disk_size_bytes / 20, 100 * 2^30)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is low on space for disks"
+          description: "VMs that grow beyond their reservations will be paused. See: agentctl status"
       - alert: CierzoCircuitBreakerOpen
         expr: max(cierzo_circuit_breakers_open) > 0
         labels: {severity: critical}

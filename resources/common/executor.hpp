@@ -37,6 +37,7 @@ enum class Pool {
   console,
   snapshot,
   storage,  // Probes of mounts and external disks.
+  space,
   image,
   network,
   usage,

@@ -16,6 +16,7 @@
 #include "resources/model/storage/disk_health.hpp"
 #include "resources/model/storage/original_vm.hpp"
 #include "resources/model/storage/snapshot.hpp"
+#include "resources/model/storage/space.hpp"
 
 namespace cierzo {
 
@@ -86,6 +87,7 @@ struct HostInventory {
   std::map<std::string, std::string> unsaved_variables{};
   std::vector<Standby> standbys{};  // By instance, and at most one of each.
   DiskHealth disk_health{};
+  std::vector<SpaceShortage> space_shortages{};  // By storage class.
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);
@@ -189,6 +191,18 @@ struct HostView : HostFacts, HostInventory {
 // it is off, because the VMs' own hosts may be next.
 [[nodiscard]] inline bool gives_up_replicas(const HostView& host) {
   return host.drain != HostDrain::no && !host.drained_for_reboot && !host.shutdown_at;
+}
+
+// Returns the host's shortage of the space that the instance's disks use, or null.
+[[nodiscard]] inline const SpaceShortage* find_shortage(const HostView& host,
+                                                        const Instance& instance) {
+  if (storage_traits(instance.disk).survives_host_loss) return nullptr;
+  return find_by(host.space_shortages, &SpaceShortage::storage_class, instance.storage_class);
+}
+
+[[nodiscard]] inline bool is_full_for(const HostView& host, const Instance& instance) {
+  const SpaceShortage* shortage = find_shortage(host, instance);
+  return shortage && shortage->is_full;
 }
 
 // Says why a host with a `drain` gets no VMs, as a phrase that follows its name.

@@ -165,6 +165,7 @@ struct Observed {
   std::string watchdog_reset{};  // The ID of a reset by the VM's watchdog in the last minutes.
   std::string storage_class{};   // These two are as in DiskUse, if there is an `overlay`.
   int moved_percent = 0;
+  bool awaits_space = false;  // It is paused, and must stay so until its host has disk space.
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

@@ -62,6 +62,7 @@ enum class ReasonCode {
   image_unusable,  // A host has the file, but no VM can boot from it.
   storage_mismatch,  // A host has other storage than the instance has written to.
   disk_unavailable,  // A stateful instance waits for the disk that has its data.
+  out_of_space,  // The VM is paused until its host has disk space.
   original_active,  // The VM that it was imported from runs, or can start by itself.
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   resize_blocked,  // The VM serves, but cannot get its new sizes.

@@ -69,6 +69,7 @@ struct HostPoll {
   std::set<std::string> bridges_missing;    // Bridges of configured networks that do not exist.
   std::map<std::string, long> bridge_mtus;  // Of the others, in bytes.
   std::vector<std::string> repairs;         // One sentence for each problem that the poll fixed.
+  std::optional<SpaceReadings> space{};     // The worker adds them.
 };
 
 // What the hypervisor sees of a guest, without the guest's help.

@@ -24,6 +24,7 @@ class NetworkProbe;
 class ScrubDriver;
 class SnapshotDriver;
 class Transfers;
+class SpaceWatch;
 class UsageSource;
 
 struct HostDrivers {
@@ -43,6 +44,7 @@ struct HostDrivers {
   CheckProbe* checks = nullptr;         // See check_probe.hpp.
   DiskWatch* disk_watch = nullptr;      // See disk_watch.hpp.
   Transfers* transfers = nullptr;       // See os/transfers.hpp.
+  SpaceWatch* space_watch = nullptr;    // See space_watch.hpp.
 };
 
 }  // namespace cierzo

@@ -87,4 +87,10 @@ namespace cierzo {
 [[nodiscard]] bool predates_recovery(const Observed& seen,
                                      const std::optional<Recovered>& recovered);
 
+// True when the VM's process can sync a replica or delete a snapshot. A pause for space must not
+// hold up the work that frees some.
+[[nodiscard]] inline bool can_change_disks(const Observed& vm) {
+  return vm.run == RunState::running || (vm.awaits_space && vm.paused_under == 0);
+}
+
 }  // namespace cierzo

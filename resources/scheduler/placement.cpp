@@ -191,6 +191,8 @@ std::string other_image(const PlacementRequest& request, const HostView& host) {
 Reason space_problem(const PlacementRequest& request, const CapacityLedger& ledger,
                      const FreeCapacity& capacity) {
   const HostView& host = *capacity.host;
+  if (request.home != host.id && is_full_for(host, *request.instance))
+    return ineligible("has no free disk space");
   std::uint64_t bytes = ledger.disk_needed(*request.instance, host.id);
   if (const auto data =
           request.live_from ? ledger.data_to_migrate(*request.instance, host.id) : 0) {

@@ -143,6 +143,20 @@ tests:
             exp_annotations:
               summary: "Cloud aws has not answered for 10 minutes"
               description: "No instance can be launched or terminated there. See: agentctl cloud list"
+  - name: a host fills up
+    interval: 1m
+    input_series:
+      - {series: 'cierzo_disk_size_bytes{instance="node1"}', values: '1000x20'}
+      - {series: 'cierzo_disk_free_bytes{instance="node1"}', values: '200x9 10x10'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CierzoDiskSpaceLow}
+      - eval_time: 18m
+        alertname: CierzoDiskSpaceLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: node1}
+            exp_annotations:
+              summary: "node1 is low on space for disks"
+              description: "VMs that grow beyond their reservations will be paused. See: agentctl status"
   - name: all agents down
     interval: 10s
     input_series:

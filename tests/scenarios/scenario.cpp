@@ -485,6 +485,11 @@ std::string Scenario::inject_fault(const test::Command& command) {
        [&] {
          return fault::HangLinks{on(), false};
        }},
+      {"leave-space",
+       [&] {
+         return fault::LeaveSpace{on(), std::stoull(command.words.at(1)) << 20};
+       }},
+      {"restore-space", [&] { return fault::LeaveSpace{on()}; }},
       {"fill-replicas",
        [&] {
          return fault::FillReplicas{on(), true};

@@ -239,6 +239,7 @@ struct Replica {
   // Replicate::audit of its last `digest`, or else `generation`. It is 0 if it cannot be hashed.
   std::uint64_t digested_for = 0;
   bool digesting = false;  // That hashing has not ended.
+  bool outgrown = false;   // It grows beyond its reservation, and its host has no space for that.
   bool operator==(const Replica&) const = default;
 };
 
@@ -305,6 +306,8 @@ struct Replicate {
   std::uint64_t audit = 0;
   // For `copy`: Replica::history, if that copy was current until this VM began.
   CopyHistory history{};
+  // For `serve`: the keys of `layout.sizes` whose full size is reserved.
+  std::set<std::string> reserved_disks{};
 };
 
 }  // namespace cierzo

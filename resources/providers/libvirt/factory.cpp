@@ -7,6 +7,7 @@
 #include "resources/providers/libvirt/backup/driver.hpp"
 #include "resources/providers/libvirt/compute.hpp"
 #include "resources/providers/libvirt/disk_watch/driver.hpp"
+#include "resources/providers/libvirt/disk_watch/space.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/scrub.hpp"
 #include "resources/providers/libvirt/snapshots/driver.hpp"
@@ -59,6 +60,7 @@ struct Host {
   LibvirtScrub scrub{config, hypervisor, replication};
   LibvirtUsage usage{hypervisor};
   LinuxDiskWatch disk_watch{config};
+  FileSpaceWatch space_watch{config, disks};
   const HostDrivers drivers{compute,
                             storage,
                             images,
@@ -73,7 +75,8 @@ struct Host {
                             &usage,
                             nullptr,
                             compute.is_test_driver() ? nullptr : &disk_watch,
-                            &hypervisor.transfers};
+                            &hypervisor.transfers,
+                            compute.is_test_driver() ? nullptr : &space_watch};
 };
 
 }  // namespace cierzo::libvirt

@@ -187,7 +187,8 @@ Decision follow_request(Context& ctx, LiveMigration& migrations, const Subject& 
     return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation, false, request->id}, why);
   }
   // A paused VM is resumed first, so that its guest can shut down.
-  if (vm.run == RunState::paused && vm.resume.count == 0) return Decision::pass();
+  if (vm.run == RunState::paused && vm.resume.count == 0 && !vm.awaits_space)
+    return Decision::pass();
   if (!s.copies.unknown.empty()) {
     return ctx.wait(s.name, ReasonCode::host_unreachable,
                     "it could not start again: " + s.copies.unknown);

@@ -13,6 +13,8 @@ namespace cierzo::reconciler {
 namespace {
 
 constexpr int promotions_max = 3;  // Failed attempts, after which a promotion may be canceled.
+// Within this time, both hosts of a disk have evicted what they can and reported their space.
+constexpr Duration space_failover_delay = std::chrono::seconds(5);
 
 bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
   return record.state == ReplicationState::in_sync ||
@@ -29,7 +31,8 @@ const HostedReplica* choose_replica(Context& ctx, const Subject& s,
                                     const std::vector<const HostedReplica*>& replicas) {
   const auto best = std::ranges::min_element(replicas, {}, [&](const HostedReplica* one) {
     return std::tuple(!why_cannot_start(ctx, s, *one->host).empty(), !is_requested(ctx, s, *one),
-                      one->replica->unverified, one->host->drain, one->host->degraded.has_value(),
+                      s.vm && find_shortage(*one->host, s.instance), one->replica->unverified,
+                      one->host->drain, one->host->degraded.has_value(),
                       !find_ready_standby(ctx, s, one->host->id));
   });
   return best == replicas.end() ? nullptr : *best;
@@ -48,6 +51,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.record(s);
   const std::string name = ctx.index.host_name(record.host);
   if (s.vm && !has_superseded_vm(ctx, s)) {
+    if (s.vm->awaits_space) return "host " + name + " has no space for its disk";
     return s.vm->primary.own_disk_fails ? "its disk on " + name + " is failing" : "";
   }
   if (!s.copies.unknown.empty() || s.ensure != Ensure::running) return {};
@@ -69,6 +73,20 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   if (ctx.reservations.has_home(s.name)) return {};
   const std::string why = why_cannot_start(ctx, s, *primary);
   return why.empty() ? why : name + " " + why;
+}
+
+// True when the VM should keep its memory and wait, because it would lack space on that host too.
+bool must_wait_for_space(Context& ctx, const Subject& s, const HostedReplica& to) {
+  // The declared class may not be the replica's yet.
+  const SpaceShortage* there =
+      find_by(to.host->space_shortages, &SpaceShortage::storage_class, to.replica->storage_class);
+  if (there && there->was_full) return true;
+  if (!s.vm->awaits_space) return false;
+  const HostView& from = *ctx.index.host(s.vm->host);
+  if (from.maintenance || (there && !is_full_for(from, s.instance))) return true;
+  const Time until = s.vm->since + space_failover_delay;
+  if (until > ctx.cluster.now) ctx.requeue(until);
+  return until > ctx.cluster.now;
 }
 
 // Returns the replica that was in sync before starts that have all failed, or nullptr. A host
@@ -165,6 +183,7 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
   if (host.maintenance) return "is in maintenance";
   if (host.shutdown_at) return describe_drain(host);
   if (ctx.cluster.losing_quorum) return "is about to lose quorum";
+  if (is_full_for(host, s.instance)) return "has no free disk space";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
   const Reason why = cannot_take(for_return(*ctx.ledger().of(host.id)), s.instance);
   return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
@@ -213,6 +232,7 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
   if (const Decision decision = ctx.hold_failover(s)) return decision;
   const HostedReplica* replica = find_promotable(ctx, s);
   if (!replica) return Decision::pass();  // The instance waits for whichever host returns first.
+  if (s.vm && must_wait_for_space(ctx, s, *replica)) return Decision::pass();
   // A VM that still exists must not wait for a transfer, which may never succeed. Its replica's
   // host gets the image in a later step.
   if (!s.vm) {

@@ -142,9 +142,11 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
       !find_replica(ctx.index, s.name, replica))
     return host->name + " " + storage_class_problem(*host, s.instance.storage_class).text;
   if (host->id == vm.host) return "the VM has moved to its host";
+  const HostedReplica* found = find_replica(ctx.index, s.name, replica);
+  if (found && found->replica->outgrown && vm.run == RunState::running && !may_be_exiting)
+    return "it needs more space than " + host->name + " has left for it";
   if (replica.in_sync) return link || vm.primary.unknown ? "" : "the VM is not attached to it";
   if (const Failure* failure = find_repeated_failure(ctx, s, host->id)) return failure->error;
-  const HostedReplica* found = find_replica(ctx.index, s.name, replica);
   const bool ended = found && found->replica->port == 0 && !found->replica->preparing;
   if (ended && !ctx.index.replicating(s.name, host->id)) return "its server has ended";
   const bool is_connected = link && link->state != Link::hashing && link->state != Link::hashed;

@@ -129,6 +129,10 @@ Decision ReplicaSync::serve(const Subject& s, const RecordedReplica& recorded) {
   Replicate step{Replicate::Step::serve, recorded.generation, s.instance.resource,
                  vm.spec.image,          vm.primary.layout,   primary.address};
   step.layout.used_bytes = replica_bytes(s);
+  if (s.instance.disk_bytes != 0) step.reserved_disks.insert("");
+  for (const auto& [name, volume] : s.instance.volumes) {
+    if (!volume.thin) step.reserved_disks.insert(name);
+  }
   step.generations = vm.primary.bitmaps;
   step.method = has_others ? SyncMethod::comparison : SyncMethod::full;
   step.reuses = copy.generation;
@@ -151,7 +155,7 @@ Decision ReplicaSync::advance(const Subject& s) {
   pending_ = {ReasonCode::replica_sync, describe_sync(host, replica, link)};
   // These steps must not meet the start, the stop or the live migration of the VM.
   const InFlight* command = ctx_.index.in_flight(s.name);
-  if (vm.run != RunState::running || vm.primary.unknown ||
+  if (!can_change_disks(vm) || vm.primary.unknown ||
       (command && loads_host(command->action.work))) {
     return Decision::pass();
   }

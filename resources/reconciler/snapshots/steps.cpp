@@ -54,13 +54,26 @@ bool is_disk_at_ease(const Context& ctx, const Subject& s) {
       syncing_replica(record.replication)) {
     return false;
   }
-  if (!s.vm) return s.ensure == Ensure::stopped;
-  return s.vm->run == RunState::running && s.vm->primary.is_settled();
+  if (s.vm) {
+    const bool has_failed_for_space = s.vm->awaits_space && s.vm->primary.own_disk_fails;
+    return can_change_disks(*s.vm) && (s.vm->primary.is_settled() || has_failed_for_space);
+  }
+  // A start may be waiting for the space.
+  return s.ensure == Ensure::stopped ||
+         std::ranges::any_of(snapshot_copies_of(ctx, s), [&](const SnapshotCopy& copy) {
+           return is_full_for(*copy.host, s.instance);
+         });
 }
 
 void delete_one_snapshot(Context& ctx, const Subject& s) {
-  for (const SnapshotCopy& copy : snapshot_copies_of(ctx, s)) {
-    if (!copy.is_current() || ctx.index.replicating(s.name, copy.host->id)) continue;
+  SnapshotCopies copies = snapshot_copies_of(ctx, s);
+  // The VM resumes as soon as its own disk has space, so the replicas need theirs first.
+  if (s.vm && s.vm->awaits_space) std::ranges::reverse(copies);
+  for (const SnapshotCopy& copy : copies) {
+    // A replica that was given up for lack of space needs that space to catch up.
+    const bool is_in_the_way = copy.holder->replica != 0 && find_shortage(*copy.host, s.instance);
+    if ((!copy.is_current() && !is_in_the_way) || ctx.index.replicating(s.name, copy.host->id))
+      continue;
     for (const auto& [id, files] : copy.holder->snapshots) {
       const DeleteSnapshot work{id, copy.holder->replica, copy.holder->pooled};
       if (ctx.cluster.snapshots->names.contains(id) ||

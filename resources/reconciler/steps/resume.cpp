@@ -4,6 +4,7 @@
 
 #include "resources/desired/interfaces.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
+#include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -54,6 +55,17 @@ Decision resume_vm(Context& ctx, const Subject& s) {
 }
 
 Decision back_off_resume(Context& ctx, const Observed& vm) {
+  // The guard's pause is ended all the same, because a stopped process deletes no snapshot.
+  if (vm.awaits_space && vm.paused_under == 0) {
+    const HostView& host = *ctx.index.host(vm.host);
+    if (is_out_of_time(ctx, vm.host))
+      return ctx.emit(vm.name, vm.host, StopVm{vm.incarnation}, "its host is shutting down");
+    if (host.shutdown_at) ctx.requeue(*host.shutdown_at);
+    return ctx.block(vm.name, ReasonCode::out_of_space,
+                     "its disks need more space than " + host.name +
+                         " has left for them. It resumes when there is space: enlarge the file "
+                         "system, or delete snapshots or retained disks");
+  }
   if (vm.resume.count < 2) return Decision::pass();
   return ctx.back_off(vm.name, "resume", vm.resume);
 }

@@ -8,8 +8,8 @@ namespace cierzo::reconciler {
 // Resumes a paused VM, unless it was superseded or may have been. (rule 16)
 Decision resume_vm(Context& ctx, const Subject& s);
 
-// Makes the instance wait while a VM whose disk keeps failing must stay paused. The first failure
-// is retried at once.
+// Makes the instance wait while a VM must stay paused, because its disk lacks space or keeps
+// failing. The first failure is retried at once.
 Decision back_off_resume(Context& ctx, const Observed& vm);
 
 // Removes a VM that is shut off or has crashed and keeps its disk, so that the next plan starts it.

@@ -13,6 +13,7 @@
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/volume_files.hpp"
+#include "resources/storage/space_judge.hpp"
 
 namespace cierzo {
 
@@ -49,6 +50,7 @@ class LocalStorage : public StorageDriver {
       disks.classes[name] = problem.empty() ? ClassUsage{space_in(disks_.classes().directory(name)),
                                                          disks_.promised_bytes(name)}
                                             : ClassUsage{.problem = problem};
+      disks.classes[name].promised_bytes += space_margin(disks.classes[name].space.total);
     }
     disks.wall_time = retention_clock();
     disks.retention_ages = disks_.retention().ages();

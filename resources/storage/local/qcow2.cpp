@@ -23,6 +23,7 @@
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/snapshots.hpp"
+#include "resources/storage/local/space_use.hpp"
 #include "resources/storage/local/standby/disks.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
@@ -752,17 +753,9 @@ void Disks::promise_root_size(const InstanceName& name, bool is_promised) const 
 
 std::uint64_t Disks::promised_bytes(const std::string& storage_class) const {
   std::uint64_t bytes = 0;
-  const auto add = [&](const std::string& path) {
-    const std::uint64_t whole = virtual_size(path);
-    bytes += whole - std::min(whole, allocated_size(path));
-  };
   for (const InstanceName& name : instances_in(classes_.directory(storage_class), owner_suffix)) {
     if (classes_.locate(name) != storage_class) continue;
-    const DiskOwner owner = owner_of(name);
-    if (owner.sized) add(overlay_path(name));
-    for (const auto& [volume, path] : volumes(name)) {
-      if (!owner.thin.contains(volume)) add(path);
-    }
+    bytes += measure_space_use(owner_of(name), files(name)).promised;
   }
   return bytes;
 }

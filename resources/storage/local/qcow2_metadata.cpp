@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "resources/os/files.hpp"
+#include "resources/os/space_reserve.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/disk_format.hpp"
@@ -221,8 +222,9 @@ void apply_snapshot(const std::string& path, const std::string& name) {
 
 void delete_snapshot(const std::string& path, const std::string& name, bool returns_space) {
   const bool has_any = qcow2_header(path).substr(snapshot_count_offset, 4) != std::string(4, '\0');
-  if (has_any && read_metadata_of(path).snapshots.contains(name))
-    change_snapshot(path, "-d", name, returns_space);
+  if (!has_any || !read_metadata_of(path).snapshots.contains(name)) return;
+  draw_on_reserve(path, SpaceNeed::recovery);
+  change_snapshot(path, "-d", name, returns_space);
 }
 
 }  // namespace cierzo

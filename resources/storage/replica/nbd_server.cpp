@@ -271,6 +271,23 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
   refuse(FailureKind::timeout, "the replica's server does not answer");
 }
 
+// blockdev-reopen resets the options that it is not given, and only the command line has them all.
+void pass_snapshot_discards(const std::string& directory, const std::string& node,
+                            bool are_passed) {
+  using Json = nlohmann::json;
+  (void)guarded([&] {
+    std::istringstream words(
+        file_text("/proc/" + std::to_string(server_pid(directory)) + "/cmdline"));
+    for (std::string word; std::getline(words, word, '\0');) {
+      if (word != "--blockdev" || !std::getline(words, word, '\0')) continue;
+      Json options = Json::parse(word);
+      if (options.at("node-name") != node) continue;
+      options["pass-discard-snapshot"] = are_passed;
+      call_nbd_server(directory, "blockdev-reopen", R"({"options":[)" + options.dump() + "]}");
+    }
+  });
+}
+
 void stop_nbd_server(const std::string& directory) {
   end_server_process(directory);
   end_server_process(directory + undo_directory);

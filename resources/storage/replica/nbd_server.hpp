@@ -97,6 +97,10 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
   return "disk-" + std::to_string(position);
 }
 
+// Sets whether the deletion of a snapshot returns its space to the file system (PITFALLS.md, L22).
+// It does not throw, because the deletion works either way.
+void pass_snapshot_discards(const std::string& directory, const std::string& node, bool are_passed);
+
 // Ends the server and that of its undo log, and waits until they have closed their files. Succeeds
 // when there is none.
 void stop_nbd_server(const std::string& directory);

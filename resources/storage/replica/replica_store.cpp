@@ -15,6 +15,7 @@
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/local/space_use.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/nbd/digests.hpp"
 #include "resources/storage/reasons.hpp"
@@ -66,12 +67,33 @@ void renew_root_disk(const InstanceName& name, const ReplicaDirectory& replica, 
   write_owner(replica.owner_path(), name, owner);
 }
 
+// Until it is complete, a replica is also promised the thin data that has yet to arrive.
+SpaceUse space_use_of(const ReplicaDirectory& replica, const ReplicaMarker& marker) {
+  SpaceUse use = measure_space_use(read_owner(replica.owner_path()), replica.files());
+  if (marker.complete) return use;
+  const std::uint64_t used = rounded_allocation(replica.files());
+  use.promised = marker.reserved_bytes - std::min(marker.reserved_bytes, used);
+  return use;
+}
+
 }  // namespace
 
 std::uint64_t rounded_allocation(const VolumePaths& files) {
   std::uint64_t bytes = 0;
   for (const auto& [volume, path] : files) bytes += allocated_size(path);
   return (bytes + allocation_step - 1) / allocation_step * allocation_step;
+}
+
+void measure_replicas(SpaceReading& reading) {
+  for (const fs::path& path : list_directory(reading.directory + "/replicas")) {
+    const ReplicaDirectory replica{path};
+    const auto marker = replica.marker();
+    if (!marker || generation_in(path) == 0 || !is_nbd_server_running(path)) continue;
+    const SpaceUse use = space_use_of(replica, *marker);
+    reading.promised += use.promised;
+    if (marker->complete || use.promised == 0)
+      reading.excess[{{path.stem()}, generation_in(path)}] = use.excess;
+  }
 }
 
 ReplicaStore::ReplicaStore(const Disks& disks, NbdListener listener, std::uint64_t hash_rate)
@@ -154,8 +176,7 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
     if (serves && !marker->complete) replica.history = directory.history();
     if (!serves || !marker->complete) replica.digested_for = 0;
     if (serves || replica.preparing)
-      usage[replica.storage_class].promised_bytes +=
-          marker->reserved_bytes - std::min(marker->reserved_bytes, replica.bytes);
+      usage[replica.storage_class].promised_bytes += space_use_of(directory, *marker).promised;
     replicas.push_back(std::move(replica));
   }
   std::ranges::sort(replicas, {},
@@ -181,8 +202,11 @@ DiskOwner ReplicaStore::make_owner(const InstanceName& name, const Replicate& st
   owner.stateful = true;
   for (const auto& [volume, bytes] : step.layout.sizes) {
     check_replica_name(volume);
-    if (!volume.empty()) owner.volumes.insert(volume);
+    if (volume.empty()) continue;
+    owner.volumes.insert(volume);
+    if (!step.reserved_disks.contains(volume)) owner.thin.insert(volume);
   }
+  owner.sized = step.reserved_disks.contains("");
   return owner;
 }
 
@@ -249,6 +273,9 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   replica.reopen();
   if (copy.disk_id != step.layout.id)
     renew_root_disk(name, replica, image, step.layout.sizes.at(""), make_owner(name, step, image));
+  else if (const DiskOwner owner = make_owner(name, step, image);
+           owner != read_owner(replica.owner_path()))
+    write_owner(replica.owner_path(), name, owner);  // The reservations have changed.
   CopyHistory history = copy.history;
   if (copy.disk_id != step.layout.id) history.volumes.erase("");
   replica.note_history(history);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "resources/model/storage/replication.hpp"
+#include "resources/model/storage/space.hpp"
 #include "resources/os/background_task.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/qcow2.hpp"
@@ -114,6 +115,9 @@ class ReplicaStore {
   std::map<std::string, Preparation> digests_;        // By directory, with the ID of the audit.
   std::map<InstanceName, Preparation> preparations_;  // It is last, because its threads use others.
 };
+
+// Adds the served replicas in the reading's directory to it.
+void measure_replicas(SpaceReading& reading);
 
 // Returns the space that the files occupy, rounded up so that reports seldom change.
 [[nodiscard]] std::uint64_t rounded_allocation(const VolumePaths& files);

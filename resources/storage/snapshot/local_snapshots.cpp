@@ -7,6 +7,7 @@
 
 #include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/space_reserve.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/snapshots.hpp"
@@ -75,10 +76,20 @@ void change_replica(const ReplicaDirectory& replica, const std::string& id, bool
       for (const auto& [volume, path] : files) {
         const std::string node = nbd_node_name(position++);
         if (!creates && !has_snapshot(path, id)) continue;
-        call_nbd_server(
-            replica.path,
-            creates ? "blockdev-snapshot-internal-sync" : "blockdev-snapshot-delete-internal-sync",
-            R"({"device":)" + json_string(node) + R"(,"name":)" + json_string(tag) + "}");
+        const std::string snapshot =
+            R"({"device":)" + json_string(node) + R"(,"name":)" + json_string(tag) + "}";
+        if (creates) {
+          call_nbd_server(replica.path, "blockdev-snapshot-internal-sync", snapshot);
+          continue;
+        }
+        const bool returns_space = can_return_space(path, tag);
+        draw_on_reserve(path, SpaceNeed::recovery);
+        if (returns_space) pass_snapshot_discards(replica.path, node, true);
+        const Outcome deleted = guarded([&] {
+          call_nbd_server(replica.path, "blockdev-snapshot-delete-internal-sync", snapshot);
+        });
+        if (returns_space) pass_snapshot_discards(replica.path, node, false);
+        require_ok(deleted);
       }
     });
   }

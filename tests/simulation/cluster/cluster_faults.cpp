@@ -241,7 +241,7 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
   const auto repair = [&](const auto& make) {
     for (std::uint32_t id = 1; id <= hosts; ++id) faults.push_back({until, make(HostId{id})});
   };
-  switch (random.below(14)) {
+  switch (random.below(15)) {
     case 0:
       return add(fault::KillReplicaServers{some_replica});
     case 1:
@@ -274,6 +274,9 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
       until += simulated_hung_disk_timeout - 1s;  // It often wakes up just as its VMs fail over.
       add(fault::HangDisk{host, true, random.chance(0.5)});
       return repair([](HostId one) { return fault::HangDisk{one, false}; });
+    case 12:
+      add(fault::LeaveSpace{host, random.chance(0.3) ? 0U : 512U << 20});
+      return repair([](HostId one) { return fault::LeaveSpace{one}; });
     default:
       add(fault::PowerCut{host});
       return repair([](HostId one) { return fault::Boot{one}; });

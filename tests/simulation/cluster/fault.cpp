@@ -134,6 +134,10 @@ struct Describe {
   std::string operator()(const fault::FillReplicas& it) const {
     return "the replicas on " + who(it.host) + (it.is ? " have no space" : " have space again");
   }
+  std::string operator()(const fault::LeaveSpace& it) const {
+    return who(it.host) + " has " +
+           (it.bytes ? std::to_string(*it.bytes >> 20) + " MiB" : "enough space") + " for disks";
+  }
   std::string operator()(const fault::HangDisk& it) const {
     return "the disk of " + who(it.host) + (it.is ? " hangs" : " wakes up") +
            (it.with_polls ? " with libvirtd" : "");

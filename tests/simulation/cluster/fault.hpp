@@ -152,6 +152,10 @@ struct FillReplicas {  // The host's replicas cannot be written, until `is` is f
   HostId host;
   bool is = true;
 };
+struct LeaveSpace {  // See FakeProvider::set_space_left().
+  HostId host;
+  std::optional<std::uint64_t> bytes{};
+};
 struct FailDisk {  // The VM's current host cannot write to its disk, until `is` is false.
   InstanceName instance;
   bool is = true;
@@ -181,8 +185,9 @@ using Fault = std::variant<
     fault::StartHypervisor, fault::FailStarts, fault::FailMigrations, fault::FillDisk,
     fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
     fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,
-    fault::FailDisk, fault::HangDisk, fault::InterruptReplication, fault::FailCable,
-    fault::FailLinkSwitch, fault::AnnounceShutdown, fault::FailStandbys, fault::StallPlanning>;
+    fault::LeaveSpace, fault::FailDisk, fault::HangDisk, fault::InterruptReplication,
+    fault::FailCable, fault::FailLinkSwitch, fault::AnnounceShutdown, fault::FailStandbys,
+    fault::StallPlanning>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

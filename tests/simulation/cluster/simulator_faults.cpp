@@ -475,6 +475,11 @@ void Simulator::inject(const Fault& ordered) {
     void operator()(const fault::FillReplicas& it) const {
       cluster.provider(it.host).replication().set_full(it.is);
     }
+    void operator()(const fault::LeaveSpace& it) const {
+      Host& host = cluster.host_of(it.host);
+      if (it.bytes) cluster.checker_.fault_ends_all(host.index);
+      host.hypervisor->set_space_left(it.bytes);
+    }
     void operator()(const fault::HangDisk& it) const {
       Host& host = cluster.host_of(it.host);
       if (it.is) cluster.checker_.fault_ends_all(host.index);
@@ -514,6 +519,7 @@ void Simulator::heal() {
   for (const auto& host : hosts_) {
     host->drops_replication = false;
     host->hypervisor->replication().set_full(false);
+    host->hypervisor->set_space_left(std::nullopt);
     host->hypervisor->set_disk_hangs(false, false);
     host->hypervisor->replication().interrupt_next_step({});
     for (const Fault& healed : std::vector<Fault>{

@@ -30,6 +30,7 @@ FakeProvider::~FakeProvider() = default;
 HostDrivers FakeProvider::drivers() {
   HostDrivers all{*this, *this, images_, *this, migration_.get(), this};
   all.replication = config_.reach_replica ? replication_.get() : nullptr;
+  all.space_watch = this;
   all.checks = this;
   if (config_.reach_replica) all.disk_watch = this;
   return all;
@@ -808,6 +809,31 @@ void FakeProvider::set_disk_hangs(bool is, bool with_polls) {
 
 ClassReadings FakeProvider::take_readings() {
   return {{"", {DiskReading{.pending = disk_hangs_ ? disk_probe_interval : Duration{}}}}};
+}
+
+void FakeProvider::set_space_left(std::optional<std::uint64_t> bytes) {
+  const std::lock_guard lock(mutex_);
+  space_left_ = bytes;
+  disks_.free_bytes = bytes ? 0 : FakeDisks::disk_space_bytes;  // Placement omits the margin.
+  excess_.clear();
+}
+
+// Each disk and replica grows by 4 GiB in eight readings.
+std::optional<SpaceReadings> FakeProvider::measure_space() {
+  const std::lock_guard lock(mutex_);
+  SpaceReading reading{"/var/lib/cierzo/disks", FakeDisks::disk_space_bytes,
+                       space_left_.value_or(FakeDisks::disk_space_bytes)};
+  const auto add = [&](const SpaceUser& user, bool writes) {
+    std::uint64_t& excess = excess_[user];
+    if (writes && reading.free > 0 && excess < 4ULL << 30) excess += 512 << 20;
+    reading.excess[user] = excess;
+  };
+  if (space_left_) {
+    for (const auto& [name, vm] : vms_) add({name}, !vm.paused && !vm.stopped);
+    for (const Replica& one : replication_->replicas())
+      add({one.instance, one.generation}, one.port != 0);
+  }
+  return SpaceReadings{{"", reading}};
 }
 
 Outcome FakeProvider::fence(const PolledVm& polled) {

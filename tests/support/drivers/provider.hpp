@@ -20,6 +20,7 @@
 #include "resources/providers/check_probe.hpp"
 #include "resources/providers/disk_watch.hpp"
 #include "resources/providers/drivers.hpp"
+#include "resources/providers/space_watch.hpp"
 #include "tests/support/drivers/disks.hpp"
 #include "tests/support/drivers/images.hpp"
 #include "tests/support/drivers/script_purpose.hpp"
@@ -68,6 +69,7 @@ class FakeProvider : public ComputeDriver,
                      private CheckProbe,
                      private Console,
                      private DiskWatch,
+                     private SpaceWatch,
                      private HostStorage {
  public:
   FakeProvider(FakeConfig config, std::function<Time()> now);
@@ -154,6 +156,9 @@ class FakeProvider : public ComputeDriver,
   void set_disk_hangs(bool is, bool with_polls);
   // Sets the space that is free without retained disks.
   void set_free_space(std::uint64_t bytes);
+  // Leaves this much space, while running VMs and served replicas grow beyond their reservations.
+  // With 0 nothing can grow. None ends the shortage.
+  void set_space_left(std::optional<std::uint64_t> bytes);
   // Sets the identity of the storage at an external disk's source. By default all hosts share it.
   void set_storage(const std::string& source, const std::string& identity);
   void set_ceph_answers(bool answers);
@@ -300,6 +305,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] bool has(const std::string& image) const;
   void advance();
   [[nodiscard]] ClassReadings take_readings() override;
+  [[nodiscard]] std::optional<SpaceReadings> measure_space() override;
   [[nodiscard]] Outcome fence(const PolledVm& polled) override;
   void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) override;
   [[nodiscard]] CheckLoss trace(const CheckRequest& request) override;
@@ -349,6 +355,8 @@ class FakeProvider : public ComputeDriver,
   std::map<ConsoleName, std::string> consoles_;  // The open ones, with their unread echo.
   std::uint64_t foreign_memory_kib_ = 0;
   int foreign_vcpus_ = 0;
+  std::optional<std::uint64_t> space_left_;
+  std::map<SpaceUser, std::uint64_t> excess_;
   bool hypervisor_answers_ = true;
   bool disk_hangs_ = false, polls_hang_ = false;
   std::map<InstanceName, HypervisorProcess> fenced_;  // They end when the disk wakes up.

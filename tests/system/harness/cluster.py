@@ -74,6 +74,7 @@ class Cluster:
     witnesses   the numbers of the witnesses
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
     loop_disks  gives each host's VM disks a file system that can hang; see hardware.py
+    state_disks "ext4" or "xfs" for each host, which gets 1 GiB of it for its state and disks
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
     accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
     probed      False starts each libvirtd without its cache of QEMU's capabilities
@@ -83,7 +84,7 @@ class Cluster:
                  network=Network(), memory="2 GiB", own=None, timing=TIMING,
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
                  disk_space=None, links=1, cpus=8, accelerator=None, probed=True,
-                 failover_delay="0s", loop_disks=False):
+                 failover_delay="0s", loop_disks=False, state_disks=()):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -115,6 +116,9 @@ class Cluster:
                 disks = host.directory / "cierzo" / "state" / "disks"
                 if loop_disks:
                     host.loop_disk = LoopDisk(host.directory, disks)
+                elif state_disks:
+                    host.loop_disk = LoopDisk(host.directory, disks.parent,
+                                              state_disks[host.number - 1], "1G")
                 elif disk_space:
                     disks.mkdir(parents=True)
                     run("mount", "-t", "tmpfs", "-o", f"size={disk_space}", "tmpfs", str(disks))

@@ -1,4 +1,4 @@
-"""An ext4 file system on a loop device, which a test can freeze.
+"""An ext4 or XFS file system on a loop device, which a test can freeze.
 
 The kernel frees the device with its last mount, unless it is frozen. If a test is killed, the
 enclosure thaws it.
@@ -18,13 +18,17 @@ FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 class LoopDisk:
     """A new file system at `mount_point`. Its file is in `directory`, in the scratch directory."""
 
-    def __init__(self, directory, mount_point):
+    def __init__(self, directory, mount_point, kind="ext4", size=SIZE):
         file, self._mount_point = str(directory / LOOP_FILE), str(mount_point)
         mount_point.mkdir(parents=True)
-        run("/sbin/mkfs.ext4", "-q", "-m", "0", "-T", "largefile", "-E", "lazy_journal_init",
-            file, SIZE)
-        run("mount", "-o", "loop,noinit_itable", file, self._mount_point)
-        (mount_point / "lost+found").rmdir()
+        if kind == "xfs":
+            run("/sbin/mkfs.xfs", "-q", "-d", f"file,name={file},size={size}")
+            run("mount", "-o", "loop", file, self._mount_point)
+        else:
+            run("/sbin/mkfs.ext4", "-q", "-m", "0", "-T", "largefile", "-E", "lazy_journal_init",
+                file, size)
+            run("mount", "-o", "loop,noinit_itable", file, self._mount_point)
+            (mount_point / "lost+found").rmdir()
         # Unlike a path, a descriptor can never come to mean the test machine's file system.
         self._root = os.open(mount_point, os.O_RDONLY)
 

@@ -206,7 +206,8 @@ class SingleCopyTime:
 def full_disk(host):
     """Fills the file system of a host's VM disks for a while. The cluster needs `disk_space`."""
     disks = host.directory / "cierzo" / "state" / "disks"
-    assert os.path.ismount(disks), "this would fill the disk of the test machine"
+    assert os.path.ismount(disks) or os.path.ismount(disks.parent), \
+        "this would fill the disk of the test machine"
     with tempfile.TemporaryFile(dir=disks) as filler:
         size, step = 0, 64 << 20
         while step >= 4096:

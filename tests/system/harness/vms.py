@@ -180,7 +180,7 @@ def state_files(host):
     state = host.directory / "cierzo" / "state"
     return [file for directory in ("disks", "disks/replicas", "disks/standbys", "console")
             for file in sorted((state / directory).glob("*"))
-            if file.name not in ("retained", "replicas", "standbys", ".probe")]
+            if file.name not in ("retained", "replicas", "standbys", ".probe", ".cierzo-reserve")]
 
 
 def retained_files(host, instance="*"):

@@ -35,6 +35,7 @@ constexpr std::uint64_t bytes_per_timeout_second = 100ULL << 30;
 constexpr const char* replica_write_error =
     "a write to the replica failed; check the free space on its host";
 constexpr std::size_t probe_bytes = 1 << 20;
+constexpr std::uint64_t unwritable_below_bytes = 4 << 20;  // More than draw_on_reserve() frees.
 constexpr auto step_wait_limit = std::chrono::seconds(2);
 // A catch-up that ends within this time is attached by the same step.
 constexpr auto quick_catch_up = std::chrono::milliseconds(700);
@@ -51,7 +52,7 @@ constexpr const char* receiver_file = "/receiver";
 bool can_write_beside(const Disks& disks, const InstanceName& name) {
   DiskSpace space;
   if (!guarded([&] { space = space_in(disks.directory_of(name)); }).ok()) return false;
-  if (space.total > 0 && space.free < probe_bytes) return false;
+  if (space.total > 0 && space.free < unwritable_below_bytes) return false;
   const std::string path = disks.overlay_path(name) + ".probe";
   const bool written = guarded([&] { write_whole_file(path, std::string(probe_bytes, 'x')); }).ok();
   (void)std::remove(path.c_str());
@@ -129,10 +130,8 @@ void LibvirtReplication::without_quorums(const DomainFound& domain,
   BlockGraph graph(domain.handle.get(), paths);
   const PrimaryState state = graph.state().primary;
   const auto is_gone = [&](std::uint64_t generation) { return !state.link(generation); };
-  if (!state.is_settled() || std::ranges::any_of(replicas, is_gone) ||
-      run_state(domain.handle) != RunState::running) {
-    refuse(domain.name.domain + " is paused, or its replicas have changed; try again");
-  }
+  if (!state.is_settled() || std::ranges::any_of(replicas, is_gone))
+    refuse("the replicas of " + domain.name.domain + " have changed; try again");
   if (state.links.empty()) return work(graph.nodes());
   const Outcome outcome = guarded([&] {
     with_vm_paused(domain, [&] { graph.without_quorums([&] { work(graph.nodes()); }); });

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/os/space_reserve.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/snapshot/local_snapshots.hpp"
@@ -78,6 +79,8 @@ bool LibvirtSnapshots::create_local(const SnapshotOrder& order, TaskControl& con
     order.await_replicas();
   };
   const auto work = [&](const DomainFound* vm) {
+    if (vm != nullptr && run_state(vm->handle) != RunState::running)
+      refuse(name.value + " is paused; try again");
     if (vm != nullptr) return replication_.without_quorums(*vm, order.replicas, snapshot_vm);
     order.signal_replicas();
     snapshot_disk(disks_, name, order.id);
@@ -120,11 +123,13 @@ void LibvirtSnapshots::remove_from_vm(const DomainFound& vm, const std::string& 
   std::map<std::string, bool> returns_space;
   for (const auto& [volume, path] : files)
     returns_space[volume] = can_return_space(path, snapshot_tag(id));
+  draw_on_reserve(files.begin()->second, SpaceNeed::recovery);  // The pause flushes the files.
   change.announce();
   replication_.without_quorums(vm, {}, [&](BlockNodes& graph) {
     change.run([&] {
       for (const GraphDisk& disk : graph.disks) {
         if (!files.contains(disk.volume)) continue;
+        draw_on_reserve(files.at(disk.volume), SpaceNeed::recovery);
         graph.set_option(disk.top, returns_space.at(disk.volume) ? "pass-discard-snapshot=on"
                                                                  : "pass-discard-snapshot=off");
         graph.call("blockdev-snapshot-delete-internal-sync",
