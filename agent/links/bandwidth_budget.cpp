@@ -11,7 +11,8 @@ namespace {
 
 // Half of a link is left to guests, live migrations and heartbeats.
 constexpr std::uint64_t budget_per_mbit = 1'000'000 / 8 / 2;
-constexpr std::uint64_t assumed_link_mbit = 1000;
+// Links that state no speed are mostly fast, and a low guess would prolong every resync on them.
+constexpr std::uint64_t unknown_link_budget = 400 << 20;
 constexpr std::uint64_t transfer_rate_min = 64 << 10;  // A slower image copy would time out.
 constexpr Duration link_speed_interval = std::chrono::seconds(10);
 constexpr Duration transfer_measure_interval = std::chrono::seconds(1);
@@ -80,7 +81,7 @@ void BandwidthBudget::watch_speeds() {
 std::uint64_t BandwidthBudget::budget_of(std::uint32_t link) const {
   if (config_.limit) return *config_.limit == 0 ? unlimited_rate : *config_.limit;
   const std::uint64_t mbit = value_or(speeds_, link);
-  return (mbit == 0 ? assumed_link_mbit : mbit) * budget_per_mbit;
+  return mbit == 0 ? unknown_link_budget : mbit * budget_per_mbit;
 }
 
 std::uint64_t BandwidthBudget::rate_of(double share, std::uint32_t link) const {
