@@ -8,6 +8,7 @@
 
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/domain_xml/migration.hpp"
 #include "resources/domain_xml/templates/grants.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
@@ -461,7 +462,7 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     claim_disks(found, resume.incarnation,
                 storage.is_expected(name) ? Claim::arrived : Claim::paused);
     const auto arrived =
-        storage.is_expected(name) ? std::optional(id_of_arrived_disk(found)) : std::nullopt;
+        storage.is_expected(name) ? std::optional(read_arrived_metadata(found)) : std::nullopt;
     if (arrived && storage_traits(found.metadata->disk).replicated)
       replication_.replicas().hand_over(name, resume.replicas);
     if (keeps_firmware(found.metadata->volumes)) {
@@ -469,8 +470,8 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
       keepers_.attach(found, hypervisor_.processes.process(found.name));
     }
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
-    if (arrived) arrivals_.note(found);
-    if (arrived) storage.arrived(name, *arrived);
+    if (arrived) arrivals_.note(found, migrated_backup_mark(*arrived));
+    if (arrived) storage.arrived(name, migrated_disk_id(*arrived));
     if (!test_driver_) ports_.connect(*found.metadata, resume.leases);
     if (renewed) return;
     if (is_occupied(found.handle)) {

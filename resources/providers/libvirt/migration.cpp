@@ -256,7 +256,7 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
   return run->progress;
 }
 
-std::string id_of_arrived_disk(const DomainFound& domain) {
+std::string read_arrived_metadata(const DomainFound& domain) {
   int state = 0, reason = 0;
   const bool known = virDomainGetState(domain.handle.get(), &state, &reason, 0) == 0;
   if (!known || is_coming(state, reason))
@@ -265,7 +265,7 @@ std::string id_of_arrived_disk(const DomainFound& domain) {
       virDomainGetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
   if (!metadata)
     refuse("cannot read the metadata of " + domain.name.domain + ": " + last_error().text);
-  return migrated_disk_id(metadata.get());
+  return metadata.get();
 }
 
 Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,

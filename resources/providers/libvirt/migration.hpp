@@ -79,9 +79,9 @@ class LibvirtMigration : public Migration {
   const std::string directory_;
 };
 
-// Returns the ID that a migrated domain's disk had on the source. Throws Refused if the migration
+// Returns the metadata that the source has given a migrated domain. Throws Refused if the migration
 // is incomplete. (rule 24)
-[[nodiscard]] std::string id_of_arrived_disk(const DomainFound& domain);
+[[nodiscard]] std::string read_arrived_metadata(const DomainFound& domain);
 
 // Creates a directory in which QEMU can create sockets. Throws Refused.
 void provide_socket_directory(const std::string& path, const Connection& connection);

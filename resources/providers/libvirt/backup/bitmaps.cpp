@@ -92,6 +92,30 @@ void export_duplicate(virDomainPtr domain, const Json& original, const std::stri
                 {"bitmaps", Json::array({name})}});
 }
 
+// Exporting the disk's own node would activate it, although it now belongs to the destination.
+ChangedRanges read_departed_bitmap(virDomainPtr domain, const Json& node, const std::string& name,
+                                   const TaskControl& control) {
+  const std::string socket = private_directory(domain) + "/marks.sock";
+  call_monitor(domain, "blockdev-add",
+               {{"driver", "null-co"},
+                {"node-name", marks_node},
+                {"size", node.at("image").at("virtual-size")}});
+  Extents dirty;
+  const Outcome outcome = guarded([&] {
+    call_monitor(domain, "nbd-server-start",
+                 {{"addr", {{"type", "unix"}, {"data", {{"path", socket}}}}}});
+    export_duplicate(domain, {{"node", node.at("node-name")}, {"name", name}}, marks_node,
+                     marks_node);
+    dirty = NbdClient(socket, marks_node, control, marks_node).dirty_extents();
+  });
+  remove_marks_export(domain);
+  require_ok(outcome);
+  ChangedRanges ranges;
+  for (const Extent& one : coarsen(dirty, departed_ranges_max))
+    ranges.emplace_back(one.offset, one.length);
+  return ranges;
+}
+
 }  // namespace
 
 BitmapState begin_tracking(virDomainPtr domain, const std::string& volume,
@@ -157,17 +181,15 @@ void make_backup_bitmaps_transient(virDomainPtr domain) {
   }
 }
 
-// Exporting the disk's own node would activate it, although it now belongs to the destination.
-DepartedDisks::Changes read_backup_bitmaps(virDomainPtr domain, const std::string& volume,
-                                           const BackupTarget& target, const TaskControl& control) {
-  const Json nodes = list_block_nodes(domain), node = find_written_node(nodes, target);
-  DepartedDisks::Changes changes{{}, node.at("image").at("virtual-size").get<std::uint64_t>()};
-  const std::string socket = private_directory(domain) + "/marks.sock";
-  call_monitor(domain, "blockdev-add",
-               {{"driver", "null-co"}, {"node-name", marks_node}, {"size", changes.bytes}});
-  const Outcome outcome = guarded([&] {
-    call_monitor(domain, "nbd-server-start",
-                 {{"addr", {{"type", "unix"}, {"data", {{"path", socket}}}}}});
+std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(virDomainPtr domain,
+                                                                  const BackupTargets& targets,
+                                                                  const TaskControl& control) {
+  const Json nodes = list_block_nodes(domain);
+  std::map<std::string, DepartedDisks::Changes> disks;
+  for (const auto& [volume, target] : targets) {
+    const Json node = find_written_node(nodes, target);
+    DepartedDisks::Changes& changes = disks[volume];
+    changes.bytes = node.at("image").at("virtual-size").get<std::uint64_t>();
     for (const Json& bitmap : backup_bitmaps_of(node)) {
       const std::string name = bitmap.at("name");
       const std::size_t at = std::string_view(backup_bitmap_prefix).size();
@@ -175,17 +197,11 @@ DepartedDisks::Changes read_backup_bitmaps(virDomainPtr domain, const std::strin
       if (name != backup_bitmap(mark, volume) ||
           judge_bitmap(nodes, bitmap) != BitmapState::recording)
         continue;
-      const std::string copy = "departed-" + target.device + "-" + mark;
-      export_duplicate(domain, {{"node", node.at("node-name")}, {"name", name}}, marks_node, copy);
-      const Extents dirty = NbdClient(socket, copy, control, copy).dirty_extents();
       ChangedRanges& ranges = changes.since[mark];
-      for (const Extent& one : coarsen(dirty, departed_ranges_max))
-        ranges.emplace_back(one.offset, one.length);
+      if (bitmap.at("count") != 0) ranges = read_departed_bitmap(domain, node, name, control);
     }
-  });
-  remove_marks_export(domain);
-  require_ok(outcome);
-  return changes;
+  }
+  return disks;
 }
 
 // Somebody else can resume the VM at any time. So bitmaps of another name come first, and are

@@ -41,11 +41,9 @@ void export_bitmap(virDomainPtr domain, const BackupTarget& target, const std::s
 // Makes the backups' bitmaps end with this QEMU. libvirt would send a persistent one along, and
 // QEMU would unload it at the switchover.
 void make_backup_bitmaps_transient(virDomainPtr domain);
-// Returns the disk's size, and the content of its bitmaps that have recorded every write.
-[[nodiscard]] DepartedDisks::Changes read_backup_bitmaps(virDomainPtr domain,
-                                                         const std::string& volume,
-                                                         const BackupTarget& target,
-                                                         const TaskControl& control);
+// Returns each disk's size, and the content of its bitmaps that have recorded every write.
+[[nodiscard]] std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(
+    virDomainPtr domain, const BackupTargets& targets, const TaskControl& control);
 // Adds the bitmaps of that mark if `is_unwritten` says that this QEMU has not written to a disk.
 void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, const std::string& mark,
                          bool persistent, const std::function<bool()>& is_unwritten);

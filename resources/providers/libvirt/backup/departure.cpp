@@ -7,9 +7,8 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <utility>
 
-#include "resources/domain_xml/domain.hpp"
-#include "resources/domain_xml/migration.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/unix_socket.hpp"
 #include "resources/providers/libvirt/backup/bitmaps.hpp"
@@ -18,7 +17,8 @@
 namespace cierzo::libvirt {
 namespace {
 
-constexpr auto reply_hold_limit = std::chrono::seconds(2);  // The guest is paused meanwhile.
+// The most that the reading adds to the guest's pause.
+constexpr auto reply_hold_limit = std::chrono::milliseconds(250);
 // The request that finishes a migration has the domain's cookie. During some of the short ones,
 // libvirtd answers no question about the domain. (PITFALLS.md, L31)
 constexpr ssize_t finish_request_bytes_min = 256;
@@ -87,20 +87,24 @@ void Departure::relay(const std::string& tunnel, const TaskControl& control) {
   (void)std::remove(socket.c_str());
   if (!source) return;
   const UniqueFd destination = connect_unix(tunnel);
-  for (;; control.check()) {
+  for (bool holds_next_reply = false;; control.check()) {
     std::array<pollfd, 2> ends{{{source.get(), POLLIN, 0}, {destination.get(), POLLIN, 0}}};
     if (::poll(ends.data(), ends.size(), relay_poll_ms) <= 0) continue;
-    if (ends[1].revents != 0 && relay_bytes(destination, source) == 0) return;
+    if (ends[1].revents != 0) {
+      if (std::exchange(holds_next_reply, false)) hold_reply(control);
+      if (relay_bytes(destination, source) == 0) return;
+    }
     if (ends[0].revents == 0) continue;
     const ssize_t count = relay_bytes(source, destination);
     if (count == 0) return;
-    if (count >= finish_request_bytes_min) hold_reply(control);
+    if (count < finish_request_bytes_min || result() || (reading_ && !reading_->outcome()))
+      continue;
+    reading_.emplace([this](TaskControl& own) { read_if_migrated(own); });
+    holds_next_reply = true;
   }
 }
 
 void Departure::hold_reply(const TaskControl& control) {
-  if (result() || (reading_ && !reading_->outcome())) return;
-  reading_.emplace([this](TaskControl& own) { read_if_migrated(own); });
   const auto until = std::chrono::steady_clock::now() + reply_hold_limit;
   while (!reading_->outcome() && std::chrono::steady_clock::now() < until)
     control.pause(std::chrono::milliseconds(1));
@@ -114,11 +118,10 @@ void Departure::read_if_migrated(const TaskControl& control) {
   while ((status = read_qemu_status(domain)) == "finish-migrate")
     control.pause(std::chrono::milliseconds(2));
   if (status != "postmigrate") return;
-  DepartedDisks departed{mark, disks_.source.disk_id};
-  for (const auto& [volume, target] : disks_.targets) {
-    departed.disks[volume] = read_backup_bitmaps(domain, volume, target, control);
-    departed.disks[volume].identity = disk_identity(volume, target.source, disks_.source);
-  }
+  DepartedDisks departed{mark, disks_.source.disk_id,
+                         read_backup_bitmaps(domain, disks_.targets, control)};
+  for (auto& [volume, disk] : departed.disks)
+    disk.identity = disk_identity(volume, disks_.targets.at(volume).source, disks_.source);
   const std::lock_guard lock(mutex_);
   result_ = std::make_shared<const DepartedDisks>(std::move(departed));
 }
@@ -128,11 +131,7 @@ std::shared_ptr<const DepartedDisks> Departure::result() const {
   return result_;
 }
 
-void ArrivalMarks::note(const DomainFound& domain) {
-  const Text metadata(
-      virDomainGetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
-  std::string mark;
-  if (metadata) (void)guarded([&] { mark = migrated_backup_mark(metadata.get()); });
+void ArrivalMarks::note(const DomainFound& domain, const std::string& mark) {
   const std::lock_guard lock(mutex_);
   std::erase_if(marks_,
                 [&](const auto& entry) { return entry.first.domain == domain.name.domain; });

@@ -54,8 +54,7 @@ class Departure {
 // The marks of the VMs that have arrived and have not run yet. Thread-safe, and does not throw.
 class ArrivalMarks {
  public:
-  // Takes the mark from the metadata that the source has sent. It does not wait for QEMU.
-  void note(const DomainFound& domain);
+  void note(const DomainFound& domain, const std::string& mark);  // The mark may be empty.
   // Adds the bitmaps of a noted VM, unless it has already written to a disk.
   void begin_tracking(const DomainFound& domain, const StorageDriver& storage);
 
