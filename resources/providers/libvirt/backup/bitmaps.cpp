@@ -198,7 +198,12 @@ std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(virDomainPtr d
           judge_bitmap(nodes, bitmap) != BitmapState::recording)
         continue;
       ChangedRanges& ranges = changes.since[mark];
-      if (bitmap.at("count") != 0) ranges = read_departed_bitmap(domain, node, name, control);
+      if (volume == firmware_volume) {
+        // Its keeper starts before the destination's bitmap, and QEMU does not count its writes.
+        ranges.emplace_back(0, changes.bytes);
+      } else if (bitmap.at("count") != 0) {
+        ranges = read_departed_bitmap(domain, node, name, control);
+      }
     }
   }
   return disks;
