@@ -5,6 +5,8 @@
 #include <map>
 #include <set>
 
+#include "resources/storage/space_judge.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -118,7 +120,8 @@ std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,
   }
   const bool is_short = is_short_of_space(policy, space);
   // The space of spare copies is promised to other disks, even if `min_free` is zero.
-  if (!oldest || !is_short) return next_spare(disks, is_short || is_short_of_space({}, space));
+  if (!oldest || !is_short)
+    return next_spare(disks, is_short || space.free < tight_space(space.total));
   return Eviction{*oldest, false};
 }
 

@@ -10,7 +10,7 @@ namespace cierzo {
 namespace {
 
 constexpr std::uint64_t space_margin_max = 8ULL << 30, space_warning_max = 100ULL << 30;
-constexpr std::uint64_t full_space_max = 64 << 20;
+constexpr std::uint64_t tight_space_max = 10ULL << 30, full_space_max = 64 << 20;
 // Two hosts that get space together do not report it together, and QEMU's error counts for 15 s.
 constexpr Duration shortage_memory = std::chrono::seconds(30);
 // When both hosts of a disk fill alike, the VM must be paused before its replica is given up.
@@ -38,6 +38,14 @@ std::uint64_t growth_allowance(const SpaceReading& reading) {
                   std::min(reading.free / 16, space_margin(reading.total) / 16));
 }
 
+// Only thin data and snapshots need the headroom. A large host that could double them is not low on
+// space, however much of it is reserved or used by others.
+std::uint64_t space_warning(const SpaceReading& reading) {
+  std::uint64_t wanted = tight_space(reading.total);
+  for (const auto& [user, excess] : reading.excess) wanted += excess;
+  return std::min({wanted, reading.total / 10, space_warning_max});
+}
+
 // Keeps four significant bits, so that reports seldom change.
 std::uint64_t round_space(std::uint64_t bytes) {
   return bytes - bytes % std::max<std::uint64_t>(std::bit_floor(bytes) / 8, 1 << 20);
@@ -48,6 +56,8 @@ std::uint64_t round_space(std::uint64_t bytes) {
 std::uint64_t space_margin(std::uint64_t total) {
   return std::min(total / 16 >> 20 << 20, space_margin_max);
 }
+
+std::uint64_t tight_space(std::uint64_t total) { return std::min(total / 10, tight_space_max); }
 
 std::string describe_shortage(const SpaceShortage& shortage) {
   if (!shortage.is_low) return {};
@@ -83,7 +93,7 @@ void SpaceJudge::take(const SpaceReading& reading, Time now) {
 }
 
 void SpaceJudge::update_shortage(const SpaceReading& reading, Time now) {
-  std::uint64_t warning = std::min(reading.total / 10, space_warning_max);
+  std::uint64_t warning = space_warning(reading);
   if (shortage_ && shortage_->is_low) warning += warning / 8;  // The problem must not flap.
   const bool is_full = has_no_space(reading), is_low = is_full || headroom_of(reading) < warning;
   if (is_low) low_until_ = now + shortage_memory;

@@ -86,6 +86,17 @@ TEST_F(FullHost, a_release_gives_nothing_to_a_disk_that_was_not_stopped) {
   EXPECT_FALSE(judge_.has_outgrown(thin));
 }
 
+TEST_F(FullHost, a_large_file_system_that_is_92_percent_full_has_space_for_small_vms) {
+  host_ = {"/disks", 250 * gib, 20 * gib, 0, 4 * gib, {{thin, gib}}};
+  read();
+  EXPECT_FALSE(judge_.shortage());
+  host_.free -= 3 * gib;
+  host_.excess[thin] += 3 * gib;
+  read();
+  EXPECT_TRUE(judge_.shortage());
+  EXPECT_FALSE(judge_.margin_left());
+}
+
 TEST_F(FullHost, the_warning_comes_early_and_does_not_flap) {
   EXPECT_FALSE(judge_.shortage());
   for (const std::uint64_t free : {599 * gib, 601 * gib}) {
