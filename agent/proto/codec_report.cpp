@@ -313,6 +313,7 @@ void describe(Table<SpaceShortage>& table) {
   table.add("is_low", &SpaceShortage::is_low);
   table.add("is_full", &SpaceShortage::is_full);
   table.add("was_full", &SpaceShortage::was_full);
+  table.add("was_tight", &SpaceShortage::was_tight);
 }
 
 void describe(Table<DiskHealth>& table) {

@@ -97,6 +97,7 @@ void SpaceJudge::update_shortage(const SpaceReading& reading, Time now) {
   if (shortage_ && shortage_->is_low) warning += warning / 8;  // The problem must not flap.
   const bool is_full = has_no_space(reading), is_low = is_full || headroom_of(reading) < warning;
   if (is_low) low_until_ = now + shortage_memory;
+  if (headroom_of(reading) < tight_space(reading.total)) tight_until_ = now + shortage_memory;
   if (is_full) full_until_ = now + shortage_memory;
   if (now >= low_until_) return shortage_.reset();
   shortage_ = SpaceShortage{.directory = reading.directory,
@@ -104,7 +105,8 @@ void SpaceJudge::update_shortage(const SpaceReading& reading, Time now) {
                             .promised_bytes = round_space(reading.promised),
                             .is_low = is_low,
                             .is_full = is_full,
-                            .was_full = now < full_until_};
+                            .was_full = now < full_until_,
+                            .was_tight = now < tight_until_};
 }
 
 void SpaceJudge::release(const SpaceUser& user) {

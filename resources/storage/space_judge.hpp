@@ -43,7 +43,7 @@ class SpaceJudge {
   std::map<SpaceUser, Growth> users_;
   std::optional<SpaceShortage> shortage_;
   std::optional<std::uint64_t> margin_left_;
-  Time low_until_{}, full_until_{};
+  Time low_until_{}, tight_until_{}, full_until_{};
   Duration interval_ = Duration::max();
 };
 

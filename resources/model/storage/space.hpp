@@ -31,8 +31,9 @@ struct SpaceShortage {
   std::string storage_class{}, directory{};
   std::uint64_t free_bytes = 0, promised_bytes = 0;  // Rounded down.
   bool is_low = false;
-  bool is_full = false;   // Even a write within a reservation is about to fail.
-  bool was_full = false;  // It is full, or was a moment ago.
+  bool is_full = false;    // Even a write within a reservation is about to fail.
+  bool was_full = false;   // It is full, or was a moment ago.
+  bool was_tight = false;  // It is in or near its margin, or was a moment ago.
   bool operator==(const SpaceShortage&) const = default;
 };
 

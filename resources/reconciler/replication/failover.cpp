@@ -15,6 +15,7 @@ namespace {
 constexpr int promotions_max = 3;  // Failed attempts, after which a promotion may be canceled.
 // Within this time, both hosts of a disk have evicted what they can and reported their space.
 constexpr Duration space_failover_delay = std::chrono::seconds(5);
+constexpr std::uint64_t space_worth_a_failover = 1 << 30;  // Bytes.
 
 bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
   return record.state == ReplicationState::in_sync ||
@@ -83,7 +84,10 @@ bool must_wait_for_space(Context& ctx, const Subject& s, const HostedReplica& to
   if (there && there->was_full) return true;
   if (!s.vm->awaits_space) return false;
   const HostView& from = *ctx.index.host(s.vm->host);
-  if (from.maintenance || (there && !is_full_for(from, s.instance))) return true;
+  if (from.maintenance) return true;
+  if (there && there->was_tight &&
+      (!is_full_for(from, s.instance) || there->free_bytes < space_worth_a_failover))
+    return true;
   const Time until = s.vm->since + space_failover_delay;
   if (until > ctx.cluster.now) ctx.requeue(until);
   return until > ctx.cluster.now;

@@ -103,6 +103,7 @@ TEST_F(FullHost, the_warning_comes_early_and_does_not_flap) {
     host_.free = free;
     read();
     EXPECT_TRUE(describe_shortage(judge_.shortage().value()).starts_with("/disks is low on space"));
+    EXPECT_FALSE(judge_.shortage().value().was_tight) << "VMs may still fail over to it";
   }
   host_.free = 700 * gib;
   read();
