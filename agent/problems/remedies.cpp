@@ -48,7 +48,7 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::storage_mismatch:
       return {{"abandon_disk", {name}}};
     case ReasonCode::out_of_space:
-      return {{"show_storage"}};
+      return {{"show_host", {instance.host()}}};
     case ReasonCode::guest_unresponsive:
       return {{"reset_vm", {name}}};
     case ReasonCode::network_fault:

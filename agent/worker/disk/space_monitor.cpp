@@ -78,7 +78,8 @@ void SpaceMonitor::note_success(const Action& action) {
   const SpaceUser user{action.instance, deletion ? deletion->replica : 0};
   for (auto& [storage_class, judge] : judges_) judge.release(user);
   outgrown_.erase(user);
-  if (const LocalInstance* local = find_local_(action.instance); deletion && local && local->vm)
+  if (const LocalInstance* local = find_local_(action.instance);
+      deletion && local && local->vm && local->vm->disk_fails)
     retried_[action.instance] = local->vm->metadata.incarnation;
 }
 
@@ -92,10 +93,13 @@ bool SpaceMonitor::holds(const InstanceName& name) const {
 }
 
 DiskInventory SpaceMonitor::for_eviction(DiskInventory disks) const {
-  for (const auto& [storage_class, judge] : judges_) {
-    ClassUsage* usage = find_value(disks.classes, storage_class);
-    if (usage && judge.margin_left())
-      usage->space.free = std::min(usage->space.free, *judge.margin_left());
+  for (const RetainedDisk& disk : disks.retained) {
+    // Spare copies count as headroom already, so their eviction would gain none.
+    if (disk.stateful || disk.pooled) continue;
+    const SpaceJudge* judge = find_value(judges_, disk.storage_class);
+    ClassUsage* usage = find_value(disks.classes, disk.storage_class);
+    if (usage && judge && judge->margin_left())
+      usage->space.free = std::min(usage->space.free, *judge->margin_left());
   }
   return disks;
 }
