@@ -63,8 +63,10 @@ std::string advise_on_findings(const InstanceName& name, const SavedResync& resy
                                : "agentctl migrate " + name.value + " --to " + resync.host + " && ";
   if (resync.found.suspect_blocks == 0)
     return "only if the guest finds damaged data, run: " + move + scrub + "restore-all";
-  return "to write the saved data back, run: " + move + scrub + "restore && agentctl restart " +
-         name.value + "; if the guest's data is right, run: " + scrub + "dismiss";
+  const std::string remedy = move + scrub + "restore && agentctl restart " + name.value;
+  return "check the guest's data, because a write that was not recorded looks the same; if it is "
+         "damaged, run: " +
+         remedy + "; otherwise run: " + scrub + "dismiss";
 }
 
 // The reports count too, because the catalog follows them only after a plan.

@@ -9,8 +9,12 @@ namespace {
 
 constexpr std::size_t guest_page_bytes = 4096, guest_sector_bytes = 512, guest_word_bytes = 8;
 constexpr std::size_t rotten_run_bytes_max = 256;
-// Each takes 128 KiB. Explained blocks have only a share, so that they leave room for the others.
-constexpr std::size_t audited_blocks_max = 512, explained_blocks_max = 64;
+
+// Each takes 128 KiB. The blocks of each verdict leave room for those of a graver one.
+std::size_t saved_blocks_max(SavedBlock::Verdict verdict) {
+  using enum SavedBlock::Verdict;
+  return verdict == suspect ? 512 : verdict == suspect_if_agreed ? 256 : 64;
+}
 
 bool has_only_zeros(std::string_view bytes) { return bytes.find_first_not_of('\0') == bytes.npos; }
 
@@ -57,9 +61,10 @@ SavedBlock::Verdict judge_block(LostWrites lost, std::string_view own, std::stri
         classify_page(own.substr(at, guest_page_bytes), other.substr(at, guest_page_bytes)));
   const std::size_t rotten = pages.count(PageChange::rotten);
   const std::size_t written = pages.count(PageChange::written);
-  if (lost == LostWrites::none) return rotten + written > 0 ? suspect : explained;
-  if (rotten != 1 || written > 0) return explained;
-  return lost == LostWrites::in_flight ? suspect : suspect_if_agreed;
+  if (rotten + written == 0) return explained;
+  const bool is_no_write =
+      lost == LostWrites::none || (lost == LostWrites::in_flight && rotten == 1 && written == 0);
+  return is_no_write ? suspect : suspect_if_agreed;
 }
 
 // True when `data` has the bytes of `version` wherever the two versions of the block differ.
@@ -97,15 +102,20 @@ void restore_pages(std::span<const BlockRepair> pages, DiskCopies& copies, std::
 
 }  // namespace
 
+bool ResyncAudit::has(const DiskBlock& block) const {
+  return std::ranges::any_of(blocks, [&](const SavedBlock& one) { return one.is_at(block); });
+}
+
 void ResyncAudit::add(std::uint64_t reference, LostWrites lost, const DiskBlock& block,
                       const std::string& own, const std::string& other) {
   using enum SavedBlock::Verdict;
   for (SavedBlock& known : blocks) {
-    if (known.block.offset != block.offset || known.block.volume != block.volume) continue;
+    if (!known.is_at(block)) continue;
     if (known.reference == reference || !sides_with(known, known.own, own)) return;
     if (sides_with(known, known.other, other)) {
+      if (known.verdict == outvoted) return;
       known.is_agreed = true;
-      known.verdict = std::max(known.verdict, judge_block(lost, own, other));
+      known.verdict = std::max(known.verdict, judge_block(lost, known.own, known.other));
     } else if (!known.is_agreed && sides_with(known, known.own, other)) {
       known.verdict = outvoted;
     }
@@ -116,14 +126,14 @@ void ResyncAudit::add(std::uint64_t reference, LostWrites lost, const DiskBlock&
     return one.first != reference && one.second == block.volume;
   });
   const SavedBlock::Verdict verdict = is_outvoted ? outvoted : judge_block(lost, own, other);
-  const bool is_harmless = verdict == explained || verdict == outvoted;
-  if (blocks.size() < (is_harmless ? explained_blocks_max : audited_blocks_max))
+  if (blocks.size() < saved_blocks_max(verdict))
     return blocks.push_back({block, own, other, verdict, reference});
   is_partial = true;
 }
 
 void ResyncAudit::limit(std::size_t count) {
   if (blocks.size() <= count) return;
+  std::ranges::stable_sort(blocks, std::greater{}, &SavedBlock::verdict);
   std::ranges::stable_partition(blocks, &SavedBlock::is_suspect);
   blocks.resize(count);
   compared.clear();

@@ -22,13 +22,17 @@ enum class LostWrites {
 };
 
 struct SavedBlock {
-  enum class Verdict { explained, suspect_if_agreed, suspect, outvoted };
+  // Later values are graver.
+  enum class Verdict { outvoted, explained, suspect_if_agreed, suspect };
   DiskBlock block{};
   std::string own{}, other{};  // The disk's content, and that of the references.
   Verdict verdict = Verdict::explained;
   std::uint64_t reference = 0;  // The generation of the first one that had `other`.
   bool is_agreed = false;       // A second one had it too.
 
+  [[nodiscard]] bool is_at(const DiskBlock& place) const {
+    return block.offset == place.offset && block.volume == place.volume;
+  }
   [[nodiscard]] bool is_suspect() const {
     return verdict == Verdict::suspect || (verdict == Verdict::suspect_if_agreed && is_agreed);
   }
@@ -41,8 +45,9 @@ struct ResyncAudit {
   std::set<std::pair<std::uint64_t, std::string>> compared{};
   bool is_partial = false;
 
-  // Takes a block of the disk and of a reference. Precondition: they are equal wherever the guest
-  // has written since.
+  [[nodiscard]] bool has(const DiskBlock& block) const;
+  // Takes a block of the disk and of a reference. Precondition: if the block is new to the audit,
+  // they are equal wherever the guest has written since.
   void add(std::uint64_t reference, LostWrites lost, const DiskBlock& block, const std::string& own,
            const std::string& other);
   // Keeps at most so many blocks, the suspect ones first.

@@ -48,7 +48,7 @@ struct ReplicationPolicy {
 struct ResyncFindings {
   std::uint64_t id = 0;  // Replicate::audit; 0 if there are none.
   std::uint64_t saved_blocks = 0;
-  std::uint64_t suspect_blocks = 0;  // Those of them that no interrupted write explains.
+  std::uint64_t suspect_blocks = 0;  // Those of them that no known write explains.
   std::uint64_t agreed_blocks = 0;   // The suspect ones on which two other copies agreed.
   bool is_partial = false;           // More blocks may have differed.
   bool operator==(const ResyncFindings&) const = default;

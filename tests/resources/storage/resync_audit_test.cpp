@@ -49,19 +49,24 @@ TEST(ResyncAudit, ACrashedCopyNeedsASecondOneAndVotesOnce) {
   EXPECT_EQ(made.findings(7), agreed);
 }
 
-TEST(ResyncAudit, InterruptedWritesAreSavedWithoutAnAlarm) {
-  const auto expect_explained = [](LostWrites lost, const std::string& own,
-                                   const std::string& other) {
-    EXPECT_EQ(audit(lost, own, {other, other}).findings(7), only_saved);
+TEST(ResyncAudit, WhatLooksLikeAnInterruptedWriteNeedsTwoCopies) {
+  const auto expect_doubt = [](const std::string& own, const std::string& other) {
+    EXPECT_EQ(audit(in_flight, own, {other}).findings(7), only_saved);
+    EXPECT_EQ(audit(in_flight, own, {other, other}).findings(7), agreed);
   };
-  const std::string log = changed(zeros, 0, "one"), padded = changed(good, 4, std::string(4, '\0'));
-  expect_explained(in_flight, overwritten, good);
-  expect_explained(in_flight, changed(padded, 0, "abcd"), padded);  // A binary counter.
-  expect_explained(in_flight, changed(good, 9, "199"), changed(good, 9, "200"));
-  expect_explained(in_flight, changed(rotten, 4000, "row"), good);  // A header and a row.
-  expect_explained(none, changed(log, 3, "two"), log);
-  expect_explained(none, good, zeros);  // A trim.
-  expect_explained(any, rotten, good);
+  const std::string padded = changed(good, 4, std::string(4, '\0'));
+  expect_doubt(zeros, good);
+  expect_doubt(overwritten, good);
+  expect_doubt(changed(padded, 0, "abcd"), padded);  // A binary counter.
+  expect_doubt(changed(good, 9, "199"), changed(good, 9, "200"));
+  expect_doubt(changed(rotten, 4000, "row"), good);  // A header and a row.
+}
+
+TEST(ResyncAudit, AnAppendATrimAndALostClusterAreSavedWithoutAnAlarm) {
+  const std::string log = changed(zeros, 0, "one");
+  EXPECT_EQ(audit(none, changed(log, 3, "two"), {log, log}).findings(7), only_saved);
+  EXPECT_EQ(audit(none, good, {zeros, zeros}).findings(7), only_saved);
+  EXPECT_EQ(audit(any, rotten, {good, good}).findings(7), only_saved);
 }
 
 TEST(ResyncAudit, ManyLostWritesDoNotDisplaceDamage) {

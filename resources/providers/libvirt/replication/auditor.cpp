@@ -15,7 +15,8 @@ namespace cierzo::libvirt {
 namespace {
 
 // The disk may have one current copy meanwhile. The time is shared by all volumes and references.
-constexpr Duration audit_time_limit = std::chrono::seconds(15);
+constexpr Duration comparison_audit_limit = std::chrono::seconds(15);
+constexpr Duration catch_up_audit_limit = std::chrono::seconds(1);
 // The blocks that are read of each volume. A catch-up has only recent writes, and must be quick.
 constexpr std::size_t comparison_reads_max = 1024, catch_up_reads_max = 64;
 
@@ -55,10 +56,12 @@ std::vector<DiskBlock> choose_blocks(const GraphDisk& disk, Extents candidates,
 }
 
 // A crash of QEMU loses the unflushed writes that needed a new cluster, however old they are. A
-// later write to the block hides whether it had one.
-LostWrites lost_with_metadata(const GraphDisk& disk, const DiskBlock& block, bool is_touched) {
-  const ClusterUse use = find_cluster_use(disk.top_path, block.offset);
-  if (use == ClusterUse::none) return LostWrites::any;
+// later write to the block hides whether it had one, and leaves zeros in their place.
+LostWrites lost_with_metadata(const GraphDisk& disk, const SavedBlock& one, bool is_touched) {
+  const ClusterUse use = find_cluster_use(disk.top_path, one.block.offset);
+  const bool only_lacks_data = std::ranges::equal(
+      one.own, one.other, [](char own, char other) { return own == other || own == '\0'; });
+  if (use == ClusterUse::none || (is_touched && only_lacks_data)) return LostWrites::any;
   return use == ClusterUse::shared || is_touched ? LostWrites::in_flight : LostWrites::none;
 }
 
@@ -133,8 +136,8 @@ bool ResyncAuditor::compare(const GraphDisk& disk, const Reference& reference, E
   }
   if (candidates.empty()) return true;
   const TaskControl& control = reference.connection.control();
-  const std::size_t reads_max =
-      step_.method == SyncMethod::bitmap ? catch_up_reads_max : comparison_reads_max;
+  const bool catches_up = step_.method == SyncMethod::bitmap;
+  const std::size_t reads_max = catches_up ? catch_up_reads_max : comparison_reads_max;
   const std::vector<DiskBlock> blocks = choose_blocks(
       disk, std::move(candidates), read_bitmap(nodes_, disk, reference.bitmap, control), reads_max);
   if (blocks.empty()) return true;
@@ -142,7 +145,8 @@ bool ResyncAuditor::compare(const GraphDisk& disk, const Reference& reference, E
   NbdClient other(reference.connection.require_address(), nbd_export_name(disk.volume), control);
   const auto shares =
       std::ssize(nodes_.disks) * std::max<std::ptrdiff_t>(std::ssize(step_.generations), 1);
-  const auto until = std::chrono::steady_clock::now() + audit_time_limit / shares;
+  const auto until = std::chrono::steady_clock::now() +
+                     (catches_up ? catch_up_audit_limit : comparison_audit_limit) / shares;
   std::vector<SavedBlock> read;
   for (const DiskBlock& block : blocks) {
     if (std::chrono::steady_clock::now() > until) break;
@@ -157,13 +161,14 @@ bool ResyncAuditor::compare(const GraphDisk& disk, const Reference& reference, E
   for (SavedBlock& one : read) {
     const auto writes = extents_in(written, one.block);
     for (const Extent& write : writes) {
+      if (audit_.has(one.block)) break;  // A guest that writes damage back must not outvote it.
       const std::uint64_t from = std::max(write.offset, one.block.offset) - one.block.offset;
       const std::uint64_t length = write.offset + write.length - one.block.offset - from;
       one.other.replace(from, length, one.own, from, length);
     }
     LostWrites lost = reference.lost;
-    if (!reference.is_attached && one.own != one.other)
-      lost = std::max(lost, lost_with_metadata(disk, one.block, !writes.empty()));
+    if (!reference.is_attached && !changed_at_rest_ && one.own != one.other)
+      lost = std::max(lost, lost_with_metadata(disk, one, !writes.empty()));
     audit_.add(reference.generation, lost, one.block, one.own, one.other);
   }
   return read.size() == blocks.size() && blocks.size() < reads_max;
