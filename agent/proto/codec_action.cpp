@@ -103,6 +103,7 @@ void describe(Table<CopyHistory>& table) {
   table.add("volumes", &CopyHistory::volumes);
   table.add("idle", &CopyHistory::idle);
   table.add("has_crashed", &CopyHistory::has_crashed);
+  table.add("missed_a_run", &CopyHistory::missed_a_run);
 }
 
 void describe(Table<DiskLayout>& table) {

@@ -100,6 +100,7 @@ void describe(Table<FormerCopy>& table) {
   table.add("is_disk", &FormerCopy::is_disk);
   table.add("dropped", &FormerCopy::dropped);
   table.add("current_after", &FormerCopy::current_after);
+  table.add("missed_a_run", &FormerCopy::missed_a_run);
 }
 
 void describe(Table<ReplicationRecord>& table) {

@@ -104,6 +104,7 @@ void describe(Table<ResyncFindings>& table) {
   table.add("suspect_blocks", &ResyncFindings::suspect_blocks);
   table.add("agreed_blocks", &ResyncFindings::agreed_blocks);
   table.add("is_partial", &ResyncFindings::is_partial);
+  table.add("is_outdated", &ResyncFindings::is_outdated);
 }
 
 void describe(Table<PrimaryState>& table) {

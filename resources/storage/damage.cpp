@@ -47,6 +47,12 @@ std::string describe_findings(const SavedResync& resync) {
     return "a resync has saved " + counted(found.saved_blocks, "block") + " on " + resync.host +
            " in which the copies differed, which is normal after a crash" + rest;
   }
+  if (found.is_outdated) {
+    return "a resync has overwritten " + counted(found.suspect_blocks, "block") +
+           " on which two former replicas agreed; the VM was started twice before that resync, so "
+           "its writes cannot be told from damage" +
+           rest;
+  }
   return "a resync has copied " + counted(found.suspect_blocks, "block") + " from " + resync.host +
          " that no known write explains; " +
          (found.agreed_blocks == found.suspect_blocks
@@ -61,6 +67,11 @@ std::string advise_on_findings(const InstanceName& name, const SavedResync& resy
   const std::string move = primary == resync.host
                                ? ""
                                : "agentctl migrate " + name.value + " --to " + resync.host + " && ";
+  if (resync.found.is_outdated) {
+    return "if the guest finds damaged data, choose a retained replica from agentctl disk list, "
+           "and run: agentctl disk restore " +
+           name.value + " --id ID; in any case, finish with: " + scrub + "dismiss";
+  }
   if (resync.found.suspect_blocks == 0)
     return "only if the guest finds damaged data, run: " + move + scrub + "restore-all";
   const std::string remedy = move + scrub + "restore && agentctl restart " + name.value;

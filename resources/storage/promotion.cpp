@@ -104,7 +104,9 @@ void degrade_for_start(const ClusterState& cluster, const StateIndex& index, Dis
 
 void outdate_former_copies(ReplicationRecord& record, const Incarnation& kept) {
   for (FormerCopy& copy : record.former) {
-    if (copy.current_after != kept) copy.current_after = {};
+    if (copy.current_after != kept && std::exchange(copy.current_after, {}) != Incarnation{})
+      copy.missed_a_run = true;
+    if (kept == Incarnation{}) copy.missed_a_run = false;
   }
 }
 

@@ -48,6 +48,7 @@ void degrade(const ClusterState& cluster, const StateIndex& index, DiskRecord& r
 void degrade_for_start(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                        const Incarnation& next);
 // Takes that note from all copies but those with `kept`, because the disk has changed unrecorded.
+// Without `kept`, it was changed on purpose, so no copy is audited at all.
 void outdate_former_copies(ReplicationRecord& record, const Incarnation& kept = {});
 
 // Notes that the VM is attached to the replica that was syncing. (rule 25.1)

@@ -53,6 +53,7 @@ PageChange classify_page(std::string_view own, std::string_view other) {
 
 SavedBlock::Verdict judge_block(LostWrites lost, std::string_view own, std::string_view other) {
   using enum SavedBlock::Verdict;
+  if (lost == LostWrites::acknowledged) return outdated;
   // A trim changes only metadata, which a crash loses.
   if (lost == LostWrites::any || has_only_zeros(other)) return explained;
   std::multiset<PageChange> pages;
@@ -147,6 +148,14 @@ ResyncFindings ResyncAudit::findings(std::uint64_t id) const {
     if (one.is_suspect()) ++found.suspect_blocks;
     if (one.is_suspect() && one.is_agreed) ++found.agreed_blocks;
   }
+  const auto is_outdated = [](const SavedBlock& one) {
+    return one.verdict == SavedBlock::Verdict::outdated;
+  };
+  const auto is_restored = [&](const SavedBlock& one) {
+    return one.is_suspect() && !is_outdated(one);
+  };
+  found.is_outdated =
+      std::ranges::any_of(blocks, is_outdated) && std::ranges::none_of(blocks, is_restored);
   return found;
 }
 
@@ -154,6 +163,7 @@ RestoredPages restore_saved_blocks(const std::vector<SavedBlock>& blocks, bool a
                                    DiskCopies& copies, std::size_t count) {
   std::vector<BlockRepair> pages;
   for (const SavedBlock& one : blocks) {
+    if (one.verdict == SavedBlock::Verdict::outdated) continue;
     if (all ? one.verdict == SavedBlock::Verdict::outvoted : !one.is_suspect()) continue;
     for (std::size_t at = 0; at < one.own.size(); at += guest_page_bytes) {
       const std::string own = one.own.substr(at, guest_page_bytes);

@@ -15,15 +15,16 @@ namespace cierzo {
 
 // Which writes may have reached only the disk or only the reference. Later values explain more.
 enum class LostWrites {
-  none,       // The guest was not writing.
-  in_flight,  // Those that were in progress.
-  unflushed,  // The reference has crashed itself.
-  any,        // The disk has no data there, as after the loss of its cached metadata.
+  none,          // The guest was not writing.
+  in_flight,     // Those that were in progress.
+  unflushed,     // The reference has crashed itself.
+  any,           // The disk has no data there, as after the loss of its cached metadata.
+  acknowledged,  // An earlier VM has run without the reference.
 };
 
 struct SavedBlock {
-  // Later values are graver.
-  enum class Verdict { outvoted, explained, suspect_if_agreed, suspect };
+  // Later values are graver. `outdated` is like `suspect_if_agreed`, but is never restored.
+  enum class Verdict { outvoted, explained, outdated, suspect_if_agreed, suspect };
   DiskBlock block{};
   std::string own{}, other{};  // The disk's content, and that of the references.
   Verdict verdict = Verdict::explained;
@@ -34,7 +35,7 @@ struct SavedBlock {
     return block.offset == place.offset && block.volume == place.volume;
   }
   [[nodiscard]] bool is_suspect() const {
-    return verdict == Verdict::suspect || (verdict == Verdict::suspect_if_agreed && is_agreed);
+    return verdict == Verdict::suspect || (verdict >= Verdict::outdated && is_agreed);
   }
 };
 

@@ -30,7 +30,7 @@ ScrubRecord decode_scrub_record(const jobs::ScrubResult& from) {
                      from.error(),       from.disputed()};
   for (const jobs::ScrubResult::Resync& one : from.resyncs()) {
     record.resyncs.push_back({{one.id(), one.saved_blocks(), one.suspect_blocks(),
-                               one.agreed_blocks(), one.is_partial()},
+                               one.agreed_blocks(), one.is_partial(), one.is_outdated()},
                               one.host(),
                               one.settled()});
   }
@@ -54,6 +54,7 @@ void store_scrub_record(JobRound& round, const std::string& instance, const Scru
     one.set_suspect_blocks(resync.found.suspect_blocks);
     one.set_agreed_blocks(resync.found.agreed_blocks);
     one.set_is_partial(resync.found.is_partial);
+    one.set_is_outdated(resync.found.is_outdated);
     one.set_host(resync.host);
     one.set_settled(resync.settled);
   }
@@ -172,6 +173,8 @@ std::string Scrubs::obstacle(const jobs::Scrub& request) const {
   if (handles_saved_blocks(request) && candidate->obstacle.empty()) {
     const std::vector<SavedResync> saved = select_resyncs(value_or(records_, name));
     if (saved.empty()) return "no resync has saved blocks of its disk";
+    if (saved.front().found.is_outdated)
+      return "the saved blocks may lack later writes, so restore a retained replica instead";
     if (find_by(saved, &SavedResync::host, candidate->reported.host)) return {};
     return "the saved blocks are on " + saved.front().host + ", so first run: agentctl migrate " +
            name.value + " --to " + saved.front().host;
@@ -284,7 +287,8 @@ void Scrubs::begin(JobRound& round, jobs::Job job) const {
     *scrub.mutable_copies() = found.copies();
     scrub.set_disputed(last.disputed);
     for (const SavedResync& one : select_resyncs(last)) {
-      if (restores && one.host == found.copies(0).name()) scrub.add_audits(one.found.id);
+      if (restores && !one.found.is_outdated && one.host == found.copies(0).name())
+        scrub.add_audits(one.found.id);
     }
     begin_scrub_step(job, restores ? jobs::Scrub::RESTORE : jobs::Scrub::HASH);
     job.set_state(jobs::RUNNING);

@@ -51,6 +51,7 @@ struct ResyncFindings {
   std::uint64_t suspect_blocks = 0;  // Those of them that no known write explains.
   std::uint64_t agreed_blocks = 0;   // The suspect ones on which two other copies agreed.
   bool is_partial = false;           // More blocks may have differed.
+  bool is_outdated = false;          // The saved data may lack acknowledged writes.
   bool operator==(const ResyncFindings&) const = default;
 };
 
@@ -96,6 +97,7 @@ struct FormerCopy {
   // DiskRecord::incarnation when the copy was given up for the present or the next VM, if it was
   // current until then. Otherwise zero. (rule 25.15)
   Incarnation current_after{};
+  bool missed_a_run = false;  // It was current until an earlier VM began, whose writes it lacks.
   bool operator==(const FormerCopy&) const = default;
 };
 
@@ -160,6 +162,7 @@ struct CopyHistory {
   std::set<std::string> volumes{};  // Those that have its content. The root disk has no name.
   std::set<std::string> idle{};     // Those that got no write after the primary's last flush.
   bool has_crashed = false;         // It may have lost writes, or have some that failed elsewhere.
+  bool missed_a_run = false;        // As in FormerCopy. The leader sets it.
   bool operator==(const CopyHistory&) const = default;
 };
 
@@ -304,7 +307,7 @@ struct Replicate {
   std::string storage_class{};  // For `serve`.
   // For `copy` and `digest`: the ID of the audit, a generation that rises with each. (rule 25.15)
   std::uint64_t audit = 0;
-  // For `copy`: Replica::history, if that copy was current until this VM began.
+  // For `copy`: Replica::history, if that copy is to be audited.
   CopyHistory history{};
   // For `serve`: the keys of `layout.sizes` whose full size is reserved.
   std::set<std::string> reserved_disks{};

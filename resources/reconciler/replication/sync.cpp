@@ -46,15 +46,18 @@ std::vector<const HostedReplica*> find_references(const Context& ctx, const Subj
   return found;
 }
 
-// Two outdated copies agree too, so only one that was current until this VM began is audited.
+// Two outdated copies agree too, so only one that was given up for a start is audited.
 void order_audit(const Context& ctx, const Subject& s, const HostedReplica& target,
                  Replicate& copy) {
   const ReplicationRecord& record = ctx.record(s).replication;
   const FormerCopy* former = find_by(record.former, &FormerCopy::host, target.host->id);
-  if (former && former->current_after != Incarnation{} &&
+  // A damaged VM often ends again before its resync. Two copies can still show the difference.
+  const bool may_agree = copy.method == SyncMethod::comparison && s.instance.replication.copies > 2;
+  if (former && (former->missed_a_run ? may_agree : former->current_after != Incarnation{}) &&
       former->generation == target.replica->history.generation) {
     copy.audit = std::max(record.before_start, former->dropped);
     copy.history = target.replica->history;
+    copy.history.missed_a_run = former->missed_a_run;
     // No crash explains what a scrub has found before it.
     if (value_or(ctx.cluster.scrubs, s.name).disputed != 0) {
       copy.history.idle = copy.history.volumes;

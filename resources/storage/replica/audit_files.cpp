@@ -41,7 +41,7 @@ AuditHeader read_audit_header(const AuditFiles& files, const std::string& direct
   ResyncFindings& found = header.found;
   std::string disk_id;
   in >> std::quoted(disk_id) >> found.id >> found.saved_blocks >> found.suspect_blocks >>
-      found.agreed_blocks >> found.is_partial >> header.checksum;
+      found.agreed_blocks >> found.is_partial >> found.is_outdated >> header.checksum;
   return in && lineage_of(disk_id) == lineage_of(files.disk_id) ? header : AuditHeader{};
 }
 
@@ -99,7 +99,7 @@ void AuditFiles::store(std::uint64_t id, ResyncAudit audit) const {
   const ResyncFindings found = audit.findings(id);
   header << std::quoted(disk_id) << ' ' << found.id << ' ' << found.saved_blocks << ' '
          << found.suspect_blocks << ' ' << found.agreed_blocks << ' ' << found.is_partial << ' '
-         << sha256(body.view()) << '\n';
+         << found.is_outdated << ' ' << sha256(body.view()) << '\n';
   make_private_directory(directory);
   write_whole_file(directory + audit_file, header.str().append(body.view()));
   sync_directory(root);

@@ -119,6 +119,15 @@ TEST(ResyncAudit, ExplainedBlocksAreRestoredOnlyOnRequest) {
   }
 }
 
+TEST(ResyncAudit, OutdatedCopiesRaiseTheProblemButNeverOverwriteTheDisk) {
+  const ResyncAudit made = audit(acknowledged, rotten, {good, good});
+  EXPECT_EQ(made.findings(7), (ResyncFindings{7, 1, 1, 1, false, true}));
+  OneCopy disk;
+  disk.data = rotten;
+  for (const bool all : {false, true}) (void)restore_saved_blocks(made.blocks, all, disk, 1);
+  EXPECT_EQ(disk.data, rotten);
+}
+
 TEST(KnownDamage, OnlyACopyThatWasCurrentUntilTheStartIsAReference) {
   const ClusterState cluster;
   const StateIndex index(cluster);
@@ -132,6 +141,10 @@ TEST(KnownDamage, OnlyACopyThatWasCurrentUntilTheStartIsAReference) {
   record.incarnation.sequence = 2;  // That VM has written alone.
   degrade_for_start(cluster, index, record, record.incarnation);
   EXPECT_EQ(record.replication.former.at(1).current_after, Incarnation{});
+  EXPECT_FALSE(record.replication.former.at(0).missed_a_run);
+  EXPECT_TRUE(record.replication.former.at(1).missed_a_run);
+  outdate_former_copies(record.replication);
+  EXPECT_FALSE(record.replication.former.at(1).missed_a_run);
 }
 
 TEST(KnownDamage, OutlastsLaterCrashesAndWarnsOfEachCopy) {

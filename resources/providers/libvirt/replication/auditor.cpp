@@ -86,6 +86,8 @@ void ResyncAuditor::audit_target(const GraphDisk& disk, const ReplicaConnection&
   if (has_migrated) {
     if (!catches_up) return;
     reference.bitmap = base;  // It was empty when the VM arrived.
+  } else if (history.missed_a_run) {
+    reference.lost = LostWrites::acknowledged;
   } else if (history.has_crashed) {
     reference.lost = LostWrites::unflushed;
   } else if (!catches_up && (changed_at_rest_ || history.idle.contains(disk.volume))) {
