@@ -1,10 +1,12 @@
 #include "resources/storage/local/storage_classes.hpp"
 
 #include <fcntl.h>
+#include <mntent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <sstream>
 
@@ -28,6 +30,23 @@ std::optional<bool> is_mount_point(const std::filesystem::path& path) {
     return std::nullopt;
   return (inner.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 ||
          inner.stx_dev_major != outer.stx_dev_major || inner.stx_dev_minor != outer.stx_dev_minor;
+}
+
+// It compares only texts, because another entry may be a mount that hangs.
+bool is_in_fstab(const std::filesystem::path& directory) {
+  std::error_code ignored;
+  const std::filesystem::path real = std::filesystem::canonical(directory, ignored);
+  FILE* const table = ::setmntent("/etc/fstab", "re");
+  if (table == nullptr) return false;
+  mntent entry{};
+  std::array<char, 4096> line{};
+  bool is_listed = false;
+  while (!is_listed && ::getmntent_r(table, &entry, line.data(), sizeof line) != nullptr) {
+    const auto target = std::filesystem::path(entry.mnt_dir) / "";
+    is_listed = target == directory / "" || target == real / "";
+  }
+  ::endmntent(table);
+  return is_listed;
 }
 
 }  // namespace
@@ -58,7 +77,8 @@ std::string class_problem(const ClassDirectories& directories, const std::string
   }
   if (path_exists(directory + mount_mark_suffix)) {
     return directory +
-           " is not mounted; mount it or, if it is no longer a separate file system, run: rm " +
+           " is not mounted; mount it or, if it is no longer a separate file system, remove it "
+           "from /etc/fstab and run: rm " +
            directory + mount_mark_suffix;
   }
   // Recreating the directory now would give VMs empty disks, although theirs may come back.
@@ -77,8 +97,10 @@ StorageClasses::StorageClasses(const std::string& state_directory,
                                const ClassDirectories& configured)
     : directories_(directories_of_classes(state_directory, configured)),
       notes_directory_(state_directory + "/classes") {
-  if (!path_exists(directories_.at("") + mount_mark_suffix))
-    make_qemu_directory(directories_.at(""));
+  if (const std::string& disks = directories_.at(""); !path_exists(disks + mount_mark_suffix)) {
+    make_qemu_directory(disks);
+    if (is_in_fstab(disks)) write_whole_file(disks + mount_mark_suffix, "");
+  }
   for (const std::filesystem::path& file : list_directory(notes_directory_)) {
     if (file.extension() != class_note_suffix) continue;
     std::istringstream text(file_text(file));

@@ -98,9 +98,10 @@ VolumePaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
   return disks_.files(vm.instance, &vm.volumes);
 }
 
-// They are in the default class, so that they outlast a change of the disk's class.
+// They are in the first available class, so that they outlast a change of the disk's class.
 AuditFiles LibvirtReplication::audits_of(const InstanceName& name) const {
-  return {saved_blocks_root(config_.state_directory + "/disks"), name, disks_.disk_id(name)};
+  return {saved_blocks_root(disks_.classes().available().begin()->second), name,
+          disks_.disk_id(name)};
 }
 
 void LibvirtReplication::note_start(const DomainFound& domain) const {
