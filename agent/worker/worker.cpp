@@ -469,7 +469,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   disks_unreadable_ = poll ? poll->disks_unreadable
                            : disk_.has_stalled_since(deps_.executor.now() - disk_probe_interval);
   disk_.note_unreadable(poll && poll->disks_unreadable);
-  if (poll && poll->disks_known) disk_.note_classes(poll->disks.classes);
+  if (poll && poll->outcome.ok()) disk_.note_classes(poll->disks.classes);
   const Outcome timeout{FailureKind::timeout, disks_unreadable_ ? slow_disk_error : no_reply};
   note_poll_outcome(poll ? poll->outcome : timeout, number);
   if (hypervisor_answers_) {
@@ -493,6 +493,18 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     take_vms(*poll);           // The poll lists only disks.
     end_commands_shown_by(0);  // The previous boot's commands can have left only disks.
   }
+  disk_.suspend_hung_classes([&](const std::string& storage_class) {
+    // A command that waits for the disk may hold a lock that all classes need.
+    const auto may_wait = [](const auto& one) {
+      return !std::holds_alternative<FenceVm>(one.second.work);
+    };
+    return std::ranges::any_of(unfinished_, may_wait) ||
+           std::ranges::any_of(locals_, [&](const auto& one) {
+             const Local& local = one.second;
+             return local.vm && (local.overlay ? local.overlay->storage_class == storage_class
+                                               : local.vm->arrival != Arrival::no);
+           });
+  });
   if (poll && poll->space) space_.update(*poll->space);
   if (poll && poll->disks_known) storage_.update(space_.for_eviction(poll->disks));
   report_soon();

@@ -23,7 +23,7 @@ void DiskMonitor::start() {
   executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
 }
 
-void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings) {
+void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings, bool counts) {
   watched.missed_readings = readings.empty() ? watched.missed_readings + 1 : 0;
   if (watched.missed_readings == missed_disk_readings_max) {
     log_.warn(
@@ -34,7 +34,7 @@ void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings) {
   if (watched.missed_readings > missed_disk_readings_max) readings.emplace_back();
   for (const DiskReading& reading : readings) {
     watched.judge.take(reading, watched.health, is_unreadable_);
-    if (std::max(reading.latency, reading.pending) >= disk_probe_interval)
+    if (counts && std::max(reading.latency, reading.pending) >= disk_probe_interval)
       delayed_until_ = executor_.now() + disk_probe_interval;
   }
 }
@@ -43,9 +43,10 @@ void DiskMonitor::read() {
   executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
   const DiskHealth before = std::exchange(health_, {});
   for (auto& [name, readings] : driver_->take_readings()) {
-    if (!classes_[name].problem.empty()) readings = {DiskReading{}};
+    const bool counts = classes_[name].problem.empty() || is_unreadable_;
     Watched& watched = watched_.try_emplace(name, Watched{DiskJudge(hung_timeout_)}).first->second;
-    judge(watched, std::move(readings));
+    judge(watched, std::move(readings), counts);
+    if (!counts) continue;
     health_.latency_ms = std::max(health_.latency_ms, watched.health.latency_ms);
     for (const auto flag :
          {&DiskHealth::stalled, &DiskHealth::hung, &DiskHealth::recovering, &DiskHealth::failing})
@@ -58,6 +59,16 @@ void DiskMonitor::read() {
     log_.warn("the disk of the VMs fails writes or is read-only. Check `dmesg`");
   // The worker also passes a delay on to the health checks. An unchanged report is not sent.
   if (health_ != before || has_stalled_since(executor_.now())) trigger_.report_soon();
+}
+
+void DiskMonitor::suspend_hung_classes(const std::function<bool(const std::string&)>& is_used) {
+  if (watched_.size() < 2) return;
+  for (const auto& [name, watched] : watched_) {
+    if (watched.health.hung && !health_.working_classes.empty() && !is_used(name))
+      suspended_.insert(name);
+    if (!watched.health.stalled && !watched.health.failing) suspended_.erase(name);
+  }
+  driver_->suspend_classes(suspended_);
 }
 
 void DiskMonitor::fence(const InstanceName& name, const std::optional<PolledVm>& vm,

@@ -27,6 +27,8 @@ class DiskMonitor {
   void note_unreadable(bool is_unreadable) { is_unreadable_ = is_unreadable; }
   // A class that is reported as unavailable does not count against the host.
   void note_classes(const ClassUsages& classes) { classes_ = classes; }
+  // Suspends each hung class that nothing uses, so that the others can be managed. (rule 37.7)
+  void suspend_hung_classes(const std::function<bool(const std::string&)>& is_used);
   // Performs FenceVm. `vm` is none if the instance's VM is known to have ended.
   void fence(const InstanceName& name, const std::optional<PolledVm>& vm,
              const std::function<void(Outcome)>& done);
@@ -39,7 +41,7 @@ class DiskMonitor {
   };
 
   void read();
-  void judge(Watched& watched, std::vector<DiskReading> readings);
+  void judge(Watched& watched, std::vector<DiskReading> readings, bool counts);
 
   Executor& executor_;
   DiskWatch* const driver_;
@@ -48,6 +50,7 @@ class DiskMonitor {
   const Duration hung_timeout_;
   std::map<std::string, Watched> watched_;  // By storage class.
   ClassUsages classes_;
+  std::set<std::string> suspended_;
   DiskHealth health_;
   std::optional<Time> delayed_until_;
   bool is_started_ = false, is_unreadable_ = false;

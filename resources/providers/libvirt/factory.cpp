@@ -59,7 +59,7 @@ struct Host {
   bridge::BridgeProbe network{config.networks};
   LibvirtScrub scrub{config, hypervisor, replication};
   LibvirtUsage usage{hypervisor};
-  LinuxDiskWatch disk_watch{config};
+  LinuxDiskWatch disk_watch{config, disks.classes()};
   FileSpaceWatch space_watch{config, disks};
   const HostDrivers drivers{compute,
                             storage,

@@ -7,6 +7,7 @@
 
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
+#include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -70,6 +71,11 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   if (may_restart_on_standby(ctx, s) && !replica.host->degraded && !replica.replica->unverified &&
       find_ready_standby(ctx, s, replica.host->id))
     return "its standby needs no boot";
+  for (const Observed* disk : s.copies.disks) {
+    if (const Reason lack = own_class_problem(ctx, *disk);
+        disk->host == record.host && !lack.empty())
+      return name + " " + lack.text;
+  }
   // The capacity that is reserved for the instance on the primary is its own.
   if (ctx.reservations.has_home(s.name)) return {};
   const std::string why = why_cannot_start(ctx, s, *primary);

@@ -118,6 +118,13 @@ Reason await_mtu_repair(Context& ctx, const Observed& vm) {
                                            " do not pass; check the MTU of its switch port"};
 }
 
+bool hangs_for(const Context& ctx, const Subject& s, const HostView& host,
+               const RecordedReplica& replica) {
+  if (!host.disk_health.hung) return false;
+  const HostedReplica* found = find_replica(ctx.index, s.name, replica);
+  return !found || !host.disk_health.working_classes.contains(found->replica->storage_class);
+}
+
 // Returns why the VM must give up this replica at once; empty when it need not.
 std::string why_replica_is_lost(const Context& ctx, const Subject& s,
                                 const RecordedReplica& replica) {
@@ -135,7 +142,7 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
                                    : vm.run != RunState::paused);
   const bool has_failed = link && link->state == Link::failed && !may_be_exiting;
   if (host->state == HostState::online &&
-      (has_failed ? host->disk_health.stalled : host->disk_health.hung))
+      (has_failed ? host->disk_health.stalled : hangs_for(ctx, s, *host, replica)))
     return why_unreachable(*host);
   if (has_failed) return link->error;
   if (!host->capacity.space_of(s.instance.storage_class).problem.empty() &&

@@ -169,10 +169,13 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
       turn.whose = which;
       return turn;
     }
+    const bool has_older_disk = std::ranges::any_of(s.copies.disks, [&](const Observed* disk) {
+      return own_class_problem(ctx_, *disk).empty();
+    });
     if (!s.copies.unknown.empty()) {  // Once stopped, it could not be started again.
       if (turn.waits_for.empty())
         turn.waits_for = "the state of " + s.name.value + " (" + s.copies.unknown + ")";
-    } else if (!s.copies.disks.empty() && !is_broken(*s.vm)) {  // It could restart on that disk.
+    } else if (has_older_disk && !is_broken(*s.vm)) {  // It could restart on that disk.
       if (turn.waits_for.empty())
         turn.waits_for = "the removal of the older disk of " + s.name.value;
     } else if (restart_obstacle(ctx_, s).empty()) {

@@ -28,7 +28,8 @@ bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
 bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
   if (is_abandoned(ctx.record(s), disk)) return true;
   const bool cannot_start = is_unusable(ctx, s, disk) ||
-                            !requirement_problem(*ctx.index.host(disk.host), s.instance).empty();
+                            !requirement_problem(*ctx.index.host(disk.host), s.instance).empty() ||
+                            (s.instance.volumes.empty() && !own_class_problem(ctx, disk).empty());
   return cannot_start && (disk.disk_unused || may_be_replaced(s.instance));
 }
 
@@ -211,6 +212,8 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
     if (const Reason lack = requirement_problem(home, s.instance); !lack.empty()) {
       return "replaced because " + home.name + " " + lack.text;
     }
+    if (const Reason lack = own_class_problem(ctx, *old_disk); !lack.empty())
+      return "replaced because " + home.name + " " + lack.text;
     return is_exhausted(*old_disk)
                ? "replaced because restarts and a reset did not make it healthy"
                : "replaced because it does not start on its disk: " + brief(old_disk->start.error);

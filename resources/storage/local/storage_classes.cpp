@@ -116,8 +116,24 @@ StorageClasses::StorageClasses(const std::string& state_directory,
   sync_directory(state_directory);
 }
 
+void StorageClasses::suspend(std::set<std::string> classes) const {
+  const std::lock_guard lock(mutex_);
+  suspended_ = std::move(classes);
+}
+
+bool StorageClasses::is_suspended(const std::string& storage_class) const {
+  const std::lock_guard lock(mutex_);
+  return suspended_.contains(storage_class);
+}
+
+std::string StorageClasses::problem_of(const std::string& storage_class) const {
+  if (!is_suspended(storage_class)) return class_problem(directories_, storage_class);
+  return directories_.at(storage_class) + " completes no write; on that host, run: dmesg";
+}
+
 void StorageClasses::notice_mounts() const {
   for (const auto& [name, directory] : directories_) {
+    if (is_suspended(name)) continue;
     if (name.empty()) {
       const std::string mark = directory + mount_mark_suffix;
       if (!path_exists(mark) && is_mount_point(directory) == true) write_whole_file(mark, "");
@@ -132,22 +148,20 @@ void StorageClasses::notice_mounts() const {
 std::map<std::string, std::string> StorageClasses::problems() const {
   std::map<std::string, std::string> all = directories_;
   for (const auto& [name, use] : notes()) all[use.storage_class];
-  for (auto& [name, problem] : all) problem = class_problem(directories_, name);
+  for (auto& [name, problem] : all) problem = problem_of(name);
   return all;
 }
 
 ClassDirectories StorageClasses::available() const {
   ClassDirectories found = directories_;
-  std::erase_if(found,
-                [&](const auto& one) { return !class_problem(directories_, one.first).empty(); });
+  std::erase_if(found, [&](const auto& one) { return !problem_of(one.first).empty(); });
   if (!found.contains("") && (found.empty() || !path_exists(listed_path(""))))
     found.emplace("", directory(""));
   return found;
 }
 
 std::string StorageClasses::directory(const std::string& storage_class) const {
-  if (std::string problem = class_problem(directories_, storage_class); !problem.empty())
-    refuse(std::move(problem));
+  if (std::string problem = problem_of(storage_class); !problem.empty()) refuse(std::move(problem));
   return directories_.at(storage_class);
 }
 
@@ -177,7 +191,7 @@ std::string StorageClasses::locate(const InstanceName& name) const {
   const std::string owner = name.value + ".owner";
   const std::optional<DiskUse> noted = note_of(name);
   const bool is_configured = noted && directories_.contains(noted->storage_class);
-  if (is_configured && (!class_problem(directories_, noted->storage_class).empty() ||
+  if (is_configured && (!problem_of(noted->storage_class).empty() ||
                         path_exists(directories_.at(noted->storage_class) + "/" + owner)))
     return noted->storage_class;
   // The class may have been renamed, or the state directory may be new.

@@ -6,6 +6,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "resources/model/observed.hpp"
@@ -32,6 +33,8 @@ class StorageClasses {
 
   // Sets up the classes that are mounted for the first time. Call it regularly.
   void notice_mounts() const;
+  // Makes exactly these classes unavailable, without touching them. It does not block.
+  void suspend(std::set<std::string> classes) const;
   // Maps every class that is configured or has a noted disk to its class_problem().
   [[nodiscard]] std::map<std::string, std::string> problems() const;
   // Returns the classes without a problem. Refuses if there is none, or if nothing says which disks
@@ -62,6 +65,8 @@ class StorageClasses {
   void note_listed(const std::string& storage_class) const;
 
  private:
+  [[nodiscard]] bool is_suspended(const std::string& storage_class) const;
+  [[nodiscard]] std::string problem_of(const std::string& storage_class) const;
   [[nodiscard]] std::string listed_path(const std::string& storage_class) const;
   [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;
 
@@ -71,6 +76,7 @@ class StorageClasses {
   mutable std::mutex mutex_;  // For the members below. It is never held during I/O.
   mutable std::map<InstanceName, DiskUse> notes_;
   mutable std::map<InstanceName, std::string> chosen_;
+  mutable std::set<std::string> suspended_;
 };
 
 }  // namespace cierzo

@@ -542,7 +542,8 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_u
   known.own_disk_fails = !own.empty();
   // A failed write of the firmware keeper does not pause the VM.
   const bool has_keeper = vm.metadata.volumes.contains(firmware_volume);
-  const std::uint64_t length = total_length(paths_of(vm.metadata));
+  std::uint64_t length = 0;  // An unavailable storage class must not fail the poll.
+  (void)guarded([&] { length = total_length(paths_of(vm.metadata)); });
   bool is_explained = false;
   for (const ReplicaLink& link : graph.links) {
     Peer& peer = known.peers.at(link.generation);

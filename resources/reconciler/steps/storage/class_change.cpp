@@ -12,11 +12,16 @@ bool is_in_other_class(const Subject& s, const Observed& disk) {
 
 Reason problem_of_either_class(const Context& ctx, const Subject& s, const Observed& disk) {
   const HostView& host = *ctx.index.host(disk.host);
-  const Reason why = storage_class_problem(host, disk.storage_class);
+  const Reason why = own_class_problem(ctx, disk);
   return why.empty() ? storage_class_problem(host, s.instance.storage_class) : why;
 }
 
 }  // namespace
+
+Reason own_class_problem(const Context& ctx, const Observed& disk) {
+  return disk.overlay ? storage_class_problem(*ctx.index.host(disk.host), disk.storage_class)
+                      : Reason{};
+}
 
 Decision move_to_class(Context& ctx, const Subject& s, const Observed& disk) {
   if (!is_in_other_class(s, disk)) return Decision::pass();

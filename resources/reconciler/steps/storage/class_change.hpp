@@ -5,6 +5,8 @@
 
 namespace cierzo::reconciler {
 
+// Returns why the disk's host cannot use the class that the disk is in; usually empty.
+[[nodiscard]] Reason own_class_problem(const Context& ctx, const Observed& disk);
 // Moves a disk without a VM, and passes once it is in the declared class.
 Decision move_to_class(Context& ctx, const Subject& s, const Observed& disk);
 // The same for the newest disk of a stopped instance.
