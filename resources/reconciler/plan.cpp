@@ -216,6 +216,7 @@ constexpr Step step_table[] = {
     {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},
     {When::running, stateless<report_pending_join>},
     {When::running, [](Steps& x, auto& s) { return x.redundancy.report(s); }},
+    {When::running_on_host, stateless<report_failed_move>},
 };
 
 Decision stop_before_power_off(Context& ctx, const Subject& s) {

@@ -148,9 +148,10 @@ bool may_go_without_isos(Context& ctx, ImageDistribution& images, const Subject&
 Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   const FreeCapacity capacity = for_return(*ctx.ledger().of(disk.host));
   const std::string& host = capacity.host->name;
-  Reason why = cannot_take(capacity, s.instance);
+  StartVm start{in_available_class(ctx, s, disk), {}};
+  Reason why = cannot_take(capacity, start.instance);
   const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);
-  if (claimant && why.empty() && !cannot_take(capacity, s.instance, true).empty()) {
+  if (claimant && why.empty() && !cannot_take(capacity, start.instance, true).empty()) {
     return ctx.wait(s.name, ReasonCode::capacity_reserved,
                     "the free capacity on " + host + " is reserved for " + claimant->name.value +
                         ", which must start first");
@@ -181,7 +182,6 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
     reason = "the last start failed: " + brief(disk.start.error);
   }
   reason += empty_drive_note(*capacity.host, s.instance);
-  StartVm start{s.instance, {}};
   start.replaces = storage_traits(s.instance.disk).redundant && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
   start.replica = samples_for_start(ctx, s, disk);

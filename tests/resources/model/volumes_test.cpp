@@ -269,7 +269,7 @@ TEST(StorageClasses, AChangeNeedsAKnownClassWithSpace) {
 }
 
 TEST(StorageClasses, ADiskWaitsForItsClassAndMovesBeforeItsVmStarts) {
-  ClusterState cluster = cluster_running(one_vm("storage_class: hdd"));
+  ClusterState cluster = cluster_running(one_vm(volume_field("1G") + ", storage_class: hdd"));
   HostView& host = cluster.hosts[0];
   host.images["a"] = "1";
   host.capacity = {.memory_total_kib = gibibyte,
@@ -281,6 +281,14 @@ TEST(StorageClasses, ADiskWaitsForItsClassAndMovesBeforeItsVmStarts) {
   EXPECT_TRUE(plan(cluster).actions.empty());
   host.capacity.classes[0].problem.clear();
   EXPECT_EQ(action_name(plan(cluster).actions.at(0).work), "move-disk");
+  const auto started_in = [](const ClusterState& state) {
+    return std::get<StartVm>(plan(state).actions.at(0).work).instance.storage_class;
+  };
+  ClusterState unmounted = cluster, failing = cluster;
+  unmounted.hosts[0].capacity.classes[1].problem = "it is not mounted";
+  EXPECT_EQ(started_in(unmounted), "");
+  failing.action_failures[action_key(cluster.observed[0].name, host.id, MoveDisk{"hdd"})].count = 3;
+  EXPECT_EQ(started_in(failing), "hdd");
   cluster.observed[0].storage_class = "hdd";
   EXPECT_EQ(action_name(plan(cluster).actions.at(0).work), "start");
 }
