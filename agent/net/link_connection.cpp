@@ -22,7 +22,7 @@ constexpr milliseconds answer_within{2000};  // After this, the link is down.
 constexpr int ticks_until_down = 2;
 // When a connection breaks, half of the host lease is already over. Its next socket therefore
 // repeats its SYN quickly. A peer with a longer round trip is reached by the socket after that one.
-constexpr int quick_connect_timeout_ms = 150, quick_reconnect_ms = 20;
+constexpr int quick_connect_timeout_ms = 150, quick_reconnect_ms = 40;
 
 }  // namespace
 
@@ -103,8 +103,7 @@ void LinkConnection::connect(Instant now, bool after_break) {
     socket_ = shared_.socket_to(endpoint, peer_.public_key);
     if (after_break) {
       socket_->set(zmq::sockopt::connect_timeout, quick_connect_timeout_ms);
-      socket_->set(zmq::sockopt::reconnect_ivl, quick_reconnect_ms);
-      socket_->set(zmq::sockopt::reconnect_ivl_max, quick_reconnect_ms * 2);
+      socket_->set(zmq::sockopt::reconnect_ivl_max, quick_reconnect_ms);
     }
     watch_events();
     socket_->connect(endpoint);

@@ -22,7 +22,7 @@ constexpr int zap_enforce_domain = 93;
 // resync or a migration in every queue that has priorities. See tc-prio(8).
 constexpr int heartbeat_tos = 0x90;
 constexpr milliseconds connect_timeout{500};
-constexpr milliseconds reconnect_first{100};
+constexpr milliseconds reconnect_first{20};
 // After 5 s of silence, a host has 2 s to be heard, and ARP may take one of them. (rule 33)
 constexpr milliseconds reconnect_max{200};
 

@@ -7,6 +7,7 @@ import pytest
 from harness import hardware
 from harness.cluster import Cluster
 from harness.samples import TYPES, apply, manifest, wait_for_state
+from harness.security import fencings
 from harness.vms import qemu_pids_on
 
 
@@ -33,3 +34,11 @@ def test_a_silent_port_reboots_no_vm(running, leads, switch_off, port_off):
                        30, "every host has a leader")
     wait_for_state(running, "app", "running")
     assert [qemu_pids_on(host) for host in running.hosts] == before
+
+
+def test_gaps_that_break_the_connections_pause_no_vm(running):
+    before = fencings(running)
+    leader = running.leader()
+    with hardware.flapping(running, next(host for host in running.hosts if host is not leader)):
+        time.sleep(16)  # Five gaps. Later ones would find the host evacuated.
+    assert fencings(running) == before
