@@ -1,8 +1,5 @@
 """Measures `patch_share` for tests/bench/storage."""
 
-import os
-import shutil
-import signal
 import types
 
 from bench_harness import log
@@ -16,8 +13,8 @@ MEMORY_BYTES = 128 << 20  # That of recorder_manifest().
 
 
 def measure_patch_share(cluster, mib):
-    """Returns the bytes sent while all hosts are drained and rebooted in turn, over those of a full
-    copy of `mib` of data, and the samples.
+    """Returns the bytes sent while all hosts are drained and rebooted in turn, over the disk's
+    `mib` of data, and the samples.
 
     The guest changes 1 % of its data while each host is off. All traffic counts, except the memory
     of a migrating VM: what its host sends during the drain, up to the size of that memory.
@@ -37,12 +34,8 @@ def measure_patch_share(cluster, mib):
                   recorder_manifest("patched", ADDRESS, stateful=True, disk="replicated"))
     vm = Instance(cluster, "patched-vm-1")
     cluster.wait_until(answers, samples.BOOT_SECONDS, f"{vm.name} has booted")
-    replica = vm.wait_until_in_sync()
+    vm.wait_until_in_sync()
     write("fill")
-    with Traffic(cluster) as full:
-        shutil.rmtree(replica.directory)
-        os.kill(replica.server, signal.SIGKILL)
-        cluster.wait_until(lambda: vm.wait_until_in_sync() != replica, SECONDS, "a new replica")
     vm.wait_until_flushed()
     sent, memory = {}, 0
     for host in cluster.hosts:
@@ -57,7 +50,7 @@ def measure_patch_share(cluster, mib):
             agentctl("undrain", host.name)
             vm.wait_until_in_sync()
         sent[host.name] = traffic.bytes
+        log(f"patching {host.name}: {traffic.bytes} bytes, {from_host.bytes} from it in its drain")
         memory += min(from_host.bytes, MEMORY_BYTES) if migrates else 0
-    found = {"full_bytes": full.bytes, "bytes": sent, "memory_bytes": memory}
-    log(f"patching: {found}")
-    return round((sum(sent.values()) - memory) / full.bytes, 3), found
+    found = {"data_bytes": mib << 20, "bytes": sent, "memory_bytes": memory}
+    return round((sum(sent.values()) - memory) / (mib << 20), 3), found
