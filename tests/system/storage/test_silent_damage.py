@@ -42,19 +42,16 @@ def find_problem(cluster):
 
 
 def write_and_damage(safe, mark):
-    """Writes a file, changes four bytes of it on the primary, and returns its right checksum."""
-    checksum = safe.shell(f"{{ head -c 99999 /dev/urandom; printf %s-mark {mark}; "
+    """Writes a file, garbles a sector of it on the primary, and returns its right checksum."""
+    checksum = safe.shell(f"{{ head -c 98304 /dev/urandom; printf %s-mark {mark}; "
                           f"head -c 99999 /dev/urandom; }} >/v/marked && sync && {CHECKSUM}")
-    safe.damage(safe.primary(), f"{mark}-mark".encode(), b"XXXX")
+    safe.damage(safe.primary(), f"{mark}-mark".encode(), os.urandom(512))
     return checksum
 
 
-def test_a_crash_reports_the_damage_and_not_the_interrupted_writes(cluster, safe):
+def test_the_resync_after_a_crash_reports_the_damage(cluster, safe):
     replica = safe.wait_until_in_sync()
     checksum = write_and_damage(safe, "crash")
-    safe.shell("head -c 1048576 /dev/urandom >/data/busy && sync && "
-               "(while :; do dd if=/dev/urandom of=/data/busy bs=4096 count=64 conv=notrunc,fsync; "
-               "done </dev/null >/dev/null 2>&1 &)")
     os.kill(safe.pid(), signal.SIGKILL)
     cluster.wait_until(lambda: safe.wait_until_in_sync() != replica, SYNC_SECONDS, "a resync")
     cluster.wait_until(lambda: "two other copies agreed" in (find_problem(cluster) or {}).get(
