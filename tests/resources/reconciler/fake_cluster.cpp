@@ -494,6 +494,7 @@ void FakeCluster::replicate(const InstanceName& name, const Replicate& work, Hos
     case Replicate::Step::serve: {
       Replica made{name, work.resource, work.generation, {}, false, 0, 7700, "key"};
       made.method = work.reuses == 0 ? work.method : SyncMethod::comparison;
+      made.history.generation = work.reuses;
       if (work.generations.contains(work.reuses)) {
         made.method = SyncMethod::bitmap;
         std::erase_if(host.replicas, [&](const Replica& one) {
