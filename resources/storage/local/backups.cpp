@@ -136,7 +136,8 @@ void LocalStorage::adopt(const Instance& instance, const std::string& id, const 
     // A restore keeps the disk that it replaces. The path of a copy's device does not exist yet.
     if (find_block_device(shared) || shared.starts_with("/dev/")) {
       refuse("a restore does not overwrite the block device " + instance.image +
-             "; set `image` to a file on shared storage, apply that, and restore again");
+             "; set `image` to a file on shared storage, apply that with --new-disks, and restore "
+             "again");
     }
     // The disk keeps its format, because the record cannot change together with the file.
     std::string format =

@@ -23,11 +23,13 @@ def device_fixture(cluster):
         yield link
 
 
-def test_the_vm_is_backed_up_and_fails_over_with_its_data(cluster, device):
+def test_the_vm_keeps_its_data_in_a_migration_a_failover_and_a_restore(cluster, device):
+    def declare(image, *options):
+        samples.apply(cluster, cluster.leader(), samples.manifest(
+            "generic", "san", {"vm": "10.77.2.1"}, disk="shared", image=str(image)), *options)
     cluster.start_agents()
     cluster.wait_until_online()
-    samples.apply(cluster, cluster.leader(), samples.manifest(
-        "generic", "san", {"vm": "10.77.2.1"}, disk="shared", image=str(device)))
+    declare(device)
     vm = Instance(cluster, "san-vm-1")
     vm.shell("echo kept >/data/mark && sync")
     assert "cache='none'" in vm.primary().virsh("dumpxml", vm.name)
@@ -36,7 +38,19 @@ def test_the_vm_is_backed_up_and_fails_over_with_its_data(cluster, device):
     backups.create(cluster, "san")
     assert "does not overwrite the block device" in backups.failure(cluster, "restore", "san", "--yes")
 
+    source, boot = vm.primary(), vm.shell("cat /proc/sys/kernel/random/boot_id")
+    cluster.agentctl(cluster.leader(), "migrate", vm.name)
+    assert vm.primary() is not source
+    assert vm.shell("cat /proc/sys/kernel/random/boot_id") == boot
+
     vm.primary().power_cut()
     assert vm.shell("cat /data/mark") == "kept"
     assert device.is_block_device()
     assert not list(pathlib.Path("/dev").glob(f"{device.resolve().name}.*"))
+
+    vm.shell("rm /data/mark && sync")
+    file = cluster.directory / "restored.raw"
+    declare(file, "--new-disks", "--no-wait")
+    backups.backup(cluster, "restore", "san", "--yes")
+    assert vm.shell("cat /data/mark") == "kept"
+    assert str(file) in vm.primary().virsh("dumpxml", vm.name)
