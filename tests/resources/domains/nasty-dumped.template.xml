@@ -38,6 +38,7 @@
     <disk type="file" device="disk">
       <source file="/data/second.qcow2" />
       <target dev="vdb" bus="virtio" />
+      <driver cache="none" />
     </disk>
     <interface type="bridge">
       <source bridge="br0&lt;&amp;&quot;'>]]>" />
