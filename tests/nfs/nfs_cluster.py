@@ -12,8 +12,7 @@ from harness import enclosure, nesting
 from harness.cluster import Cluster
 from harness.network import SWITCH, port, run
 
-# Seconds. The default of Linux is 90, which makes the tests two minutes longer.
-NFS_LEASE = int(os.environ.get("CIERZO_NFS_LEASE", "40"))
+NFS_LEASE = 90  # Seconds; the default of Linux.
 TIMING = "heartbeat: 800ms, leader_lease: 4s, host_lease: 12s, answer_timeout: 200ms, guard_delay: 400ms"
 SERVER = 9  # Its number on the switch.
 SHELL_PORT = 23

@@ -74,48 +74,65 @@ def wait_for_boot(cluster, mount, boot):
                        f"boot {boot} of {mount} writes", poll=1)
 
 
-def wait_for_failover(cluster, to, boot, began):
-    """Waits for both VMs, and checks that the one with locks waits for their end and no longer."""
-    def explains():
-        row = Instance(cluster, "v4-vm-1").row()
-        return row["reason_code"] == "disk_conflict" and "/mnt/v4/v4.raw is locked" in row["reason"]
-    cluster.wait_until(explains, NFS_LEASE, "the status names the lock", poll=1)
-    cluster.wait_until(lambda: cluster.machines[to].shell("cat /run/libvirt/qemu/v4-vm-1.pid 2>&-"),
-                       NFS_LEASE + RETRY_SECONDS, "QEMU starts", poll=1)
+def wait_for_failover(cluster, to, boot):
+    """Waits for both VMs.
+
+    Returns the seconds until the one with locks has a QEMU process, and its reasons until then.
+    """
+    began, reasons = time.monotonic(), set()
+
+    def has_qemu():
+        reasons.add(Instance(cluster, "v4-vm-1").row().get("reason", ""))
+        return cluster.machines[to].shell("cat /run/libvirt/qemu/v4-vm-1.pid 2>&-")
+    cluster.wait_until(has_qemu, NFS_LEASE + BOOT_SECONDS, "QEMU starts", poll=1)
     waited = time.monotonic() - began
-    print(f"QEMU starts after {waited:.0f} s, with an NFS lease of {NFS_LEASE} s")
-    assert NFS_LEASE - 5 < waited < NFS_LEASE + RETRY_SECONDS  # The lease began before the fault.
+    print(f"QEMU starts after {waited:.0f} s")
     for mount in MOUNTS:
         wait_for_boot(cluster, mount, boot)
+    return waited, reasons
 
 
-def test_a_host_that_returns_from_a_partition_writes_no_stale_data(cluster):
-    old, began = cluster.machines["node1"], time.monotonic()
+def check_wait_for_lock(waited, reasons):
+    """Checks that a failover has waited for the end of the lock and no longer, and has said so."""
+    assert NFS_LEASE - 5 < waited < NFS_LEASE + RETRY_SECONDS  # The lease began before the fault.
+    assert any("/mnt/v4/v4.raw is locked" in reason for reason in reasons), reasons
+
+
+def test_a_host_that_returns_from_a_partition_has_no_cached_writes(cluster):
+    old = cluster.machines["node1"]
     cluster.isolate(old)
-    wait_for_failover(cluster, "node2", 2, began)
+    failover = wait_for_failover(cluster, "node2", 2)
     before = {mount: records(cluster, mount, 1) for mount in MOUNTS}
+    completed = {mount: acknowledged(cluster, old, mount) for mount in MOUNTS}
     cluster.switch.heal()
-    cluster.wait_until(lambda: old.shell("sync -f /mnt/v4 /mnt/nolock; touch /mnt/v4 /mnt/nolock && echo"),
-                       180, "node1 has sent its pending writes")
-    late = {mount: records(cluster, mount, 1) - before[mount] for mount in MOUNTS}
-    print("late writes:", late)
-    assert not late["v4"]
-    assert len(late["nolock"]) <= 1, "only the write that was in flight may arrive"
-    for mount in MOUNTS:
-        assert 0 < acknowledged(cluster, old, mount) <= max(before[mount])
+    cluster.wait_until(lambda: old.shell("touch /mnt/v4 /mnt/nolock && sync && echo"),
+                       180, "node1 has sent its cached writes")
+    cluster.wait_until(lambda: not old.shell("grep -s ^qemu-system /proc/[0-9]*/comm"),
+                       60, "the killed processes have closed their disks", poll=1)
     cluster.wait_until_online()
+    late = {mount: records(cluster, mount, 1) - before[mount] for mount in MOUNTS}
+    print("completed writes:", completed, "late writes:", late)
+    check_wait_for_lock(*failover)
+    for mount in MOUNTS:
+        assert completed[mount] in before[mount]
+        # NFSv4's lock does not stop that write. (docs/design/STORAGE.md, "External disks")
+        assert late[mount] <= {completed[mount] + 1}, "only the write in flight may arrive"
 
 
 def test_a_power_cut_loses_no_completed_write(cluster):
     old = cluster.machines["node2"]
     completed = {mount: acknowledged(cluster, old, mount) for mount in MOUNTS}
     old.power_cut()
-    wait_for_failover(cluster, "node1", 3, time.monotonic())
+    check_wait_for_lock(*wait_for_failover(cluster, "node1", 3))
     for mount in MOUNTS:
         assert 0 < completed[mount] <= max(records(cluster, mount, 2))
 
 
 def test_a_dead_server_does_not_affect_other_vms(cluster):
+    # The BIOS spins while it waits for its disk, which would starve an emulated host.
+    assert cluster.machines["node1"].shell(
+        "echo 0 >/proc/sys/kernel/sched_autogroup_enabled; for file in /run/libvirt/qemu/*-vm-1.pid;"
+        " do /usr/bin/chrt --all-tasks --idle --pid 0 $(cat $file) && echo; done")
     cluster.server.power_cut()
     apply(cluster, "blocked", 3, image="/mnt/v4/other.raw")
     cluster.wait_until(lambda: "does not respond" in Instance(cluster, "blocked-vm-1").row()["reason"],
