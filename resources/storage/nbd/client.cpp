@@ -19,6 +19,8 @@ namespace {
 
 constexpr int nbd_poll_ms = 50;
 constexpr std::uint64_t nbd_range_max = 1 << 30;  // For a request without data.
+// Nearly all that the protocol allows. A bitmap is in memory, and a paused guest may be waiting.
+constexpr std::uint64_t nbd_bitmap_range_max = 4095ULL << 20;
 
 struct ExtentQuery {
   const std::string& context;
@@ -202,9 +204,10 @@ Extents NbdClient::dirty_extents() { return find_extents(bitmap_context_, 1, 1);
 Extents NbdClient::find_extents(const std::string& context, std::uint32_t mask,
                                 std::uint32_t value) {
   ExtentQuery query{context, mask, value};
+  const std::uint64_t step = context == bitmap_context_ ? nbd_bitmap_range_max : nbd_range_max;
   for (const std::uint64_t bytes = size(); query.end < bytes;) {
     const std::uint64_t from = query.end;
-    await_reply(nbd_aio_block_status(handle_.get(), std::min(bytes - from, nbd_range_max), from,
+    await_reply(nbd_aio_block_status(handle_.get(), std::min(bytes - from, step), from,
                                      {take_extents, &query, nullptr}, {}, 0));
     if (query.end == from) refuse(name_ + " does not report " + context);
   }

@@ -70,20 +70,38 @@ void remove_marks_export(virDomainPtr domain) {
   call_monitor(domain, "blockdev-del", {{"node-name", marks_node}});
 }
 
-// Adds a bitmap with these options and the bits of another one. No write falls in between.
-void duplicate_bitmap(virDomainPtr domain, const Json& original, const std::string& node,
-                      const std::string& name, Json add = Json::object()) {
-  add.update(Json{{"node", node}, {"name", name}, {"granularity", layer_cluster_bytes}});
-  const Json merge = {{"node", node}, {"target", name}, {"bitmaps", Json::array({original})}};
-  Json actions = Json::array();
-  actions.push_back({{"type", "block-dirty-bitmap-add"}, {"data", add}});
-  actions.push_back({{"type", "block-dirty-bitmap-merge"}, {"data", merge}});
-  call_monitor(domain, "transaction", {{"actions", actions}});
-}
+// Changes of bitmaps that take effect together or not at all. No write falls in between.
+class BitmapChanges {
+ public:
+  BitmapChanges& add(const Json& node, const std::string& name, Json options = Json::object()) {
+    options.update(Json{{"node", node}, {"name", name}, {"granularity", layer_cluster_bytes}});
+    return append("add", options);
+  }
+  BitmapChanges& copy(const Json& original, const Json& node, const std::string& name,
+                      Json options = Json::object()) {
+    add(node, name, std::move(options));
+    return append("merge",
+                  {{"node", node}, {"target", name}, {"bitmaps", Json::array({original})}});
+  }
+  BitmapChanges& remove(const Json& node, const std::string& name) {
+    return append("remove", {{"node", node}, {"name", name}});
+  }
+  void commit(virDomainPtr domain) const {
+    call_monitor(domain, "transaction", {{"actions", actions_}});
+  }
+
+ private:
+  BitmapChanges& append(const std::string& type, const Json& data) {
+    actions_.push_back({{"type", "block-dirty-bitmap-" + type}, {"data", data}});
+    return *this;
+  }
+
+  Json actions_ = Json::array();
+};
 
 void export_duplicate(virDomainPtr domain, const Json& original, const std::string& node,
                       const std::string& name) {
-  duplicate_bitmap(domain, original, node, name, {{"disabled", true}});
+  BitmapChanges().copy(original, node, name, {{"disabled", true}}).commit(domain);
   call_monitor(domain, "block-export-add",
                {{"type", "nbd"},
                 {"id", name},
@@ -171,7 +189,7 @@ void make_backup_bitmaps_transient(virDomainPtr domain) {
       if (!bitmap.value("persistent", false)) continue;
       const std::string on = node.at("node-name"), name = bitmap.at("name"), spare = name + "+";
       const auto copy = [&](const std::string& from, const std::string& to) {
-        return guarded([&] { duplicate_bitmap(domain, from, on, to); }).ok();
+        return guarded([&] { BitmapChanges().copy(from, on, to).commit(domain); }).ok();
       };
       const bool is_saved =
           judge_bitmap(nodes, bitmap) == BitmapState::recording && copy(name, spare);
@@ -210,26 +228,21 @@ std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(virDomainPtr d
 }
 
 // Somebody else can resume the VM at any time. So bitmaps of another name come first, and are
-// renamed once it is certain that no write has preceded them.
+// renamed once it is certain that no write has preceded them. Otherwise the next capture removes
+// them.
 void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, const std::string& mark,
                          bool persistent, const std::function<bool()>& is_unwritten) {
   const Json nodes = list_block_nodes(domain);
   const std::string spare = backup_bitmap(mark, {}) + "+";
+  BitmapChanges adding, renaming;
   for (const auto& [volume, target] : targets) {
-    call_monitor(domain, "block-dirty-bitmap-add",
-                 {{"node", find_written_node(nodes, target).at("node-name")},
-                  {"name", spare},
-                  {"granularity", layer_cluster_bytes}});
+    const std::string node = find_written_node(nodes, target).at("node-name");
+    adding.add(node, spare);
+    renaming.copy(spare, node, backup_bitmap(mark, volume), {{"persistent", persistent}})
+        .remove(node, spare);
   }
-  const bool is_complete = is_unwritten();
-  for (const auto& [volume, target] : targets) {
-    const Json node = find_written_node(nodes, target);
-    if (is_complete) {
-      duplicate_bitmap(domain, spare, node.at("node-name").get<std::string>(),
-                       backup_bitmap(mark, volume), {{"persistent", persistent}});
-    }
-    try_remove_bitmap(domain, node, {{"name", spare}});
-  }
+  adding.commit(domain);
+  if (is_unwritten()) renaming.commit(domain);
 }
 
 }  // namespace cierzo::libvirt
