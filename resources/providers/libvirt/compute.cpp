@@ -432,9 +432,10 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
     storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before the VM can write.
-    arrivals_.begin_tracking(found, storage_.of(found.metadata->disk));
+    const auto finish_tracking = arrivals_.begin_tracking(found, storage_.of(found.metadata->disk));
     resume_cpus(found);
     standbys_.announce(found);
+    finish_tracking();
   });
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -70,6 +71,12 @@ void remove_marks_export(virDomainPtr domain) {
   call_monitor(domain, "blockdev-del", {{"node-name", marks_node}});
 }
 
+void remove_left_marks(virDomainPtr domain, const Json& nodes) {
+  for (const Json& one : nodes) {
+    if (one.at("node-name") == marks_node) remove_marks_export(domain);
+  }
+}
+
 // Changes of bitmaps that take effect together or not at all. No write falls in between.
 class BitmapChanges {
  public:
@@ -79,7 +86,9 @@ class BitmapChanges {
   }
   BitmapChanges& copy(const Json& original, const Json& node, const std::string& name,
                       Json options = Json::object()) {
-    add(node, name, std::move(options));
+    return add(node, name, std::move(options)).merge(original, node, name);
+  }
+  BitmapChanges& merge(const Json& original, const Json& node, const std::string& name) {
     return append("merge",
                   {{"node", node}, {"target", name}, {"bitmaps", Json::array({original})}});
   }
@@ -99,9 +108,7 @@ class BitmapChanges {
   Json actions_ = Json::array();
 };
 
-void export_duplicate(virDomainPtr domain, const Json& original, const std::string& node,
-                      const std::string& name) {
-  BitmapChanges().copy(original, node, name, {{"disabled", true}}).commit(domain);
+void export_copy(virDomainPtr domain, const std::string& node, const std::string& name) {
   call_monitor(domain, "block-export-add",
                {{"type", "nbd"},
                 {"id", name},
@@ -110,39 +117,13 @@ void export_duplicate(virDomainPtr domain, const Json& original, const std::stri
                 {"bitmaps", Json::array({name})}});
 }
 
-// Exporting the disk's own node would activate it, although it now belongs to the destination.
-ChangedRanges read_departed_bitmap(virDomainPtr domain, const Json& node, const std::string& name,
-                                   const TaskControl& control) {
-  const std::string socket = private_directory(domain) + "/marks.sock";
-  call_monitor(domain, "blockdev-add",
-               {{"driver", "null-co"},
-                {"node-name", marks_node},
-                {"size", node.at("image").at("virtual-size")}});
-  Extents dirty;
-  const Outcome outcome = guarded([&] {
-    call_monitor(domain, "nbd-server-start",
-                 {{"addr", {{"type", "unix"}, {"data", {{"path", socket}}}}}});
-    export_duplicate(domain, {{"node", node.at("node-name")}, {"name", name}}, marks_node,
-                     marks_node);
-    dirty = NbdClient(socket, marks_node, control, marks_node).dirty_extents();
-  });
-  remove_marks_export(domain);
-  require_ok(outcome);
-  ChangedRanges ranges;
-  for (const Extent& one : coarsen(dirty, departed_ranges_max))
-    ranges.emplace_back(one.offset, one.length);
-  return ranges;
-}
-
 }  // namespace
 
 BitmapState begin_tracking(virDomainPtr domain, const std::string& volume,
                            const BackupTarget& target, const ChangeTracking& tracking,
                            bool persistent) {
   const Json nodes = list_block_nodes(domain), node = find_written_node(nodes, target);
-  for (const Json& one : nodes) {
-    if (one.at("node-name") == marks_node) remove_marks_export(domain);
-  }
+  remove_left_marks(domain, nodes);
   BitmapState previous = BitmapState::missing;
   for (const Json& bitmap : backup_bitmaps_of(node)) {
     const BitmapState state = judge_bitmap(nodes, bitmap);
@@ -172,7 +153,8 @@ void export_bitmap(virDomainPtr domain, const BackupTarget& target, const std::s
   const std::string scratch = find_scratch_node(nodes, target);
   const Json original = {{"node", find_written_node(nodes, target).at("node-name")},
                          {"name", bitmap}};
-  export_duplicate(domain, original, scratch, copy);
+  BitmapChanges().copy(original, scratch, copy, {{"disabled", true}}).commit(domain);
+  export_copy(domain, scratch, copy);
 }
 
 bool has_backup_bitmaps(virDomainPtr domain) {
@@ -199,15 +181,21 @@ void make_backup_bitmaps_transient(virDomainPtr domain) {
   }
 }
 
-std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(virDomainPtr domain,
-                                                                  const BackupTargets& targets,
-                                                                  const TaskControl& control) {
-  const Json nodes = list_block_nodes(domain);
-  std::map<std::string, DepartedDisks::Changes> disks;
+DepartingBitmaps::~DepartingBitmaps() {
+  for (const Copy& copy : copies_)
+    (void)guarded([&] { call_monitor(domain_, "blockdev-del", {{"node-name", copy.name}}); });
+}
+
+// Exporting the disk's own node would activate it, although it then belongs to the destination.
+void DepartingBitmaps::prepare(const BackupTargets& targets) {
+  if (!socket_.empty()) return;
+  socket_ = private_directory(domain_) + "/marks.sock";
+  const Json nodes = list_block_nodes(domain_);
+  remove_left_marks(domain_, nodes);
   for (const auto& [volume, target] : targets) {
     const Json node = find_written_node(nodes, target);
-    DepartedDisks::Changes& changes = disks[volume];
-    changes.bytes = node.at("image").at("virtual-size").get<std::uint64_t>();
+    const std::uint64_t bytes = node.at("image").at("virtual-size");
+    disks_[volume].bytes = bytes;
     for (const Json& bitmap : backup_bitmaps_of(node)) {
       const std::string name = bitmap.at("name");
       const std::size_t at = std::string_view(backup_bitmap_prefix).size();
@@ -215,23 +203,51 @@ std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(virDomainPtr d
       if (name != backup_bitmap(mark, volume) ||
           judge_bitmap(nodes, bitmap) != BitmapState::recording)
         continue;
-      ChangedRanges& ranges = changes.since[mark];
+      // Its keeper starts before the destination's bitmap, and QEMU does not count its writes.
       if (volume == firmware_volume) {
-        // Its keeper starts before the destination's bitmap, and QEMU does not count its writes.
-        ranges.emplace_back(0, changes.bytes);
-      } else if (bitmap.at("count") != 0) {
-        ranges = read_departed_bitmap(domain, node, name, control);
+        disks_[volume].since[mark].emplace_back(0, bytes);
+        continue;
       }
+      const std::string copy = "cz" + random_hex(8);
+      call_monitor(domain_, "blockdev-add",
+                   {{"driver", "null-co"}, {"node-name", copy}, {"size", bytes}});
+      copies_.push_back({volume, mark, node.at("node-name").get<std::string>(), copy});
+      BitmapChanges().add(copy, copy, {{"disabled", true}}).commit(domain_);
     }
   }
-  return disks;
+}
+
+void DepartingBitmaps::read(const TaskControl& control,
+                            const std::function<void(ByVolume)>& take) const {
+  BitmapChanges merging;
+  for (const Copy& copy : copies_)
+    merging.merge({{"node", copy.node}, {"name", backup_bitmap(copy.mark, copy.volume)}}, copy.name,
+                  copy.name);
+  merging.commit(domain_);
+  call_monitor(domain_, "blockdev-add", {{"driver", "null-co"}, {"node-name", marks_node}});
+  const Outcome outcome = guarded([&] {
+    call_monitor(domain_, "nbd-server-start",
+                 {{"addr", {{"type", "unix"}, {"data", {{"path", socket_}}}}}});
+    ByVolume disks = disks_;
+    for (const Copy& copy : copies_) {
+      export_copy(domain_, copy.name, copy.name);
+      const Extents dirty = NbdClient(socket_, copy.name, control, copy.name).dirty_extents();
+      ChangedRanges& ranges = disks[copy.volume].since[copy.mark];
+      for (const Extent& one : coarsen(dirty, departed_ranges_max))
+        ranges.emplace_back(one.offset, one.length);
+    }
+    take(std::move(disks));
+  });
+  remove_marks_export(domain_);
+  require_ok(outcome);
 }
 
 // Somebody else can resume the VM at any time. So bitmaps of another name come first, and are
 // renamed once it is certain that no write has preceded them. Otherwise the next capture removes
 // them.
-void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, const std::string& mark,
-                         bool persistent, const std::function<bool()>& is_unwritten) {
+std::function<void()> track_arrived_disks(virDomainPtr domain, const BackupTargets& targets,
+                                          const std::string& mark, bool persistent,
+                                          const std::function<bool()>& is_unwritten) {
   const Json nodes = list_block_nodes(domain);
   const std::string spare = backup_bitmap(mark, {}) + "+";
   BitmapChanges adding, renaming;
@@ -242,7 +258,8 @@ void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, cons
         .remove(node, spare);
   }
   adding.commit(domain);
-  if (is_unwritten()) renaming.commit(domain);
+  if (!is_unwritten()) refuse("the VM has already run");
+  return [domain, renaming] { (void)guarded([&] { renaming.commit(domain); }); };
 }
 
 }  // namespace cierzo::libvirt

@@ -41,11 +41,41 @@ void export_bitmap(virDomainPtr domain, const BackupTarget& target, const std::s
 // Makes the backups' bitmaps end with this QEMU. libvirt would send a persistent one along, and
 // QEMU would unload it at the switchover.
 void make_backup_bitmaps_transient(virDomainPtr domain);
-// Returns each disk's size, and the content of its bitmaps that have recorded every write.
-[[nodiscard]] std::map<std::string, DepartedDisks::Changes> read_backup_bitmaps(
-    virDomainPtr domain, const BackupTargets& targets, const TaskControl& control);
-// Adds the bitmaps of that mark if `is_unwritten` says that this QEMU has not written to a disk.
-void track_arrived_disks(virDomainPtr domain, const BackupTargets& targets, const std::string& mark,
-                         bool persistent, const std::function<bool()>& is_unwritten);
+
+// Reads the bitmaps that have recorded every write. QEMU takes its time over each byte of a
+// request, so as much as possible happens before the VM is paused. One thread uses it at a time.
+class DepartingBitmaps {
+ public:
+  using ByVolume = std::map<std::string, DepartedDisks::Changes>;
+
+  explicit DepartingBitmaps(virDomainPtr domain) : domain_(domain) {}
+  DepartingBitmaps(const DepartingBitmaps&) = delete;
+  DepartingBitmaps& operator=(const DepartingBitmaps&) = delete;
+  ~DepartingBitmaps();
+
+  // Only the first call has an effect. Precondition: the migration has begun, so that libvirt
+  // permits no snapshot.
+  void prepare(const BackupTargets& targets);
+  // Passes the changes of the prepared disks to `take`, without identities, and then cleans up.
+  void read(const TaskControl& control, const std::function<void(ByVolume)>& take) const;
+
+ private:
+  struct Copy {
+    std::string volume, mark, node;  // Of the original.
+    std::string name;                // Of the copy, of its node without storage, and of its export.
+  };
+
+  const virDomainPtr domain_;
+  std::string socket_;
+  ByVolume disks_;
+  std::vector<Copy> copies_;
+};
+
+// Begins to record, and refuses unless `is_unwritten` says that this QEMU has not written to a
+// disk. The result gives the bitmaps that mark. It does not throw, and can wait until the VM runs.
+[[nodiscard]] std::function<void()> track_arrived_disks(virDomainPtr domain,
+                                                        const BackupTargets& targets,
+                                                        const std::string& mark, bool persistent,
+                                                        const std::function<bool()>& is_unwritten);
 
 }  // namespace cierzo::libvirt

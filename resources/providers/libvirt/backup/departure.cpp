@@ -19,8 +19,8 @@ namespace {
 
 // The most that the reading adds to the guest's pause.
 constexpr auto reply_hold_limit = std::chrono::milliseconds(250);
-// The request that finishes a migration has the domain's cookie. During some of the short ones,
-// libvirtd answers no question about the domain. (PITFALLS.md, L31)
+// The requests that prepare and finish a migration have the domain's cookie. During some of the
+// short ones, libvirtd answers no question about the domain. (PITFALLS.md, L31)
 constexpr ssize_t finish_request_bytes_min = 256;
 constexpr int relay_poll_ms = 100;
 
@@ -87,6 +87,7 @@ void Departure::relay(const std::string& tunnel, const TaskControl& control) {
   (void)std::remove(socket.c_str());
   if (!source) return;
   const UniqueFd destination = connect_unix(tunnel);
+  const auto bitmaps = std::make_shared<DepartingBitmaps>(domain_.handle.get());
   for (bool holds_next_reply = false;; control.check()) {
     std::array<pollfd, 2> ends{{{source.get(), POLLIN, 0}, {destination.get(), POLLIN, 0}}};
     if (::poll(ends.data(), ends.size(), relay_poll_ms) <= 0) continue;
@@ -99,31 +100,33 @@ void Departure::relay(const std::string& tunnel, const TaskControl& control) {
     if (count == 0) return;
     if (count < finish_request_bytes_min || result() || (reading_ && !reading_->outcome()))
       continue;
-    reading_.emplace([this](TaskControl& own) { read_if_migrated(own); });
+    reading_.emplace([this, bitmaps](TaskControl& own) { read_if_migrated(*bitmaps, own); });
     holds_next_reply = true;
   }
 }
 
 void Departure::hold_reply(const TaskControl& control) {
   const auto until = std::chrono::steady_clock::now() + reply_hold_limit;
-  while (!reading_->outcome() && std::chrono::steady_clock::now() < until)
+  while (!result() && !reading_->outcome() && std::chrono::steady_clock::now() < until)
     control.pause(std::chrono::milliseconds(1));
 }
 
 // In the status `postmigrate`, QEMU has given up the disks. It continues only if the migration
 // fails, and the result is not used then.
-void Departure::read_if_migrated(const TaskControl& control) {
+void Departure::read_if_migrated(DepartingBitmaps& bitmaps, const TaskControl& control) {
+  bitmaps.prepare(disks_.targets);
   const virDomainPtr domain = domain_.handle.get();
   std::string status;
   while ((status = read_qemu_status(domain)) == "finish-migrate")
     control.pause(std::chrono::milliseconds(2));
   if (status != "postmigrate") return;
-  DepartedDisks departed{mark, disks_.source.disk_id,
-                         read_backup_bitmaps(domain, disks_.targets, control)};
-  for (auto& [volume, disk] : departed.disks)
-    disk.identity = disk_identity(volume, disks_.targets.at(volume).source, disks_.source);
-  const std::lock_guard lock(mutex_);
-  result_ = std::make_shared<const DepartedDisks>(std::move(departed));
+  bitmaps.read(control, [this](DepartingBitmaps::ByVolume changes) {
+    for (auto& [volume, disk] : changes)
+      disk.identity = disk_identity(volume, disks_.targets.at(volume).source, disks_.source);
+    const std::lock_guard lock(mutex_);
+    result_ = std::make_shared<const DepartedDisks>(
+        DepartedDisks{mark, disks_.source.disk_id, std::move(changes)});
+  });
 }
 
 std::shared_ptr<const DepartedDisks> Departure::result() const {
@@ -138,16 +141,19 @@ void ArrivalMarks::note(const DomainFound& domain, const std::string& mark) {
   if (!mark.empty()) marks_[domain.name] = mark;
 }
 
-void ArrivalMarks::begin_tracking(const DomainFound& domain, const StorageDriver& storage) {
+std::function<void()> ArrivalMarks::begin_tracking(const DomainFound& domain,
+                                                   const StorageDriver& storage) {
   std::unique_lock lock(mutex_);
   const auto noted = marks_.extract(domain.name);
   lock.unlock();
-  if (!noted) return;
+  std::function<void()> finish = [] {};
+  if (!noted) return finish;
   (void)guarded([&] {
-    track_arrived_disks(domain.handle.get(), TrackedDisks(domain, storage).targets, noted.mapped(),
-                        keeps_backup_bitmaps(domain.metadata->disk),
-                        [&] { return is_paused_before_any_write(domain.handle.get()); });
+    finish = track_arrived_disks(domain.handle.get(), TrackedDisks(domain, storage).targets,
+                                 noted.mapped(), keeps_backup_bitmaps(domain.metadata->disk),
+                                 [&] { return is_paused_before_any_write(domain.handle.get()); });
   });
+  return finish;
 }
 
 }  // namespace cierzo::libvirt

@@ -1,6 +1,7 @@
 // Keeps track of a VM's writes across a live migration, so that its next backup is incremental.
 // A failure costs a full backup. (docs/design/BACKUPS.md, "Live migration")
 #pragma once
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -15,6 +16,8 @@
 #include "resources/storage/driver.hpp"
 
 namespace cierzo::libvirt {
+
+class DepartingBitmaps;
 
 // The disks of one of our domains, as a capture would find them.
 struct TrackedDisks {
@@ -41,7 +44,7 @@ class Departure {
  private:
   void relay(const std::string& tunnel, const TaskControl& control);
   void hold_reply(const TaskControl& control);
-  void read_if_migrated(const TaskControl& control);
+  void read_if_migrated(DepartingBitmaps& bitmaps, const TaskControl& control);
 
   const DomainFound domain_;
   const TrackedDisks disks_;
@@ -55,8 +58,10 @@ class Departure {
 class ArrivalMarks {
  public:
   void note(const DomainFound& domain, const std::string& mark);  // The mark may be empty.
-  // Adds the bitmaps of a noted VM, unless it has already written to a disk.
-  void begin_tracking(const DomainFound& domain, const StorageDriver& storage);
+  // Adds the bitmaps of a noted VM, unless it has already written to a disk. Call the result once
+  // the VM runs.
+  [[nodiscard]] std::function<void()> begin_tracking(const DomainFound& domain,
+                                                     const StorageDriver& storage);
 
  private:
   std::mutex mutex_;
