@@ -212,6 +212,7 @@ def test_a_disk_too_full_for_an_overlay_is_reported(running):
         assert "large-node-1" not in qemu_pids()
     finally:
         host.run("umount", "--lazy", disks)  # The disk probe may have its file open.
+        host.run("rm", "-f", f"{disks}.mounted")  # The agent would wait for the mount.
     wait_for_state(running, "large", "running")
 
 
