@@ -64,8 +64,10 @@ std::string describe_shortage(const SpaceShortage& shortage) {
   std::string text = shortage.directory + " is full";
   if (!shortage.is_full) {
     text = shortage.directory + " is low on space: " + print_disk_space(shortage.free_bytes) +
-           " is free, and disks may still take " + print_disk_space(shortage.promised_bytes) +
-           " that they have reserved";
+           " is free";
+    if (shortage.promised_bytes > 0)
+      text += ", and disks may still take " + print_disk_space(shortage.promised_bytes) +
+              " that they have reserved";
   }
   return text +
          "; enlarge the file system, or delete snapshots or retained disks (agentctl disk list)";

@@ -275,7 +275,7 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
       add(fault::HangDisk{host, true, random.chance(0.5)});
       return repair([](HostId one) { return fault::HangDisk{one, false}; });
     case 12:
-      add(fault::LeaveSpace{host, random.chance(0.3) ? 0U : 512U << 20});
+      add(fault::LeaveSpace{host, random.chance(0.3) ? 0U : 256U << 20});
       return repair([](HostId one) { return fault::LeaveSpace{one}; });
     default:
       add(fault::PowerCut{host});
