@@ -150,6 +150,16 @@ std::optional<std::uint64_t> Field::memory_kib(std::uint64_t least) const {
   });
 }
 
+// A bare number would be taken for KiB, and whoever writes one means MiB or Mbit.
+std::optional<std::uint64_t> Field::rate() const {
+  constexpr const char* wanted = "0 or a size with a unit, such as 200 MiB";
+  return parse<std::uint64_t>(wanted, [](const std::string& given, auto& value) {
+    if (given == "0") value = 0;
+    const auto kib = parse_memory_kib(given);
+    if (kib && given != std::to_string(*kib)) value = *kib * 1024;
+  });
+}
+
 std::vector<std::string> Field::texts() const {
   if (node_.kind == YamlNode::Kind::scalar && !node_.text.empty()) return {node_.text};
   std::vector<std::string> all;

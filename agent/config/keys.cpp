@@ -344,9 +344,7 @@ const std::vector<Key>& keys() {
        "The most data per second that image copies, resyncs and backups together send from this "
        "host, such as `200 MiB`, or 0 for no limit. It receives as much. Live migrations, restores "
        "and the VMs' own writes are not limited.",
-       [](Draft& d, const Field& f) {
-         if (const auto kib = f.memory_kib(0)) d.config.bandwidth_limit = *kib * 1024;
-       }},
+       [](Draft& d, const Field& f) { d.config.bandwidth_limit = f.rate(); }},
       {"migration.shutdown_time", "5m",
        "How long this host live-migrates its VMs when it is powered off or rebooted. The VMs that "
        "have not left by then are shut down.",

@@ -45,6 +45,7 @@ class Field {
   [[nodiscard]] std::optional<Duration> duration(Duration most = std::chrono::hours(24)) const;
   [[nodiscard]] std::optional<double> share() const;  // "1%" or 0.01
   [[nodiscard]] std::optional<std::uint64_t> memory_kib(std::uint64_t least = 1) const;
+  [[nodiscard]] std::optional<std::uint64_t> rate() const;  // In bytes per second.
   [[nodiscard]] std::optional<std::pair<std::uint16_t, std::uint16_t>> port_range() const;
   [[nodiscard]] std::vector<std::string> texts() const;      // A list, or a single string.
   [[nodiscard]] std::vector<std::string> addresses() const;  // Like texts(), but at least one.
