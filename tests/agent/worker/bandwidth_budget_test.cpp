@@ -81,6 +81,7 @@ class Bandwidth : public ::testing::Test {
 TEST_F(Bandwidth, a_transfer_gets_half_of_the_slower_end_of_its_link_at_once) {
   for (const auto& [address, expected] : std::map<std::string, double>{
            {"b", 5000}, {"b1", 12500}, {"c", 200}, {"d", 3355}, {"e", 80}}) {
+    run(3s);  // The receiver forgets the last transfer.
     const auto resync = open(1, {.address = address});
     run(100ms);
     EXPECT_NEAR(rate(resync), expected, 1) << address;
