@@ -13,6 +13,7 @@ namespace cierzo::libvirt {
 namespace {
 
 constexpr std::size_t departed_ranges_max = 500'000;  // A guest decides how many there are.
+constexpr const char* departing_node_prefix = "cz-go-";
 
 Json list_block_nodes(virDomainPtr domain) {
   return call_monitor(domain, "query-named-block-nodes", {{"flat", true}});
@@ -71,9 +72,15 @@ void remove_marks_export(virDomainPtr domain) {
   call_monitor(domain, "blockdev-del", {{"node-name", marks_node}});
 }
 
+// An agent that dies leaves these nodes behind.
 void remove_left_marks(virDomainPtr domain, const Json& nodes) {
   for (const Json& one : nodes) {
     if (one.at("node-name") == marks_node) remove_marks_export(domain);
+  }
+  for (const Json& one : nodes) {
+    const std::string name = one.at("node-name");
+    if (name.starts_with(departing_node_prefix))
+      (void)guarded([&] { call_monitor(domain, "blockdev-del", {{"node-name", name}}); });
   }
 }
 
@@ -208,7 +215,7 @@ void DepartingBitmaps::prepare(const BackupTargets& targets) {
         disks_[volume].since[mark].emplace_back(0, bytes);
         continue;
       }
-      const std::string copy = "cz" + random_hex(8);
+      const std::string copy = departing_node_prefix + random_hex(6);
       call_monitor(domain_, "blockdev-add",
                    {{"driver", "null-co"}, {"node-name", copy}, {"size", bytes}});
       copies_.push_back({volume, mark, node.at("node-name").get<std::string>(), copy});
