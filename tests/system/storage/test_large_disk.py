@@ -54,7 +54,8 @@ def test_both_hosts_have_the_cache_and_count_it_after_a_migration(cluster, vm, w
     for process in (vm.pid(), replica.server):
         assert f'"cache-size":{1537 << 16}' in " ".join(arguments(process))
     free = {host["name"]: host["memory_free_kib"] for host in cluster.status()["hosts"]}
-    assert free[vm.primary().name] == (2048 - 128 - 96) << 10
+    # The cache has 96 MiB, and hosts round their free memory down.
+    assert free[vm.primary().name] == (2048 - 128 - 128) << 10
     assert free[replica.host.name] <= (2048 - 96) << 10
 
 
