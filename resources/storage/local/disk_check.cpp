@@ -17,6 +17,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/image_format.hpp"
 #include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/snapshots.hpp"
@@ -89,7 +90,8 @@ class Qcow2File {
   // True without the magic number, with the flag `corrupt`, or with the L1 table beyond that size.
   [[nodiscard]] bool has_bad_header(std::uint64_t size) const {
     const bool has_flags = low_half(0) >= 3;
-    return read(0, 4) != "QFI\xfb" || (has_flags && (word(72) & 2) != 0) || word(40) >= size;
+    return !read_qcow2_links(read(0, cluster_bytes)) || (has_flags && (word(72) & 2) != 0) ||
+           word(40) >= size;
   }
   [[nodiscard]] std::vector<std::uint64_t> read_l1_table() const {
     return read_table(word(40), std::min(low_half(32), l1_entries_max));
