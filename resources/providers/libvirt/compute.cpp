@@ -432,10 +432,13 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
     storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before the VM can write.
+    const auto bitmaps = replication_.replicas().deferred_bitmaps.take(name);
+    begin_deferred_bitmaps(found.handle.get(), bitmaps);
     const auto finish_tracking = arrivals_.begin_tracking(found, storage_.of(found.metadata->disk));
     resume_cpus(found);
     standbys_.announce(found);
     finish_tracking();
+    if (!bitmaps.empty()) replication_.refresh(name);  // A poll may have asked before they began.
   });
 }
 

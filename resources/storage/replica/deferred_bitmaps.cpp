@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo {
 
@@ -13,6 +15,7 @@ bool DeferredBitmap::has_same_file() const {
 
 void DeferredBitmaps::add(const InstanceName& name, const std::string& path,
                           std::uint64_t generation) {
+  if (!has_large_tables({{"", path}})) return add_bitmap(path, replica_bitmap(generation));
   DeferredBitmap bitmap{path, generation, file_identity(path)};
   const std::lock_guard lock(mutex_);
   if (!bitmap.identity.empty()) bitmaps_[name].push_back(std::move(bitmap));

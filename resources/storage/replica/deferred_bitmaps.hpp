@@ -1,4 +1,4 @@
-// The empty bitmaps that the large files of a promoted replica get from their first VM (rule
+// The empty bitmaps that the large files of a former replica get from their first VM (rule
 // 25.11). qemu-img would first search all reference counts for a free cluster, while the VM is
 // down. They are kept in memory, because a missing bitmap costs only a comparison. Thread-safe.
 #pragma once
@@ -23,6 +23,7 @@ struct DeferredBitmap {
 
 class DeferredBitmaps {
  public:
+  // A small file gets its bitmap at once, which may throw Refused.
   void add(const InstanceName& name, const std::string& path, std::uint64_t generation);
   // Forgets the instance's bitmaps, and returns those whose files have not changed since add().
   // Call it before a start stamps the files.

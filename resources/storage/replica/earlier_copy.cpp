@@ -99,6 +99,11 @@ bool demote_disk(const Disks& disks, const InstanceName& name, std::uint64_t gen
   }
   if (files.size() > 1) make_private_directory(to.path + "/volumes");
   for (const auto& [volume, path] : files) {
+    // Removing any bitmap but the last searches for a free cluster. This leaks a few instead.
+    if (has_large_tables({{volume, path}}) && read_metadata_of(path).bitmaps.size() > 1) {
+      disown_bitmaps(path);
+      prepare_for_repair(path);
+    }
     remove_bitmaps(path);
     make_link(path, to.file(volume));
     sync_with_mode(to.file(volume), 0600);

@@ -576,12 +576,8 @@ void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,
   (void)guarded([&] {
     for (const auto& [volume, path] : disks_.files(name)) {
       delete_snapshot(path, outdated_snapshot);
-      if (!marker || (marker->complete && marker->base != generation)) continue;
-      if (has_large_tables({{volume, path}})) {
+      if (marker && (!marker->complete || marker->base == generation))
         deferred_bitmaps.add(name, path, generation);
-      } else {
-        add_bitmap(path, replica_bitmap(generation));
-      }
     }
   });
 }
@@ -608,7 +604,7 @@ void ReplicaStore::hand_over(const InstanceName& name, const std::set<std::uint6
     remove_bitmaps(path);
     delete_snapshot(path, outdated_snapshot);
     for (const std::uint64_t generation : replicas)
-      (void)guarded([&, &file = path] { add_bitmap(file, replica_bitmap(generation)); });
+      (void)guarded([&, &file = path] { deferred_bitmaps.add(name, file, generation); });
   }
 }
 

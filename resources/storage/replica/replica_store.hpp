@@ -74,7 +74,7 @@ class ReplicaStore {
   [[nodiscard]] ReplicaDirectory directory_of(const InstanceName& name,
                                               std::uint64_t generation) const;
 
-  DeferredBitmaps deferred_bitmaps;  // promote() adds them.
+  DeferredBitmaps deferred_bitmaps;  // promote() and hand_over() add them.
 
  private:
   // The last comparison that was prepared for an instance.

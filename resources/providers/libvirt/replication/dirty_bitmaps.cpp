@@ -170,7 +170,12 @@ void begin_deferred_bitmaps(virDomainPtr domain, const std::vector<DeferredBitma
     if (!one.has_same_file()) continue;
     (void)guarded([&] {
       BlockNodes nodes(domain, {{"", one.path}});
-      begin_empty_bitmap(nodes, nodes.disks.front(), one.generation);
+      if (guarded([&] { begin_empty_bitmap(nodes, nodes.disks.front(), one.generation); }).ok())
+        return;
+      // A newer QEMU may refuse that after a migration, until it has taken the file's lock.
+      const std::string name = replica_bitmap(one.generation);
+      if (!BlockNodes(domain, {{"", one.path}}).disks.front().bitmaps.contains(name))
+        add_bitmap(one.path, name);
     });
   }
 }
