@@ -47,12 +47,16 @@ constexpr auto idle_shrink_interval = std::chrono::seconds(60);
 // In the directory of a link. It has Replicate::address, and need not outlast the VM.
 constexpr const char* receiver_file = "/receiver";
 
-// Finds a full file system, and a failing disk whose event came while the agent was not running.
-// Root may use blocks that QEMU may not, so the free space counts too.
-bool can_write_beside(const Disks& disks, const InstanceName& name) {
+// Root may use blocks that QEMU may not, so a write of the agent does not tell.
+bool has_space_beside(const Disks& disks, const InstanceName& name) {
   DiskSpace space;
   if (!guarded([&] { space = space_in(disks.directory_of(name)); }).ok()) return false;
-  if (space.total > 0 && space.free < unwritable_below_bytes) return false;
+  return space.total == 0 || space.free >= unwritable_below_bytes;
+}
+
+// Finds a full file system, and a failing disk whose event came while the agent was not running.
+bool can_write_beside(const Disks& disks, const InstanceName& name) {
+  if (!has_space_beside(disks, name)) return false;
   const std::string path = disks.overlay_path(name) + ".probe";
   const bool written = guarded([&] { write_whole_file(path, std::string(probe_bytes, 'x')); }).ok();
   (void)std::remove(path.c_str());
@@ -254,7 +258,16 @@ void LibvirtReplication::hash(const DomainFound& domain, BlockGraph& graph,
   std::unique_lock lock(mutex_);
   if (peer_of(domain, generation).hashing) return;
   lock.unlock();
-  with_vm_paused(domain, [&] { track_writes(graph.nodes()); });
+  wake_if_suspended(domain.handle);
+  // QEMU ignores a flush that fails in a pause, and an earlier pause may have been for lack of
+  // space. Writes that only its cached tables know would be in neither the digests nor the bitmap.
+  if (run_state(domain.handle) == RunState::paused)
+    refuse("the disk cannot be compared while its VM is paused");
+  with_vm_paused(domain, [&] {
+    if (!has_space_beside(disks_, domain.metadata->instance))
+      refuse("the disk cannot be compared while its file system is full");
+    track_writes(graph.nodes());
+  });
   lock.lock();
   peer_of(domain, generation).hashing = std::make_shared<BackgroundTask>(
       std::bind_front(hash_disks, files, config_.replication.hash_rate));
