@@ -58,7 +58,8 @@ def cluster_with_a_database_type():
     web = yaml.safe_load((directory / "type.yaml").read_text(encoding="utf-8"))
     web.update(type="db", roles={"database": web["roles"]["database"]})
     (directory / "type.yaml").write_text(yaml.safe_dump(web), encoding="utf-8")
-    with Cluster(hosts=3, types=[directory.parent], settings=SETTINGS, disk_space="1G") as created:
+    with Cluster(hosts=3, types=[directory.parent], settings=SETTINGS,
+                 disk_space="1152M") as created:
         created.start_agents()
         created.wait_until_online()
         yield created

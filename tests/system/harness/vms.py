@@ -178,9 +178,11 @@ def state_files(host):
     """The entries of a host's directories of disks, replicas and consoles, without retained disks.
     """
     state = host.directory / "cierzo" / "state"
-    return [file for directory in ("disks", "disks/replicas", "disks/standbys", "console")
+    inner = "replicas", "standbys", "scrubbed"
+    return [file for directory in ("disks", *(f"disks/{name}" for name in inner), "console")
             for file in sorted((state / directory).glob("*"))
-            if file.name not in ("retained", "replicas", "standbys", ".probe", ".cierzo-reserve")]
+            if file.name not in (*inner, "retained", ".probe", ".cierzo-reserve")
+            and not file.match("scrubbed/*.resync-*")]  # An audit is kept like a retained disk.
 
 
 def retained_files(host, instance="*"):

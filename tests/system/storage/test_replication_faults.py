@@ -36,7 +36,7 @@ BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 def cluster():
     """Two hosts and a witness."""
     with Cluster(hosts=3, witnesses=[3], images=recorder_images(), settings=SETTINGS,
-                 disk_space="512M") as created:
+                 disk_space="576M") as created:
         created.start_agents()
         created.wait_until_online()
         yield created
