@@ -97,9 +97,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
         add(api::HostReason::network_fault, describe_network(state));
       }
       for (const SpaceShortage& shortage : report->space_shortages) {
-        add(api::HostReason::low_space, describe_shortage(shortage));
-        if (shortage.is_full)
-          add(api::HostReason::out_of_space, "VMs that need space there are paused");
+        // A full host keeps `low_space` too, or that problem would be notified as resolved.
+        const std::string text = describe_shortage(shortage);
+        if (shortage.is_full) add(api::HostReason::out_of_space, text);
+        add(api::HostReason::low_space,
+            shortage.is_full ? "VMs that need space there are paused" : text);
       }
       if (!report->safe_mode.empty()) {
         add(api::HostReason::safe_mode,

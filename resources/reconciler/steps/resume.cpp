@@ -5,6 +5,7 @@
 #include "resources/desired/interfaces.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -48,6 +49,10 @@ Decision resume_vm(Context& ctx, const Subject& s) {
   if (vm.host != (record.next_host == HostId{} ? record.host : record.next_host)) {
     if (const Decision decision = await_disk(ctx, s)) return decision;
   }
+  if (vm.awaits_space && !evacuation_reason(ctx, s, vm).empty()) {
+    ctx.plan.leaving.push_back({s.name, vm.host, Leaving::State::blocked, false,
+                                "it is paused for lack of disk space; free some first"});
+  }
   if (const Decision decision = back_off_resume(ctx, vm)) return decision;
   Resume work{vm.incarnation, {}, vm.paused_under};
   work.leases = recorded_leases(*s.desired.resource, s.instance);
@@ -64,7 +69,9 @@ Decision back_off_resume(Context& ctx, const Observed& vm) {
     return ctx.block(vm.name, ReasonCode::out_of_space,
                      "its disks need more space than " + host.name +
                          " has left for them. It resumes when there is space: enlarge the file "
-                         "system, or delete snapshots or retained disks");
+                         "system, or delete snapshots or retained disks. To power it off and apply "
+                         "a change such as another storage_class, run: agentctl restart " +
+                         vm.name.value);
   }
   if (vm.resume.count < 2) return Decision::pass();
   return ctx.back_off(vm.name, "resume", vm.resume);
