@@ -200,6 +200,7 @@ void DiskMover::advance_retained(const InstanceName& name, const MoveDisk& move,
   rename_file(staging, to);
   sync_directory(to.parent_path());
   remove_file(from / "disk.qcow2");
+  sync_directory(from);
   remove_tree(from);
 }
 

@@ -448,8 +448,7 @@ InstanceDisks Disks::describe(const InstanceName& name) const {
   if (const std::string root = overlay_path(name); path_exists(root) && !is_expected(name))
     disks.current = describe_files(owner_of(name), root, volumes(name), volumes_path(name));
   for (const RetainedDisk& disk : retention_.list()) {
-    if (disk.instance == name && disk.storage_class == classes_.locate(name))
-      disks.retained.push_back(describe_retained(name, disk.id));
+    if (disk.instance == name) disks.retained.push_back(describe_retained(name, disk.id));
   }
   return disks;
 }
@@ -492,6 +491,12 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
     check_image(name, owner_of(name), image.path, sample);
   } else {
     check_image(name, retention_.owner(name, plan.earlier), image.path, sample);
+    if (const std::string own = classes_.locate(name); classes_.keeps_notes()) {
+      DiskMover(*this).advance(name, {own, plan.earlier});
+      if (classes_.class_of(retention_.disk_path(name, plan.earlier)) != own)
+        refuse("its disk for this image is in another storage class; run: agentctl disk restore " +
+               name.value + " --id " + plan.earlier);
+    }
     const Incarnation last = owner_of(name).last;
     if (!plan.retains_firmware && volumes(name).contains(firmware_volume)) {
       retain_volumes(name,

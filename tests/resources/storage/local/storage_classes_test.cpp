@@ -122,6 +122,17 @@ TEST_F(StorageClassesTest, AnUnmountedClassKeepsItsDisksAndStopsNoOther) {
   EXPECT_TRUE(on_volume("read -P 1 0 64k"));
 }
 
+TEST_F(StorageClassesTest, AReturnToAnImageFindsItsDiskInAnotherClass) {
+  const std::string first = disks_->disk_id(name_);
+  create_qcow2(root_ + "/" + (db_.image = "b.qcow2"), nullptr, 4 << 20, "the image");
+  ASSERT_EQ(start(), "");
+  storage().move(name_, {db_.storage_class = "hdd"});
+  db_.image = "a.qcow2";
+  ASSERT_EQ(start(), "");
+  EXPECT_EQ(disks_->disk_id(name_), first);
+  EXPECT_TRUE(on_volume("read -P 1 0 64k"));
+}
+
 TEST_F(StorageClassesTest, ARetainedDiskStaysInItsClassUntilItIsRestored) {
   db_.storage_class = "hdd";
   ASSERT_EQ(start(true), "");
