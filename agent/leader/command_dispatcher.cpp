@@ -68,6 +68,13 @@ void CommandDispatcher::issue(const Action& action) {
       return entry.first.instance == action.instance && entry.first.kind != action.work.index();
     });
   }
+  // A restart tries a failed move to another storage class again.
+  if (std::holds_alternative<StopVm>(action.work)) {
+    std::erase_if(failures_, [&](const auto& entry) {
+      return entry.first.instance == action.instance &&
+             entry.first.kind == ActionSpec(MoveDisk{}).index();
+    });
+  }
   Command command;
   command.action = action;
   command.failovers = failovers_;
