@@ -1,6 +1,6 @@
-"""A replicated disk moves to another storage class, and fails over there without the default."""
+"""A replicated disk changes its storage class, and a class that fails stops no other."""
 
-from harness import samples
+from harness import hardware, samples
 from harness.cluster import Cluster
 from harness.replication import Instance
 from harness.waiting import wait_until
@@ -14,29 +14,59 @@ def manifest(storage_class):
 
 
 def test_a_disk_changes_its_class_and_outlives_the_default_class():
-    with Cluster(images=recorder_images(), disk_space="512M",
-                 settings="storage: {classes: {fast: /run/fast}}") as cluster:
+    with Cluster(images=recorder_images(), loop_disks=True,
+                 settings="storage: {classes: {fast: /run/fast}}\n"
+                          "recovery: {hung_disk_timeout: 15s}") as cluster:
         for host in cluster.hosts:
-            host.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=512M", "tmpfs", "/run/fast")
+            host.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1G", "tmpfs", "/run/fast")
         cluster.start_agents()
         cluster.wait_until_online()
         samples.apply(cluster, cluster.leader(), manifest("default"))
         safe = Instance(cluster, "safe-vm-1")
         with RecordWriter(cluster, ADDRESS) as writer:
             writer.wait_for_writes()
-            samples.apply(cluster, cluster.leader(), manifest("fast"))
-            safe.wait_for_disk("in_sync")
-            primary = safe.primary()
-            assert "/run/fast/" in primary.virsh("domblklist", safe.name)
-            assert not safe.disk_file().exists()
+            primary, hung = safe.wait_until_in_sync().host, safe.primary()
+            unmounted, = [host for host in cluster.hosts if host not in (primary, hung)]
 
-            others = [host for host in cluster.hosts if host is not primary]
-            for host in others:
-                host.run("umount", "--lazy", str(safe.disk_file(host).parent))
-            wait_until(lambda: cluster.agentctl(primary, "hosts").count("is not mounted") == 2, 30,
-                       "the unmounted directories are reported")
-            primary.power_cut()
-            writer.wait_for_writes()
+            def wait_for(command, text):
+                wait_until(lambda: text in cluster.agentctl(primary, command), 45, text)
+
+            with hardware.hung_disk(cluster, hung):
+                wait_for("hosts", "class default is unavailable")
+                writer.wait_for_writes()
+                assert "storage is" not in cluster.agentctl(primary, "hosts")
+
+                obstacle = f"/run/fast/cierzo-disks/{safe.name}.qcow2"
+                primary.run("touch", obstacle)
+                samples.apply(cluster, primary, manifest("fast"), "--no-wait")
+                wait_for("status", "its disk could not be moved")
+                writer.wait_for_writes()
+                primary.run("rm", obstacle)
+                cluster.agentctl(primary, "restart", safe.name)
+                safe.wait_for_disk("in_sync")
+                assert "/run/fast/" in primary.virsh("domblklist", safe.name)
+                assert not safe.disk_file(primary).exists()
+
+                unmounted.run("umount", "--lazy", safe.disk_file(unmounted).parent)
+                wait_for("hosts", "is not mounted")
+                primary.power_cut()
+                writer.wait_for_writes()
+                # Each remaining host now has a copy, although its default class has failed.
+                safe.wait_for_disk("in_sync")
             assert writer.missing() == []
-            for host in others:
-                assert host.run("ls", "-A", str(safe.disk_file(host).parent)).strip() == ""
+            assert unmounted.run("ls", "-A", safe.disk_file(unmounted).parent).strip() == ""
+            wait_until(lambda: not safe.disk_file(hung).exists(), 30, "the old disk is retained")
+
+
+def test_a_directory_in_fstab_is_not_used_before_its_first_mount():
+    with Cluster(1) as cluster:
+        host, = cluster.hosts
+        disks = host.directory / "cierzo/state/disks"
+        fstab = samples.write(cluster, "fstab", f"tmpfs {disks} tmpfs nofail 0 0\n")
+        host.run("mount", "--bind", fstab, "/etc/fstab")
+        cluster.start_agents()
+        cluster.wait_until(lambda: "is not mounted" in cluster.agentctl(host, "hosts"), 20,
+                           "the directory is reported")
+        host.run("mount", disks)
+        wait_until(lambda: cluster.status()["hosts"][0]["healthy"], 20, "the host works")
+        assert not list(disks.iterdir())  # Only the host sees its mount.

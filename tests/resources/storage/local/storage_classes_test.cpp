@@ -1,6 +1,11 @@
 // Disks in two storage classes. A symbolic link to another file system stands for a mount.
 #include <gtest/gtest.h>
+#include <sys/ptrace.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include <csignal>
 #include <filesystem>
 
 #include "resources/os/subprocess.hpp"
@@ -10,6 +15,25 @@ namespace cierzo::storage_classes_test {
 namespace {
 
 namespace fs = std::filesystem;
+
+// Runs `work` in a process that is killed at its nth fsync(). Returns false if it ends earlier.
+bool kill_at_fsync(int nth, const std::function<void()>& work) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    if (::ptrace(PTRACE_TRACEME, 0, 0, 0) == 0 && ::raise(SIGSTOP) == 0) (void)guarded(work);
+    ::_exit(0);
+  }
+  int status = 0;
+  while (::waitpid(child, &status, 0) == child && WIFSTOPPED(status)) {
+    __ptrace_syscall_info call{};
+    ::ptrace(PTRACE_SETOPTIONS, child, 0, PTRACE_O_TRACESYSGOOD);
+    ::ptrace(PTRACE_GET_SYSCALL_INFO, child, sizeof call, &call);
+    if (call.op == PTRACE_SYSCALL_INFO_ENTRY && call.entry.nr == SYS_fsync && --nth == 0)
+      ::kill(child, SIGKILL);
+    ::ptrace(PTRACE_SYSCALL, child, 0, 0);
+  }
+  return nth == 0;
+}
 
 class StorageClassesTest : public testing::Test {
  protected:
@@ -77,6 +101,27 @@ TEST_F(StorageClassesTest, AMoveContinuesAfterRestartsAndKeepsSnapshotsAndTheSea
   EXPECT_FALSE(path_exists(old));
   EXPECT_EQ(disks_->promised_bytes(), 0U);
   EXPECT_GT(disks_->promised_bytes("hdd"), 0U);
+}
+
+TEST_F(StorageClassesTest, ACrashAtAnyStepOfAMoveLeavesOneWholeDisk) {
+  const auto content = [&] {
+    std::string all = disks_->disk_id(name_);
+    for (const auto& [volume, path] : disks_->files(name_)) all += file_text(path);
+    return all;
+  };
+  const std::string before = content();
+  std::set<std::string> found_in;
+  for (int nth = 1; kill_at_fsync(nth, [&] { storage().move(name_, {"hdd"}); }); ++nth) {
+    SCOPED_TRACE(nth);
+    restart_agent();
+    found_in.insert(use().storage_class);
+    ASSERT_TRUE(content() == before);
+    EXPECT_EQ(std::ranges::count(disks_->classes().list(""), fs::path("db-1.qcow2"),
+                                 [](const fs::path& one) { return one.filename(); }),
+              1);
+    storage().move(name_, {});
+  }
+  EXPECT_EQ(found_in.size(), 2U);
 }
 
 TEST_F(StorageClassesTest, AMoveBeginsAgainIfTheDiskHasChanged) {
