@@ -207,8 +207,9 @@ void DiskMover::advance_retained(const InstanceName& name, const MoveDisk& move,
 void DiskMover::clear_staging(const fs::path& staging) const {
   const InstanceName name{staging.stem()};
   const fs::path directory = staging.parent_path().parent_path();
-  if (!staging.has_extension() && (!fs::equivalent(directory, disks_.directory_of(name)) ||
-                                   !path_exists(disks_.owner_path(name))))
+  // Unless another class has the disk, these files may be its only copy.
+  if (!staging.has_extension() && !fs::equivalent(directory, disks_.directory_of(name)) &&
+      disks_.use_of(name) && path_exists(disks_.overlay_path(name)))
     remove_copy_of_disk(directory, name);
   remove_file(staging / move_progress_file);
   sync_directory(staging);

@@ -147,6 +147,14 @@ TEST_F(StorageClassesTest, TheCopyThatACrashHasLeftIsNeverUsed) {
   EXPECT_FALSE(path_exists(old + "/db-1.qcow2"));
 }
 
+TEST_F(StorageClassesTest, TheRemainsOfAMoveDoNotCostADiskThatHasLostItsOwnerFile) {
+  const std::string directory = disks_->directory_of(name_);
+  fs::create_directories(directory + "/moving/db-1");
+  fs::remove(directory + "/db-1.owner");
+  restart_agent();
+  EXPECT_TRUE(on_volume("read -P 1 0 64k"));
+}
+
 TEST_F(StorageClassesTest, AnUnmountedClassKeepsItsDisksAndStopsNoOther) {
   storage().move(name_, {db_.storage_class = "hdd"});
   const DiskUse before = use();
