@@ -15,3 +15,9 @@ generic:
     twice: {ip: 10.0.1.2, image: a.qcow2, volumes: {a: {size: 1G}, b: {size: 1G, serial: vol-a}}}
     prefix: {ip: 10.0.1.3, image: a.qcow2, volumes: {a: {size: 1G, target: vdb, bus: sata}}}
     machine: {ip: 10.0.1.4, image: a.qcow2, volumes: {a: {size: 1G, bus: ide}}}
+  misnamed:
+    ensure: running
+    node: {ip: 10.0.2.1, image: a.qcow2, storage_class: /mnt/hdd}
+  pooled:
+    ensure: running
+    node: {ip: 10.0.3.1, image: a.qcow2, disk: rbd, storage_class: hdd}
