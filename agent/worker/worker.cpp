@@ -41,7 +41,12 @@ HostCapacity reported_capacity(const HostPoll& poll) {
         std::clamp<std::uint64_t>(std::bit_floor(space.total / 256), 1 << 20, 1 << 30);
     const std::uint64_t unused = space.free + spare_bytes(poll.disks.retained, name);
     const std::uint64_t free = unused - std::min(unused, usage.promised_bytes);
-    capacity.classes.push_back({name, space.total, free - free % step, usage.problem});
+    // The leader would reject the whole report. Half of an advised command is worse than none.
+    constexpr std::size_t problem_bytes_max = 255;
+    std::string problem = usage.problem;
+    if (problem.size() > problem_bytes_max)
+      problem.resize(std::min(problem.find(';'), problem_bytes_max));
+    capacity.classes.push_back({name, space.total, free - free % step, problem});
   }
   capacity.disk_total_bytes = capacity.space_of("").total_bytes;
   capacity.disk_free_bytes = capacity.space_of("").free_bytes;

@@ -29,7 +29,7 @@ def test_a_disk_changes_its_class_and_outlives_the_default_class():
             unmounted, = [host for host in cluster.hosts if host not in (primary, hung)]
 
             def wait_for(command, text):
-                wait_until(lambda: text in cluster.agentctl(primary, command), 45, text)
+                cluster.wait_until(lambda: text in cluster.agentctl(primary, command), 45, text)
 
             with hardware.hung_disk(cluster, hung):
                 wait_for("hosts", "class default is unavailable")
