@@ -575,7 +575,8 @@ Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
   if (find(name) != nullptr) {
     return {FailureKind::already_exists, "VM " + name.value + " still exists"};
   }
-  disks_.remove(name, disposal, reason);
+  if (Outcome removed = guarded([&] { disks_.remove(name, disposal, reason); }); !removed.ok())
+    return removed;
   if (pool_) pool_->remove(name, disposal, reason);
   return {};
 }

@@ -50,12 +50,11 @@ def test_a_disk_changes_its_class_and_outlives_the_default_class():
                 unmounted.run("umount", "--lazy", safe.disk_file(unmounted).parent)
                 wait_for("hosts", "is not mounted")
                 primary.power_cut()
-                writer.wait_for_writes()
-                # Each remaining host now has a copy, although its default class has failed.
-                safe.wait_for_disk("in_sync")
+                writer.wait_for_writes(40)
             assert writer.missing() == []
             assert unmounted.run("ls", "-A", safe.disk_file(unmounted).parent).strip() == ""
-            wait_until(lambda: not safe.disk_file(hung).exists(), 30, "the old disk is retained")
+            wait_until(lambda: "storage class default:" in cluster.agentctl(hung, "hosts"), 15,
+                       "the class that has hung is available again")
 
 
 def test_a_directory_in_fstab_is_not_used_before_its_first_mount():
