@@ -533,6 +533,12 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
   if (std::ssize(awaited) < missing_replicas(s) || until <= ctx_.cluster.now) return {};
   ctx_.requeue(until);
   const std::string& name = awaited.front()->name;
+  if (const Reason lack = storage_class_problem(*awaited.front(), s.instance.storage_class);
+      StateIndex::answers(*awaited.front()) && !lack.empty()) {
+    return {ReasonCode::replica_missing, "waiting up to " +
+                                             format_duration(until - ctx_.cluster.now) + " for " +
+                                             name + ", which " + lack.text};
+  }
   return {ReasonCode::replica_missing,
           "waiting up to " + format_duration(until - ctx_.cluster.now) + " for " + name +
               ", whose copy needs only the changes. If that host stays down, run: agentctl "
