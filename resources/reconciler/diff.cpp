@@ -351,7 +351,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     return;
   }
   std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, without_keys,
-      terminated;
+      moved, resynced, terminated;
   const ByName wanted = by_name(after);
   const bool stops = after.resource->ensure == Ensure::stopped;
   std::map<InstanceName, const VmSpec*> running;  // A VM may lag behind its last declaration.
@@ -397,6 +397,10 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       volumes_gone.push_back((name == firmware_volume ? "the UEFI variables and TPM state" : name) +
                              " of " + old.name.value);
     }
+    if (now != wanted.end() && old.storage_class != now->second->storage_class) {
+      moved.push_back(old.name.value);
+      if (storage_traits(old.disk).replicated) resynced.push_back(old.name.value);
+    }
     if (now != wanted.end() && old.firmware == Firmware::uefi &&
         now->second->firmware == Firmware::uefi_secure) {
       without_keys.push_back(old.name.value);
@@ -424,6 +428,10 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       "retained), " +
           how,
       on_standby);
+  add("VMs that are down while their disks are copied to another storage class", moved);
+  add("VMs whose replicas are rebuilt in full, without snapshots and without a check for damage "
+      "(first run: agentctl disk scrub)",
+      resynced);
   add("Volumes to detach and retain", volumes_gone);
   add("VMs that keep their UEFI variables, so Secure Boot stays off until they enroll keys",
       without_keys);
