@@ -410,7 +410,7 @@ Verdict judge_admission(const Admission& admission, const election::Catalog& cat
   const PlanView view = preview_admitted(admission, catalog);
   if (admission.dry_run) return ApiResponse{200, to_json(view)};
   if (auto busy = find_jobs_in_the_way(admission.renames, admission.jobs); !busy.empty())
-    return refused(refusal, std::move(busy));
+    return refused(refusal, busy);
   ApplyAnswer accepted = accepted_answer();
   *accepted.mutable_warnings() = view.warnings();
   *accepted.mutable_changes() = view.changes();

@@ -133,8 +133,7 @@ std::optional<Cloud> admit_cloud(const Call& call, const ClusterState& cluster,
   } else {
     errors.push_back("there is no driver for the provider '" + name + "'");
   }
-  return call.finish(
-      refused("cloud " + request.cloud().name() + " was not stored", std::move(errors)));
+  return call.finish(refused("cloud " + request.cloud().name() + " was not stored", errors));
 }
 
 // Returns the IDs of the instances that are known to run in the cloud.

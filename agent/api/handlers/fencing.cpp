@@ -71,7 +71,7 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
                                "agentctl maintenance off --network");
   }
   if (!confirmed.errors.empty()) {
-    return call.answer(refused("nothing was changed", std::move(confirmed.errors)));
+    return call.answer(refused("nothing was changed", confirmed.errors));
   }
   const Call described = with_planned_view(
       call, [view = confirmed.view, hosts,

@@ -77,8 +77,7 @@ void preview_host_loss(const Call& call, Leader&, const LossRequest& request) {
     errors.push_back(name + " is not a host of this cluster; " + suggest_host(name, hosts));
   }
   if (request.hosts().empty()) errors.emplace_back("no host was given");
-  if (!errors.empty())
-    return call.answer(refused("the loss cannot be simulated", std::move(errors)));
+  if (!errors.empty()) return call.answer(refused("the loss cannot be simulated", errors));
   const auto prepare = [call, view, lost](Leader& leader) mutable -> Decide {
     ClusterState now = leader.cluster();
     add_failover_obstacles(call, now, lost, view);

@@ -103,7 +103,7 @@ void invite_host(const Call& call, const InviteRequest& request) {
     errors.push_back(std::to_string(invitations_max) +
                      " invitations are already open; revoke one or wait until one expires");
   }
-  if (!errors.empty()) return call.answer(refused("no invitation was created", std::move(errors)));
+  if (!errors.empty()) return call.answer(refused("no invitation was created", errors));
   InviteView view;
   const Invitation invitation{now + request.seconds(), request.name(), {}, false};
   view.set_expires(wall_clock(std::chrono::seconds(invitation.expires)));
@@ -133,7 +133,7 @@ void admit_host(const Call& call, const JoinRequest& request) {
   switch (judged.step) {
     case JoinDecision::Step::refuse:
       return call.answer(
-          refused("the cluster did not admit this host", std::move(judged.errors), judged.next));
+          refused("the cluster did not admit this host", judged.errors, judged.next));
     case JoinDecision::Step::take:
       return call.catalog.write(std::move(changes), next);
     case JoinDecision::Step::add: {

@@ -147,7 +147,7 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
   });
   if (!judged.errors.empty()) {
     return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
-                               std::move(judged.errors), judged.next));
+                               judged.errors, judged.next));
   }
   for (const election::Member& member : judged.members) {
     const election::Member* before = known.find(member.id);

@@ -57,7 +57,7 @@ void recover_from_this_host(const Call& call, const RecoverRequest& request) {
   RecoveryMembers judged = validate_recovery(request, members, call.host.config().name);
   const std::string failed = "recover on " + call.host.config().name + ": nothing was changed";
   if (!judged.errors.empty()) {
-    return call.answer(refused(failed, std::move(judged.errors), "see: agentctl hosts"));
+    return call.answer(refused(failed, judged.errors, "see: agentctl hosts"));
   }
   if (const auto why = call.host.check_recovery(judged.lost)) {
     std::vector<std::string> voters;

@@ -171,7 +171,7 @@ struct Scaling {
         cierzo::scale(resource, *stored.type, {roles.begin(), roles.end()}, loads_of(cluster, name),
                       cloud_instances(cluster, name));
     if (before.ensure == Ensure::absent) errors = {name.value + " is being deleted"};
-    if (!errors.empty()) return refused("nothing was changed", std::move(errors));
+    if (!errors.empty()) return refused("nothing was changed", errors);
     const DesiredResource after = expand_changed(stored, resource);
     const auto grows = [&](const auto& role) {
       return wanted_count(resource, role.first) > wanted_count(before, role.first);

@@ -24,7 +24,7 @@ void set_timing(const Call& call, const TimingView& request) {
   const election::Timing before = call.cluster.timing();
   TimingChange judged = validate_timing(request, before);
   if (!judged.errors.empty()) {
-    return call.answer(refused("the cluster's timing was not changed", std::move(judged.errors),
+    return call.answer(refused("the cluster's timing was not changed", judged.errors,
                                "show the current values with: agentctl cluster timing"));
   }
   ApplyAnswer accepted = accepted_answer();

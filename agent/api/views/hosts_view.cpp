@@ -171,7 +171,7 @@ api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left
   for (const auto& [host, instance] : left) {
     errors.push_back("the disk of " + instance + " is on " + host + ", which is drained");
   }
-  return api::refused("the resource would start on other hosts with empty disks", std::move(errors),
+  return api::refused("the resource would start on other hosts with empty disks", errors,
                       "undrain the host first: agentctl undrain " + left.begin()->first);
 }
 
