@@ -40,13 +40,18 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
     return "has a different " + request.image + " than " + request.primary->name;
   }
   std::uint64_t outdated = 0;
+  bool is_in_other_class = false;
   for (const Replica& replica : host.replicas) {
-    if (replica.instance == instance.name && replica.storage_class == instance.storage_class)
+    if (replica.instance != instance.name) continue;
+    if (replica.storage_class == instance.storage_class)
       outdated += replica.bytes;
+    else
+      is_in_other_class = true;
   }
   // The size of a former primary's disk is not reported. A copy can only grow if the host has
-  // space.
-  if (is_reusable) outdated = request.bytes - std::min(request.bytes, replica_headroom_bytes);
+  // space. One in another class saves none.
+  if (is_reusable && (outdated != 0 || !is_in_other_class))
+    outdated = request.bytes - std::min(request.bytes, replica_headroom_bytes);
   if (!lacks_replica_space(request, capacity, outdated)) return {};
   return "has " + print_disk_space(capacity.disk_free_bytes(instance.storage_class)) +
          " of free disk space" + in_class(instance.storage_class) + " but the replica needs " +

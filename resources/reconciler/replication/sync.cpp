@@ -84,15 +84,20 @@ ReusableCopy find_reusable_copy(const Context& ctx, const Subject& s, HostId hos
   };
   if (former && former->is_disk && std::ranges::any_of(s.copies.disks, is_there))
     return {former->generation, true, has_bitmap(former->generation)};
+  ReusableCopy in_other_class{};
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {
     const Replica& old = *one.replica;
     if (one.host->id != host || !(old.complete || old.reverts)) continue;
-    if (old.storage_class != s.instance.storage_class) continue;
     // Without a VM this is only a forecast. (rule 25.5)
     if (s.vm && may_be_last_copy(ctx.cluster, record, old, s.vm->primary.layout.id)) continue;
-    return {old.generation, false, has_bitmap(old.base)};
+    if (old.storage_class == s.instance.storage_class)
+      return {old.generation, false, has_bitmap(old.base)};
+    // Its duplicate lets the audit find damage of the disk, but needs the space of a new replica.
+    const ClassCapacity space = one.host->capacity.space_of(s.instance.storage_class);
+    if (old.complete && space.problem.empty() && space.free_bytes >= replica_bytes(s))
+      in_other_class = {old.generation, false, false};
   }
-  return {};
+  return in_other_class;
 }
 
 ReplicaSync::ReplicaSync(Context& ctx, Reason& pending) : ctx_(ctx), pending_(pending) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 
 #include "resources/common/lookup.hpp"
@@ -32,12 +33,19 @@ void make_link(const std::string& from, const std::string& to) {
   if (::link(from.c_str(), to.c_str()) != 0) refuse_errno(to);
 }
 
+// Another storage class is usually another file system, which only a symbolic link can reach.
+void link_seed(const std::string& from, const std::string& to) {
+  if (::link(from.c_str(), to.c_str()) == 0) return;
+  if (errno != EXDEV || ::symlink(std::filesystem::absolute(from).c_str(), to.c_str()) != 0)
+    refuse_errno(to);
+}
+
 void plant_seed(const ReplicaDirectory& replica, const std::string& volume,
                 const TaskControl& control) {
   const std::string seed = seed_of(replica, volume), file = replica.file(volume);
   require_plain_header(volume, seed);
   if (virtual_size(seed) > virtual_size(file)) refuse(seed + " is too large");
-  if (std::filesystem::hard_link_count(seed) > 1) {
+  if (std::filesystem::is_symlink(seed) || std::filesystem::hard_link_count(seed) > 1) {
     const std::string duplicate = seed + ".new";
     // Most file systems can share the blocks. For the others, a lack of space ends the copy.
     run_to_end({"cp", "--reflink=auto", "--", seed, duplicate}, control, replica.path);
@@ -122,7 +130,7 @@ void link_seeds(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
                                ? copy.disk_id == layout.id && backing_file(path) == image.path
                                : layout.sizes.contains(volume);
     if (is_useful)
-      (void)guarded([&, &from = path, &of = volume] { make_link(from, seed_of(replica, of)); });
+      (void)guarded([&, &from = path, &of = volume] { link_seed(from, seed_of(replica, of)); });
   }
 }
 

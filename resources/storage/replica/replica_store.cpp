@@ -382,7 +382,11 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
   const Image image = disks_.find(step.image);
   (void)make_owner(name, step, image);
   std::optional<EarlierCopy> copy = find_copy(name, step);
-  if (copy && disks_.classes().class_of(copy->files.at("")) != step.storage_class) copy.reset();
+  // A replica in another class is duplicated, so that the disk is audited against it. (rule 25.15)
+  // It is never used up, which would free no space in this class.
+  const bool changes_class =
+      copy && disks_.classes().class_of(copy->files.at("")) != step.storage_class;
+  if (changes_class && (step.reuses == 0 || step.reuses_disk || step.lacks_space)) copy.reset();
   if (copy && step.reuses_disk) {
     copy->history = {.generation = step.reuses, .has_crashed = true};
     for (const auto& file : copy->files) copy->history.volumes.insert(file.first);
@@ -390,7 +394,7 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
     stop(name, step.reuses);
     copy->history = directory_of(name, step.reuses).describe_as_earlier_copy();
   }
-  if (copy && step.reuses != 0 && reuse_copy(name, step, image, *copy)) return;
+  if (copy && step.reuses != 0 && !changes_class && reuse_copy(name, step, image, *copy)) return;
   try {
     create(name, step, image, copy);
   } catch (const Refused&) {

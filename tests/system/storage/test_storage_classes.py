@@ -1,5 +1,7 @@
 """A replicated disk changes its storage class, and a class that fails stops no other."""
 
+import os
+
 from harness import hardware, samples
 from harness.cluster import Cluster
 from harness.replication import Instance
@@ -55,6 +57,33 @@ def test_a_disk_changes_its_class_and_outlives_the_default_class():
             assert unmounted.run("ls", "-A", safe.disk_file(unmounted).parent).strip() == ""
             wait_until(lambda: "storage class default:" in cluster.agentctl(hung, "hosts"), 15,
                        "the class that has hung is available again")
+
+
+def test_a_change_of_the_class_reports_a_damaged_disk():
+    def declare(storage_class):
+        return samples.manifest("bare", "safe", {"node": ADDRESS}, disk="replicated", copies=3,
+                                volumes={"v": {"size": "32M", "mount": "/v"}},
+                                storage_class=storage_class)
+
+    with Cluster(settings="storage: {classes: {fast: /run/fast}}") as cluster:
+        for host in cluster.hosts:
+            host.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=2G", "tmpfs", "/run/fast")
+        cluster.start_agents()
+        cluster.wait_until_online()
+        samples.apply(cluster, cluster.leader(), declare("default"))
+        safe = Instance(cluster, "safe-node-1")
+        safe.wait_until_in_sync()
+        safe.shell("{ head -c 98304 /dev/urandom; printf %s-mark class; "
+                   "head -c 99999 /dev/urandom; } >/v/marked && sync")
+        safe.damage(safe.primary(), b"class-mark", os.urandom(512))
+        samples.apply(cluster, cluster.leader(), declare("fast"), "--no-wait")
+        cluster.wait_until(lambda: any("two other copies agreed" in row["text"]
+                                       for row in cluster.status()["problems"]),
+                           60, "the damage is reported")
+        safe.wait_for_disk("in_sync")
+        assert safe.disk()["saved"]["suspect_blocks"] == 1
+        for host in cluster.hosts:
+            assert "v.qcow2" in host.run("find", "/run/fast", "-type", "f")
 
 
 def test_a_directory_in_fstab_is_not_used_before_its_first_mount():

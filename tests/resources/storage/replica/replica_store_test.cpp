@@ -135,6 +135,27 @@ TEST_F(ReplicaStoreTest, ASuccessorKnowsWhichVolumesWereIdleUnlessTheyWereChange
   EXPECT_EQ(await_server().history, CopyHistory{});
 }
 
+TEST_F(ReplicaStoreTest, a_replica_in_another_class_is_duplicated_and_never_used_up) {
+  fs::create_directories(directory_ / "fast" / "cierzo-disks");
+  store_.reset();
+  disks_.emplace(directory_ / "images", directory_ / "state",
+                 ClassDirectories{{"fast", (directory_ / "fast").string()}});
+  store_.emplace(*disks_, NbdListener{address_, 17700, 17799});
+  make_closed_replica();
+  Replicate step = reusing(2, 4);
+  step.storage_class = "fast";
+  store_->serve(name_, step);
+  const Replica made = await_server();
+  EXPECT_EQ(made.storage_class, "fast");
+  EXPECT_EQ(made.history.generation, 2U);
+  EXPECT_TRUE(differences_from(volume_of(2)).empty());
+  store_->erase(name_, 4);
+  step.generation = 6;
+  step.lacks_space = true;
+  store_->serve(name_, step);
+  EXPECT_EQ(list().at(0).generation, 2U);
+}
+
 TEST_F(ReplicaStoreTest, a_promoted_replica_has_the_data_and_the_identity_of_the_disk) {
   store_->serve(name_, serving(2));
   const std::string key = list().at(0).key.reveal();
