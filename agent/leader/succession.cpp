@@ -68,9 +68,9 @@ bool Succession::review() {
   const std::map<HostId, Time> before = std::exchange(disputed_since_, {});
   if (!node_.ready(now()) || is_handing_over_) return false;
   const election::Timing& timing = node_.timing();
-  const Duration patience = node_.network_maintenance_left(now()) > Duration::zero()
-                                ? std::max(timing.leader_lease, dispute_time_in_maintenance)
-                                : timing.leader_lease;
+  const Duration handover_delay = node_.network_maintenance_left(now()) > Duration::zero()
+                                      ? std::max(timing.leader_lease, dispute_time_in_maintenance)
+                                      : timing.leader_lease;
   std::vector<election::VoterReach> voters;
   for (const auto& [voter, hosts] : deps_.survey.answers()) {
     const election::HostStatus status = node_.host(voter, now());
@@ -94,7 +94,7 @@ bool Succession::review() {
     }
     // A host that comes back connects to the voters one by one, which is no reason to hand over.
     const Time since = disputed_since_[host.id] = value_or(before, host.id, now());
-    const Time due = has_lease ? std::min(since + patience, host.bound - 2 * timing.heartbeat)
+    const Time due = has_lease ? std::min(since + handover_delay, host.bound - 2 * timing.heartbeat)
                                : since + reconnection_time;
     if (now() >= due) missing.insert(host.id);
   }

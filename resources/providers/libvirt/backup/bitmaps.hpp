@@ -54,7 +54,7 @@ class DepartingBitmaps {
   ~DepartingBitmaps();
 
   // Only the first call has an effect. Precondition: the migration has begun, so that libvirt
-  // permits no snapshot.
+  // allows no snapshot.
   void prepare(const BackupTargets& targets);
   // Passes the changes of the prepared disks to `take`, without identities, and then cleans up.
   void read(const TaskControl& control, const std::function<void(ByVolume)>& take) const;

@@ -11,7 +11,7 @@
 namespace cierzo::libvirt {
 namespace {
 
-constexpr std::uint64_t snapshot_bytes_per_second = 160ULL << 30;  // PITFALLS.md, L40
+constexpr std::uint64_t snapshot_bytes_per_second = 160ULL << 30;  // PITFALLS.md, L32
 
 // Both come from the network, and become parts of paths and of programs' arguments.
 void check_snapshot_names(const InstanceName& name, const std::string& id) {
