@@ -70,7 +70,7 @@ class LibvirtReplication : public Replication {
     std::optional<std::uint64_t> received{};
     Clock::time_point waiting_since{};
     Clock::time_point shrunk_at{};
-    std::uint64_t dirty_bytes = 0;  // Of its bitmap at the last look.
+    std::uint64_t dirty_bytes = 0;         // Of its bitmap at the last look.
     std::shared_ptr<Transfer> transfer{};  // Set while the link is `copying`.
     std::uint64_t counted = 0;             // The progress that `transfer` knows of.
   };
