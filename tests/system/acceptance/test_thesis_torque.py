@@ -60,12 +60,11 @@ def serves(deployment):
 
 
 @pytest.fixture(scope="module")
-def cluster(request):
+def cluster():
     """The thesis' hosts."""
     directory = enclosure.scratch() / "thesis-torque"
     directory.mkdir()
-    kills_daemons = any("killed" in test.name for test in request.session.items)
-    with thesis.thesis_cluster("torque", directory, fast_checks=kills_daemons) as created:
+    with thesis.thesis_cluster("torque", directory) as created:
         created.start_agents()
         yield created
 
