@@ -239,6 +239,8 @@ void Agent::publish_health() {
 
 void Agent::received(HostId from, PeerMessage message) {
   if (const auto* election_message = std::get_if<election::Message>(&message)) {
+    // Only the loss of this host lets its VMs fail over. (rule 37.8)
+    if (worker_.cannot_fence_hung_vms() && reach_.probe_quorum_of_others()) return;
     return election_.receive(from, *election_message);
   }
   Leader* leader = leadership_.leader();
@@ -293,6 +295,8 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* measured = std::get_if<PathReport>(&message)) {
     paths_.received(from, *measured, now());
   } else if (const auto* reach = std::get_if<ReachMessage>(&message)) {
+    // Two such hosts must not each count on the vote of the other.
+    if (worker_.cannot_fence_hung_vms() && reach->kind != ReachMessage::Kind::pong) return;
     reach_.received(from, *reach, !safe_mode_->is_on(now()));
   } else if (const auto* test = std::get_if<AddressTest>(&message)) {
     if (node_.leader() && node_.leader()->owner == from) address_tester_.received(from, *test);

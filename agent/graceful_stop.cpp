@@ -15,9 +15,16 @@ constexpr Duration stop_record_retry = std::chrono::milliseconds(100);
 
 void GracefulStop::begin() {
   if (std::exchange(begun_, true)) return;
+  worker_.retire();
+  // The disk may hold up this process or the next, and a stopped host is never lost. (rule 37.8)
+  if (worker_.has_only_stalled_vms() || worker_.cannot_fence_hung_vms()) {
+    log::warning(
+        "stopping while the disk hangs: the VMs fail over unless the agent returns at once");
+    election_.release(false);
+    return process_.agent_stopped();
+  }
   log::info(
       "stopping: asking the leader to record this host as stopped, so that its VMs keep running");
-  worker_.retire();
   request_record(executor_.now() + stop_record_timeout);
 }
 

@@ -36,6 +36,13 @@ void ReachSurvey::received(HostId from, const ReachMessage& message, bool fit_to
   }
 }
 
+bool ReachSurvey::probe_quorum_of_others() {
+  for (const HostId voter : node_.members().voters()) ping(voter);
+  const std::set<HostId> hosts = reached();
+  return node_.members().has_quorum(
+      [&](HostId one) { return one != self_ && hosts.contains(one); });
+}
+
 void ReachSurvey::ping(HostId host) {
   if (host != self_)
     (void)peers_.send(host, ReachMessage{ReachMessage::Kind::ping, executor_.now()});

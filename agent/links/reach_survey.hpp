@@ -22,6 +22,8 @@ class ReachSurvey {
   void ask(const std::set<HostId>& hosts);
   // A voter that is not `fit_to_lead` ignores questions.
   void received(HostId from, const ReachMessage& message, bool fit_to_lead);
+  // Pings the voters, and returns whether those that have recently answered form a quorum.
+  [[nodiscard]] bool probe_quorum_of_others();
 
   // Returns this host, and the hosts that have answered one of its recent pings.
   [[nodiscard]] std::set<HostId> reached() const;

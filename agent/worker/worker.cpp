@@ -440,6 +440,21 @@ void Worker::fence_vm(const InstanceName& name, const FenceVm& fence,
   });
 }
 
+bool Worker::cannot_fence_hung_vms() const {
+  return !polled_ && !disks_polled_ && disk_.health().hung &&
+         disk_.health().working_classes.empty();
+}
+
+bool Worker::has_only_stalled_vms() const {
+  bool has_vms = false;
+  for (const auto& [name, local] : locals_) {
+    if (!local.vm) continue;
+    if (!local.overlay || !disk_.is_stalled(local.overlay->storage_class)) return false;
+    has_vms = true;
+  }
+  return has_vms && config_.hung_disk_timeout > Duration{};
+}
+
 void Worker::poll_soon() {
   poll_wanted_ = true;
   if (!poll_running_) poll();

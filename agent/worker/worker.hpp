@@ -127,6 +127,10 @@ class Worker final : private MigratorOwner {
 
   // Returns the current report. Its times are ages.
   [[nodiscard]] Report report() const;
+  // True if all storage classes are hung, and this run of the agent has never listed the VMs.
+  [[nodiscard]] bool cannot_fence_hung_vms() const;
+  // True if the host has VMs, and each has its disk in a stalled class that may count as hung.
+  [[nodiscard]] bool has_only_stalled_vms() const;
 
  private:
   struct Queued {

@@ -56,8 +56,14 @@ void make_private_directory(const std::string& path) {
 void make_qemu_directory(const std::string& path) {
   std::error_code error;
   std::filesystem::create_directories(path, error);
-  if (!error) std::filesystem::permissions(path, std::filesystem::perms(0711), error);
   check_error(error, path);
+  set_qemu_directory_mode(path);
+}
+
+void set_qemu_directory_mode(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) == 0 && (status.st_mode & 07777) == 0711) return;
+  if (::chmod(path.c_str(), 0711) != 0) refuse_errno(path);
 }
 
 Paths try_list_directory(const std::string& path, std::error_code* error) {

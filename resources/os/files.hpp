@@ -27,6 +27,8 @@ void make_private_directory(const std::string& path);
 // Creates the directory and its parents. Its mode is 0711: QEMU may run as a user of its own, which
 // must reach the files that libvirt gives it, but not list them.
 void make_qemu_directory(const std::string& path);
+// Sets that mode. It writes nothing if the mode is right, because a write may hang.
+void set_qemu_directory_mode(const std::string& path);
 
 using Paths = std::vector<std::filesystem::path>;
 // Returns the entries in no particular order. A missing directory has none.

@@ -23,6 +23,10 @@ void DiskMonitor::start() {
   executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
 }
 
+bool DiskMonitor::is_stalled(const std::string& storage_class) const {
+  return watched_.contains(storage_class) && watched_.at(storage_class).health.stalled;
+}
+
 void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings, bool counts) {
   watched.missed_readings = readings.empty() ? watched.missed_readings + 1 : 0;
   if (watched.missed_readings == missed_disk_readings_max) {

@@ -44,6 +44,14 @@ std::vector<std::string> words_of(const std::string& command_line) {
   return words;
 }
 
+// After SIGKILL, only the threads that wait for a hung disk still show it. (rule 37.8)
+std::string read_qemu_command_line(pid_t pid) {
+  for (const auto& task : try_list_directory("/proc/" + std::to_string(pid) + "/task")) {
+    if (std::string text = file_text(task / "cmdline"); !text.empty()) return text;
+  }
+  return {};
+}
+
 // True when the VM has a device that writes to its memory directly: -device vfio-pci,... or
 // {"driver":"vfio-pci",...}
 bool has_passed_through_device(const std::vector<std::string>& words) {
@@ -111,7 +119,7 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
   // glibc 2.36 declares it for C only.
   UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
   if (!pidfd) return false;
-  const auto words = words_of(file_text("/proc/" + std::to_string(pid) + "/cmdline"));
+  const auto words = words_of(read_qemu_command_line(pid));
   if (!is_process_of(words, name)) return false;
   const bool dma = has_passed_through_device(words);
   epoll_event event{};

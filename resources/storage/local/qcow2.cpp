@@ -223,12 +223,14 @@ void Disks::clear_unfinished() const {
   for (const auto& [storage_class, directory] : classes_.available()) {
     if (cleared_.contains(storage_class)) continue;
     std::error_code error;
-    fs::permissions(directory, fs::perms(0711), error);  // As in make_qemu_directory().
+    (void)guarded(std::bind_front(set_qemu_directory_mode, directory));
     DiskMover(*this).clear_unfinished(directory);
     for (const InstanceName& name : instances_in(directory, owner_suffix)) {
       if (classes_.locate(name) != storage_class) continue;
       const std::string path = overlay_path(name);
-      fs::remove(path + std::string(unfinished_suffix), error);
+      // Even the removal of a missing file waits for a file system that hangs. (rule 37.8)
+      if (const std::string draft = path + std::string(unfinished_suffix); fs::exists(draft, error))
+        fs::remove(draft, error);
       if (path_exists(path)) {
         retention_.drop_links(name, volumes(name));
       } else {

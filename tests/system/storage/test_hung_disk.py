@@ -1,5 +1,7 @@
 """A VM leaves a disk that hangs, although its QEMU process cannot end (rule 37)."""
 
+import signal
+
 from harness import hardware, samples
 from harness.cluster import Cluster
 from harness.replication import Instance
@@ -29,12 +31,14 @@ def test_a_vm_fails_over_from_a_hung_disk():
 
             with hardware.hung_disk(cluster, primary):
                 wait_until(lambda: "disk hangs" in hosts(), 30, "the hung disk is reported")
+                cluster.restart_agent(primary, signal.SIGKILL)
                 writer.wait_for_writes()
                 assert safe.wait_until_in_sync().host is not primary
                 assert replica in safe.hosts()
                 # The old QEMU's pending writes must find no server when its disk wakes up.
                 assert former.server not in replica.processes()
                 assert safe.servers(replica) == {}
+                assert "disk hangs" in hosts()  # The new agent has fenced the VM.
                 assert primary.run("ip", "tuntap", "list").strip() == ""
             wait_until(lambda: "storage is" not in hosts(), 30, "the disk works again")
             wait_until(lambda: not safe.disk_file(primary).exists(), 60, "the old disk is retained")

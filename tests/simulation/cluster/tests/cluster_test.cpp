@@ -175,6 +175,60 @@ TEST_F(Clusters, every_rule_of_recovery_and_promotion_has_a_schedule) {
   }
 }
 
+// A replicated VM runs on node 2, whose disk and polls hang. (rule 37.8)
+class HungHost : public Clusters {
+ protected:
+  static ClusterOptions options() {
+    ClusterOptions made;
+    made.replicates = true;
+    return made;
+  }
+  void SetUp() override {
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.leader().has_value(); }, 20s));
+    (void)cluster_.apply(*cluster_.leader(), R"(
+generic:
+  vault:
+    ensure: running
+    pool: [node2, node3, node1]
+    data: {ip: 10.7.0.10, image: mini.qcow2, stateful: true, disk: replicated}
+)");
+    cluster_.run_for(15s);
+    ASSERT_TRUE(cluster_.hypervisor(hung_).vms().contains(vault_));
+    cluster_.inject(fault::HangDisk{hung_, true, true});
+  }
+  void TearDown() override { EXPECT_EQ(joined(cluster_.checker().failures()), ""); }
+  bool writes_again() {
+    const std::size_t before = cluster_.data().writes(vault_);
+    return cluster_.run_until([&] { return cluster_.data().writes(vault_) > before; }, 30s);
+  }
+
+  const HostId hung_{2};
+  const InstanceName vault_{"vault-data-1"};
+  Simulator cluster_{options()};
+};
+
+TEST_F(HungHost, is_lost_if_its_new_agent_cannot_list_the_vms) {
+  cluster_.inject(fault::RestartAgent{hung_, 100ms});
+  EXPECT_TRUE(writes_again());
+  cluster_.inject(fault::HangDisk{hung_, false});
+  EXPECT_TRUE(cluster_.run_until([&] { return cluster_.hypervisor(hung_).vms().empty(); }, 20s));
+}
+
+TEST_F(HungHost, is_lost_if_its_agent_stops_and_does_not_return) {
+  cluster_.run_for(4500ms);
+  cluster_.inject(fault::StopAgent{hung_});
+  EXPECT_TRUE(writes_again());
+}
+
+TEST_F(HungHost, keeps_a_vote_that_the_quorum_needs) {
+  cluster_.inject(fault::HangDisk{HostId{3}, true, true});
+  for (const HostId host : {hung_, HostId{3}}) {
+    cluster_.inject(fault::RestartAgent{host, 5ms});
+    cluster_.run_for(2s);
+  }
+  EXPECT_FALSE(cluster_.run_until([&] { return !cluster_.leader(); }, 30s));
+}
+
 TEST_F(Clusters, a_seed_replays_exactly) {
   EXPECT_EQ(run(leader_failure_of(7)).events, run(leader_failure_of(7)).events);
   EXPECT_EQ(run(cluster_of(7)).events, run(cluster_of(7)).events);
