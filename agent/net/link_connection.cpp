@@ -1,5 +1,6 @@
 #include "agent/net/link_connection.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/config/address.hpp"
@@ -22,7 +23,13 @@ constexpr milliseconds answer_within{2000};  // After this, the link is down.
 constexpr int ticks_until_down = 2;
 // When a connection breaks, half of the host lease is already over. Its next socket therefore
 // repeats its SYN quickly. A peer with a longer round trip is reached by the socket after that one.
-constexpr int quick_connect_timeout_ms = 150, quick_reconnect_ms = 40;
+constexpr int quick_connect_timeout_ms = 100, quick_reconnect_ms = 20;
+// Linux retransmits twice within about 0.4 s, and would then wait for another 0.8 s. Only a new
+// connection can renew the host lease during that wait. (PITFALLS.md R11)
+constexpr milliseconds retransmit_for{550};
+// An answer is lost if the peer's connection is about to break. Without a repetition, this link
+// would be recreated although it works, perhaps during the next gap.
+constexpr milliseconds repeat_hello_after{500};
 
 }  // namespace
 
@@ -64,7 +71,7 @@ void LinkConnection::tick(Instant now) {
   if (!up_ && now >= next_connect_) connect(now);
   if (now >= next_hello_ && send_hello(false, number_)) {
     if (!asked_) asked_ = now;
-    next_hello_ = now + (up_ ? hello_every : hello_backoff.first);
+    next_hello_ = now + repeat_hello_after;
   }
 }
 
@@ -78,6 +85,7 @@ void LinkConnection::on_question(bool peer_restarted, Instant now) {
 }
 
 void LinkConnection::on_answer() {
+  if (up_ && asked_) next_hello_ = *asked_ + hello_every;
   asked_.reset();
   connects_ = 0;
   set_up(true);
@@ -101,6 +109,8 @@ void LinkConnection::connect(Instant now, bool after_break) {
   broken_ = false;
   try {
     socket_ = shared_.socket_to(endpoint, peer_.public_key);
+    socket_->set(zmq::sockopt::tcp_maxrt, std::min(socket_->get(zmq::sockopt::tcp_maxrt),
+                                                   static_cast<int>(retransmit_for.count())));
     if (after_break) {
       socket_->set(zmq::sockopt::connect_timeout, quick_connect_timeout_ms);
       socket_->set(zmq::sockopt::reconnect_ivl_max, quick_reconnect_ms);
