@@ -53,6 +53,12 @@ void describe(Table<SeatIsolation>& table) {
   table.add("blocked", &SeatIsolation::blocked);
 }
 
+void describe(Table<GuestCpu>& table) {
+  table.add("model", &GuestCpu::model);
+  table.add("features", &GuestCpu::features);
+  table.add("model_features", &GuestCpu::model_features);
+}
+
 void describe(Table<Instance>& table) {
   table.add("name", &Instance::name, required);
   table.add("resource", &Instance::resource, required);
@@ -71,6 +77,8 @@ void describe(Table<Instance>& table) {
   table.add("isolation", &Instance::isolation);
   table.add("interfaces", &Instance::interfaces);
   table.add("grants", &Instance::grants);
+  table.add("pinned_machine_version", &Instance::pinned_machine_version);
+  table.add("common_cpu", &Instance::common_cpu);
   table.require("a role has no position",
                 [](const Instance& it) { return it.roles.size() == it.positions.size(); });
 }

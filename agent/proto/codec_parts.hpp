@@ -74,6 +74,7 @@ void describe(Table<Resource>& table);
 
 // codec_action.cpp
 void describe(Table<VmSpec>& table);
+void describe(Table<GuestCpu>& table);
 void describe(Table<Requirement>& table);
 void describe(Table<Member>& table);
 void describe(Table<ImageContent>& table);
@@ -85,6 +86,7 @@ void describe(Table<Action>& table);
 void describe(Table<Command>& table);
 
 // codec_report.cpp
+void describe(Table<HostPlatform>& table);
 void describe(Table<Report>& table);
 
 }  // namespace cierzo::codec

@@ -26,6 +26,13 @@ void describe(Table<DrainRecord>& table) {
   table.add("for_reboot", &DrainRecord::for_reboot);
 }
 
+void describe(Table<PlatformRecord::Group>& table) {
+  table.add("platform", &PlatformRecord::Group::platform);
+  table.add("hosts", &PlatformRecord::Group::hosts);
+}
+
+void describe(Table<PlatformRecord>& table) { table.add("groups", &PlatformRecord::groups); }
+
 void describe(Table<Revision>& table) {
   table.add("number", &Revision::number, required);
   table.add("time", &Revision::time, required);

@@ -327,6 +327,33 @@ void describe(Table<DiskHealth>& table) {
   table.add("working_classes", &DiskHealth::working_classes);
 }
 
+void describe(Table<HostPlatform>& table) {
+  table.add("virtualization", &HostPlatform::virtualization);
+  table.add("kvm_problem", &HostPlatform::kvm_problem);
+  table.add("processor", &HostPlatform::processor);
+  table.add("is_probing", &HostPlatform::is_probing);
+  table.add("vendor", &HostPlatform::vendor);
+  table.add("cpu", &HostPlatform::cpu);
+  table.add("known_models", &HostPlatform::known_models);
+  table.add("usable_models", &HostPlatform::usable_models);
+  table.add("machine_types", &HostPlatform::machine_types);
+  table.add("qemu_version", &HostPlatform::qemu_version);
+  table.add("libvirt_version", &HostPlatform::libvirt_version);
+}
+
+void describe(Table<VmPlatform>& table) {
+  table.add("virtualization", &VmPlatform::virtualization);
+  table.add("machine_type", &VmPlatform::machine_type);
+  table.add("has_host_cpu", &VmPlatform::has_host_cpu);
+  table.add("cpu_model", &VmPlatform::cpu_model);
+  table.add("cpu_features", &VmPlatform::cpu_features);
+}
+
+void describe(Table<VmsOnPlatform>& table) {
+  table.add("platform", &VmsOnPlatform::platform);
+  table.add("instances", &VmsOnPlatform::instances);
+}
+
 void describe(Table<HostInventory>& table) {
   table.add("hypervisor_answers", &HostInventory::hypervisor_answers);
   table.add("hypervisor_error", &HostInventory::hypervisor_error);
@@ -349,6 +376,8 @@ void describe(Table<HostInventory>& table) {
   table.add("filter", &HostInventory::filter);
   table.add("snapshot_holders", &HostInventory::snapshot_holders);
   table.add("foreign_vms", &HostInventory::foreign_vms);
+  table.add("platform", &HostInventory::platform);
+  table.add("vm_platforms", &HostInventory::vm_platforms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables);
   table.add("standbys", &HostInventory::standbys);
   table.add("space_shortages", &HostInventory::space_shortages);

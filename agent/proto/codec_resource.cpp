@@ -69,6 +69,8 @@ void describe(Table<VmSettings>& table) {
   table.add("vcpus_max", &VmSettings::vcpus_max, not_negative);
   table.add("access", &VmSettings::access);
   table.add("firmware", &VmSettings::firmware);
+  table.add("cpu_model", &VmSettings::cpu_model);
+  table.add("machine_version", &VmSettings::machine_version);
   table.add("tpm", &VmSettings::tpm);
   table.add("standby", &VmSettings::standby);
   table.add("display", &VmSettings::display);
@@ -208,6 +210,7 @@ void describe(Table<Resource>& table) {
   table.add("former_names", &Resource::former_names);
   table.add("leases", &Resource::leases);
   table.add("grants", &Resource::grants);
+  table.add("pinned_machine_version", &Resource::pinned_machine_version);
 }
 
 }  // namespace cierzo::codec

@@ -138,6 +138,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     }
     instance.resource = resource.name;
     instance.grants = resource.grants;
+    instance.pinned_machine_version = resource.pinned_machine_version;
     instance.name = vm.name;
     instance.since = vm.first->since;
     instance.seat = vm.seat;

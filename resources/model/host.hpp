@@ -88,6 +88,8 @@ struct HostInventory {
   std::vector<Standby> standbys{};  // By instance, and at most one of each.
   DiskHealth disk_health{};
   std::vector<SpaceShortage> space_shortages{};  // By storage class.
+  HostPlatform platform{};  // In a HostView it is the last known one, even without a report.
+  std::vector<VmsOnPlatform> vm_platforms{};
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);
@@ -175,6 +177,7 @@ struct HostView : HostFacts, HostInventory {
   bool disks_unreadable = false;    // `hypervisor_error` is that of its storage.
   bool drained_for_reboot = false;  // DrainOrder::for_reboot
   bool may_be_rebooting = false;    // From its orderly shutdown until shortly after its return.
+  bool lacks_kvm = false;           // It has a `kvm_problem`, and another host has KVM.
 
   void set_drain(DrainOrder order) {
     drain = order.vms;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/model/platform.hpp"
 #include "resources/model/requirement.hpp"
 #include "resources/model/resource.hpp"
 #include "resources/model/spec.hpp"
@@ -44,7 +45,9 @@ struct Instance : VmSettings {
   Incarnation since{};  // Slot::since
   // Slot::interfaces, each with its MAC address. interfaces_of() also covers the short form.
   std::vector<Interface> interfaces{};
-  Grants grants{};  // Resource::grants
+  Grants grants{};                       // Resource::grants
+  std::string pinned_machine_version{};  // As in Resource.
+  GuestCpu common_cpu{};  // Only in a command that boots a VM. Empty leaves the choice to the host.
   bool operator==(const Instance&) const = default;
 };
 

@@ -164,7 +164,9 @@ struct VmSettings {
   std::vector<std::string> cdroms{};         // The names of ISO images in the image directory.
   bool standby = false;                      // Each instance has a second, booted VM (standby.hpp).
   std::optional<Duration> failover_delay{};  // None selects the cluster's. (rule 33)
-  std::string storage_class{};  // Of the root disk and all volumes. Empty is the default class.
+  std::string storage_class{};    // Of the root disk and all volumes. Empty is the default class.
+  std::string cpu_model{};        // Empty means the template's CPU, or else `common_cpu_model`.
+  std::string machine_version{};  // Such as "7.2". Empty means the template's, or the pinned one.
   bool operator==(const VmSettings&) const = default;
 };
 
@@ -248,6 +250,8 @@ struct Resource : VmSettings {
   // The last known DHCP leases of its VMs. Only the leader writes them. (NETWORKS.md)
   Leases leases{};
   Grants grants{};  // Only the leader writes them, when it admits the resource.
+  // The version of the machine type of the VMs that name none. Only the leader writes it.
+  std::string pinned_machine_version{};
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

@@ -52,18 +52,18 @@ auto all(T& x) {
     static_assert(n == 8);
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
   } else if constexpr (std::is_same_v<Plain, Instance>) {
-    static_assert(n == 17);
+    static_assert(n == 19);
     return std::tie(base_of<VmSettings>(x), x.name, x.resource, x.roles, x.positions, x.address,
                     x.mac, x.image, x.spec, x.stateful, x.external_disks, x.requirements,
                     x.seat, x.isolation, x.since,
-                    x.interfaces, x.grants);
+                    x.interfaces, x.grants, x.pinned_machine_version, x.common_cpu);
   } else if constexpr (std::is_same_v<Plain, Resource>) {
-    static_assert(n == 23);
+    static_assert(n == 24);
     return std::tie(base_of<VmSettings>(x), x.name, x.type, x.type_digest, x.ensure, x.leaving,
                     x.roles, x.first_mac, x.update, x.priority, x.revision, x.attributes, x.secrets,
                     x.default_disk, x.in_cloud, x.backup, x.temporary, x.imported_from,
                     x.removed, x.renamed_from, x.former_names,
-                    x.leases, x.grants);
+                    x.leases, x.grants, x.pinned_machine_version);
   } else if constexpr (std::is_same_v<Plain, Report>) {
     static_assert(n == 22);
     return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
@@ -99,6 +99,20 @@ auto all(T& x) {
   CIERZO_BIND(25, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A)
   CIERZO_BIND(26, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A, B)
   CIERZO_BIND(27, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, A, B, C)
+  CIERZO_BIND(28, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D)
+  CIERZO_BIND(29, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E)
+  CIERZO_BIND(30, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F)
+  CIERZO_BIND(31, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G)
+  CIERZO_BIND(32, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H)
+  CIERZO_BIND(33, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I)
+  CIERZO_BIND(34, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J)
   CIERZO_BIND(35, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K)
   CIERZO_BIND(36, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
