@@ -41,6 +41,12 @@ void describe(Table<GuestTimeouts>& table) {
   table.add("shutdown", &GuestTimeouts::shutdown, duration);
 }
 
+void describe(Table<IoLimits>& table) {
+  table.add("disk_bandwidth", &IoLimits::disk_bandwidth);
+  table.add("disk_iops", &IoLimits::disk_iops);
+  table.add("network_bandwidth", &IoLimits::network_bandwidth);
+}
+
 void describe(Table<ReplicationPolicy>& table) {
   table.add("copies", &ReplicationPolicy::copies, at_least(2));
   table.add("timeout", &ReplicationPolicy::timeout, duration);
@@ -65,6 +71,7 @@ void describe(Table<VmSettings>& table) {
   table.add("allowed_addresses", &VmSettings::allowed_addresses);
   table.add("replication", &VmSettings::replication);
   table.add("scsi_disks", &VmSettings::scsi_disks);
+  table.add("limits", &VmSettings::limits);
   table.add("memory_max_kib", &VmSettings::memory_max_kib);
   table.add("vcpus_max", &VmSettings::vcpus_max, not_negative);
   table.add("access", &VmSettings::access);

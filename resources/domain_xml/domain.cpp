@@ -12,6 +12,7 @@
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/devices/padding.hpp"
+#include "resources/domain_xml/devices/tuning.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
@@ -519,6 +520,7 @@ std::string domain_xml(const DomainInput& input) {
   set_machine_type(domain, input.machine_types);
   set_virtualization(domain, input.virtualization);
   allow_growth(domain, input.instance);
+  use_one_socket(domain, input.instance);
   set_memory_padding(domain, input.instance.memory_kib, input.qemu_version);
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_firmware(domain, input.instance);
@@ -534,9 +536,11 @@ std::string domain_xml(const DomainInput& input) {
   add_cdroms(domain, input.cdroms);
   if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
   set_display(devices, input.instance.display);
+  tune_disks(domain, input);
   attach_firmware_volume(domain, input);
   set_metadata_caches(devices, input.qcow2_sizes);
   set_interfaces(devices, input, uuid);
+  tune_interfaces(devices, input.instance);
   name_taps(devices, input);
   leave_tagged_ports_detached(devices, input);
   set_guest_agent(devices);

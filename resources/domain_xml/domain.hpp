@@ -3,6 +3,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,8 @@ struct DomainInput {
   bool is_block_device = false;        // Of `disk_path`.
   // The virtual size of each qcow2 file above in bytes, by path. It decides the file's cache.
   std::map<std::string, std::uint64_t> qcow2_sizes{};
+  // The paths of the root disk and the volumes that can bypass the page cache on this host.
+  std::set<std::string> direct_files{};
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

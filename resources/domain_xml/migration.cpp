@@ -35,6 +35,14 @@ void replace_child(xml_node node, xml_node from, const char* name) {
   if (from.child(name)) node.prepend_copy(from.child(name));
 }
 
+// Only one of the two file systems may support it. The guest sees a write cache either way.
+void copy_direct_io(xml_node driver, xml_node destination) {
+  if (!destination.attribute("cache") && has_value(driver, "cache", "none"))
+    driver.remove_attribute("cache");
+  if (!driver.attribute("cache") && has_value(destination, "cache", "none"))
+    set_attribute(driver, "cache", "none");
+}
+
 void copy_disk_sources(xml_node devices, xml_node destination) {
   for (xml_node disk : devices.children("disk")) {
     const xml_node other = disk_of(destination, target_of(disk));
@@ -56,6 +64,7 @@ void copy_disk_sources(xml_node devices, xml_node destination) {
     replace_child(disk, other, "backingStore");
     // The disk may have grown since the VM's start.
     replace_child(disk.child("driver"), other.child("driver"), "metadata_cache");
+    copy_direct_io(disk.child("driver"), other.child("driver"));
   }
 }
 

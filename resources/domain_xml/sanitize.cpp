@@ -134,7 +134,6 @@ void set_size(xml_node domain, const Instance& instance) {
   for (const char* name : {"vcpupin", "vcpusched", "cachetune", "memorytune"}) {
     remove_all(domain.child("cputune"), name);
   }
-  // Without a topology each vCPU is a socket, and desktop editions of Windows use only two.
   unsigned in_topology = 1;
   for (const pugi::xml_attribute level : domain.child("cpu").child("topology").attributes()) {
     in_topology *= level.as_uint();

@@ -302,6 +302,42 @@ void copy_scrub_interval(const VmSettings& from, VmSettings& to) {
   to.replication.scrub_interval = from.replication.scrub_interval;
 }
 
+// A limit, or "none" for 0. `read` returns 0 for a text that is invalid.
+AttributeAccess<VmSettings> limit_of(std::uint64_t IoLimits::*member, auto print, auto read,
+                                     const std::string& expected) {
+  return {[=](const VmSettings& from) -> std::string {
+            return from.limits.*member == 0 ? "none" : print(from.limits.*member);
+          },
+          [=](VmSettings& to, const std::string& text) -> ValueError {
+            const std::uint64_t limit = read(text);
+            if (limit == 0 && text != "none") return "must be " + expected + ", or none";
+            to.limits.*member = limit;
+            return {};
+          },
+          [=](const VmSettings& from, VmSettings& to) { to.limits.*member = from.limits.*member; }};
+}
+
+AttributeAccess<VmSettings> bandwidth_of(std::uint64_t IoLimits::*member, std::uint64_t least_kib,
+                                         std::uint64_t most_kib) {
+  const auto read = [=](const std::string& text) {
+    const std::uint64_t kib = parse_memory_kib(text).value_or(0);
+    const bool has_unit = text.find_first_of("KMGT") != text.npos;
+    return has_unit && kib >= least_kib && kib <= most_kib ? kib * 1024 : 0;
+  };
+  return limit_of(member, print_disk_size, read,
+                  "the bytes per second from " + print_memory(least_kib) + " to " +
+                      print_memory(most_kib) + ", such as 50M");
+}
+
+AttributeAccess<VmSettings> number_of_requests() {
+  const auto print = [](std::uint64_t count) { return std::to_string(count); };
+  const auto read = [](const std::string& text) {
+    const std::uint64_t count = manifests::parse_number<std::uint64_t>(text).value_or(0);
+    return count >= 10 && count <= 10'000'000 ? count : 0;
+  };
+  return limit_of(&IoLimits::disk_iops, print, read, "from 10 to 10000000");
+}
+
 ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
   std::vector<std::string> entries = list_elements(text);
   const auto is_valid = [](const std::string& one) { return parse_mac(one) || parse_prefix(one); };
@@ -446,6 +482,18 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
                                                  {"volumes", ScsiDisks::volumes},
                                                  {"all", ScsiDisks::all}}),
        .restart_key = "scsi_disks"},
+      {.name = "disk_bandwidth",
+       .summary = "Limit for all disks of a VM, in bytes per second: `100M`",
+       .vm = bandwidth_of(&IoLimits::disk_bandwidth, 1 << 10, 100 << 20),
+       .restart_key = "disk_bandwidth"},
+      {.name = "disk_iops",
+       .summary = "Limit for all disks of a VM, in requests per second",
+       .vm = number_of_requests(),
+       .restart_key = "disk_iops"},
+      {.name = "network_bandwidth",
+       .summary = "Limit for each interface and direction, in bytes per second: `10M`",
+       .vm = bandwidth_of(&IoLimits::network_bandwidth, 128, 3 << 20),
+       .restart_key = "network_bandwidth"},
       {.name = "firmware", .summary = "`bios`, `uefi` or `uefi-secure` (Secure Boot)",
        .vm = choice_of(&VmSettings::firmware, {{"bios", Firmware::bios},
                                                {"uefi", Firmware::uefi},

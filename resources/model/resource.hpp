@@ -130,6 +130,14 @@ struct GuestTimeouts {
   bool operator==(const GuestTimeouts&) const = default;
 };
 
+// The most that one VM may use in a second. 0 means no limit.
+struct IoLimits {
+  std::uint64_t disk_bandwidth = 0;     // Bytes read and written, for all disks together.
+  std::uint64_t disk_iops = 0;          // Requests, for all disks together.
+  std::uint64_t network_bandwidth = 0;  // Bytes, for each interface and direction.
+  bool operator==(const IoLimits&) const = default;
+};
+
 inline constexpr const char* any_address = "any";  // See VmSettings::allowed_addresses.
 
 // The settings that a resource makes for all of its VMs and that a role can override. Each member
@@ -167,6 +175,7 @@ struct VmSettings {
   std::string storage_class{};    // Of the root disk and all volumes. Empty is the default class.
   std::string cpu_model{};        // Empty means the template's CPU, or else `common_cpu_model`.
   std::string machine_version{};  // Such as "7.2". Empty means the template's, or the pinned one.
+  IoLimits limits{};
   bool operator==(const VmSettings&) const = default;
 };
 

@@ -1,5 +1,6 @@
 #include "resources/providers/libvirt/compute.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <stdexcept>
@@ -12,6 +13,7 @@
 #include "resources/domain_xml/templates/grants.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
+#include "resources/os/direct_io.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/guest/activity.hpp"
@@ -61,6 +63,16 @@ void find_qcow2_sizes(DomainInput& input) {
   for (const BackingFile& file : input.backing) add(file.path, file.format, 0);
   for (const VolumeDisk& file : input.volumes)
     add(file.path, file.format, value_or(input.instance.volumes, file.name).bytes);
+}
+
+// The volumes are in the root disk's storage class, and those of a standby do not exist yet. The
+// cache mode of the root disk also applies to its image.
+void find_direct_files(DomainInput& input) {
+  if (storage_traits(input.instance.disk).survives_host_loss || !suits_direct_io(input.disk_path))
+    return;
+  for (const VolumeDisk& file : input.volumes) input.direct_files.insert(file.path);
+  if (std::ranges::all_of(input.backing, suits_direct_io, &BackingFile::path))
+    input.direct_files.insert(input.disk_path);
 }
 
 void add_blank_image(ImageInventory& images) {
@@ -236,6 +248,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   input.ceph = disk.ceph;
   if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key.reveal());
   find_qcow2_sizes(input);
+  find_direct_files(input);
   find_attachments(config_.networks, input);
   if (!test_driver_ && !start.instance.domain_template.empty()) {
     input.machine_types = machine_types(hypervisor_.link.get());

@@ -250,9 +250,9 @@ TEST(ForeignTemplates, AFirstInterfaceThatIsNotMovedNeedsItsNetwork) {
 TEST(ForeignTemplates, ACpuTopologyStaysIfItMatchesTheVcpus) {
   DomainInput input = with_template("", "<cpu><topology sockets='1' cores='4' threads='2'/></cpu>");
   input.instance.vcpus = 8;
-  EXPECT_EQ(found_in(input, "(topology)"), Texts{"topology"});
+  EXPECT_EQ(found_in(input, "threads=.(.)"), Texts{"2"});
   input.instance.vcpus = 4;
-  EXPECT_EQ(found_in(input, "(topology)"), Texts{});
+  EXPECT_EQ(found_in(input, "threads=.(.)"), Texts{"1"});
 }
 
 TEST(ForeignTemplates, UefiAndACheckedCpuModelAreRequirements) {

@@ -1,0 +1,19 @@
+// The defaults for speed, and the limits of a VM's disk and network use. A template's own setting
+// takes precedence over a default, but not over a limit. Pure. (docs/design/DEFAULTS.md)
+#pragma once
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/nodes.hpp"
+
+namespace cierzo {
+
+// Makes all vCPUs cores of one socket. The domain must have its final <cpu>.
+void use_one_socket(pugi::xml_node domain, const VmSettings& vm);
+
+// Sets direct I/O, the I/O thread and the limits. The domain must have its disks and SCSI
+// controllers, but not yet the firmware volume.
+void tune_disks(pugi::xml_node domain, const DomainInput& input);
+
+// Sets the queues and the limits. The interfaces must be on their bridges.
+void tune_interfaces(pugi::xml_node devices, const VmSettings& vm);
+
+}  // namespace cierzo
