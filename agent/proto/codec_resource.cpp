@@ -208,6 +208,7 @@ void describe(Table<Resource>& table) {
   table.add("attributes", &Resource::attributes);
   table.add("secrets", &Resource::secrets);
   table.add("default_disk", &Resource::default_disk);
+  table.add("default_scsi", &Resource::default_scsi);
   table.add("in_cloud", &Resource::in_cloud);
   table.add("backup", &Resource::backup);
   table.add("temporary", &Resource::temporary);

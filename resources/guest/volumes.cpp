@@ -29,7 +29,8 @@ find_volume() {
   [ -n "$device" ]
 }
 locate() {
-  find_volume "$@" || volume_fails "no virtio disk has the serial number $2"
+  find_volume "$@" || volume_fails "no virtio disk has the serial number $2; a guest without" \
+    "the modules virtio_scsi and sd_mod needs scsi_disks: none"
   resolve "$3"
 }
 resolve() {
@@ -207,10 +208,13 @@ fi
 )sh";
 
 // Grows the ext4 file system of the first disk, if it fills the disk or is the root file system in
-// a partition. cloud-init does the same for other file systems.
+// a partition. cloud-init does the same for other file systems. The first SCSI disk may be a
+// volume, whose last MiB must stay free.
 constexpr std::string_view grow_root_part = R"sh(while read -r source target kind rest; do
   case $kind:$source:$target in
-    ext4:/dev/[sv]da:*) grow "$source" ;;
+    ext4:/dev/[sv]da:*)
+      grep -qs vol- "/sys/block/${source##*/}/device/vpd_pg80" || grow "$source"
+      ;;
     ext4:/dev/[sv]da[0-9]*:/)
       growpart "${source%%[0-9]*}" "${source#/dev/?da}" >/dev/null 2>&1
       grow "$source"

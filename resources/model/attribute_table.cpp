@@ -478,6 +478,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "scrub_interval", .summary = "Time between scrubs of a replicated disk, or `off`",
        .vm = {print_scrub_interval, parse_scrub_interval, copy_scrub_interval}},
       {.name = "scsi_disks", .summary = "Disks on SCSI, for TRIM: `none`, `volumes` or `all`",
+       .default_note = "`volumes` for new replicated volumes, else `none`",
        .vm = choice_of(&VmSettings::scsi_disks, {{"none", ScsiDisks::none},
                                                  {"volumes", ScsiDisks::volumes},
                                                  {"all", ScsiDisks::all}}),

@@ -240,6 +240,7 @@ struct Resource : VmSettings {
   // The manifest has no resource-wide `disk`. The leader chooses the kinds and clears this before
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;
+  bool default_scsi = false;  // The same for `scsi_disks`.
   // The instances in use that autoscaling has sent to the cloud, because the hosts' remaining
   // capacity is reserved for failover.
   std::set<InstanceName> in_cloud{};

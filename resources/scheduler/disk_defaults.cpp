@@ -204,6 +204,58 @@ std::string find_copies_problem(const Instance& instance, const ReplicationPool&
   return "its pool lacks three hosts that can replicate. Add a host to the pool";
 }
 
+// Returns whether the role's volumes are on SCSI so far, or none if it has no volumes yet.
+std::optional<bool> find_kept_bus(const RoleName& role, const RoleVms& vms,
+                                  const Resource& resource, const DesiredResource* before,
+                                  const ClusterState& cluster) {
+  std::set<InstanceName> names;
+  for (const Instance* vm : vms) names.insert(vm->name);
+  if (before) {
+    const auto known = std::ranges::find_if(
+        before->instances, [&](const Instance& one) { return names.contains(one.name); });
+    const VmSettings was = known != before->instances.end() ? VmSettings(*known)
+                           : before->resource->roles.contains(role)
+                               ? vm_settings_of({role}, *before->resource)
+                               : VmSettings{};
+    if (!declared_volumes(was.volumes).empty()) return was.scsi_disks != ScsiDisks::none;
+  }
+  if (!cluster.may_be_newer_than_catalog(resource.name)) return std::nullopt;
+  for (const Observed& seen : cluster.observed) {
+    if (names.contains(seen.name) && seen.spec.settings.contains("volumes"))
+      return seen.spec.settings.contains("scsi_disks");
+  }
+  return std::nullopt;
+}
+
+// Only a replicated disk needs SCSI for TRIM. A guest with a plain disk may lack the driver, and a
+// further controller can change the names of a template's disks.
+bool prefers_scsi(const Instance* vm) {
+  return storage_traits(vm->disk).replicated && vm->domain_template.empty() &&
+         mounted_volumes(vm->volumes) == declared_volumes(vm->volumes);
+}
+
+void choose_buses(Resource& resource, const Type& type, const DesiredResource* before,
+                  const ClusterState& cluster) {
+  const std::vector<Instance> all = expand(with_all_slots(resource), type);
+  const auto is_named_by = [&](const RoleName& role) {
+    return resource.role(role).overrides.names.contains("scsi_disks");
+  };
+  const auto has_choice = [&](const Instance* vm) {
+    return !declared_volumes(vm->volumes).empty() && std::ranges::none_of(vm->roles, is_named_by);
+  };
+  std::vector<RoleName> chosen;
+  for (const auto& [role, vms] : find_stateful_roles(resource, type, all)) {
+    if (std::ranges::all_of(vms, has_choice) &&
+        find_kept_bus(role, vms, resource, before, cluster)
+            .value_or(std::ranges::all_of(vms, prefers_scsi))) {
+      chosen.push_back(role);
+    }
+  }
+  const VmSettings own{.scsi_disks = ScsiDisks::volumes};
+  for (const RoleName& role : chosen)
+    set_override(resource.roles.at(role).overrides, *find_built_in("scsi_disks"), &own);
+}
+
 }  // namespace
 
 std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
@@ -240,6 +292,8 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     set_override(resource.roles.at(chosen.role).overrides, *find_built_in("disk"), &own);
   }
   resource.default_disk = false;
+  if (std::exchange(resource.default_scsi, false) && !disks.empty())
+    choose_buses(resource, type, before, cluster);
   std::ranges::sort(disks, {}, &RoleDisk::role);
   return disks;
 }

@@ -23,6 +23,8 @@ struct RoleDisk {
 // Resolves Resource::default_disk, and returns the kind of each stateful role. A role keeps the
 // kind that its disks have in `before`, which is the stored resource or null. A new role is
 // replicated if its pool has two hosts that can replicate, whether they are online or not.
+// Resolves Resource::default_scsi too: a role with volumes keeps their bus, and the first volumes
+// of a replicated role get SCSI if that is safe.
 [[nodiscard]] std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
                                                  const DesiredResource* before,
                                                  const ClusterState& cluster);

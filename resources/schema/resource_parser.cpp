@@ -86,6 +86,8 @@ class ResourceReader {
     }
     const Value* disk = manifests::find(declaration_.attributes, "disk");
     resource_.default_disk = !disk || disk->is_null();
+    const Value* scsi = manifests::find(declaration_.attributes, "scsi_disks");
+    resource_.default_scsi = !scsi || scsi->is_null();
     fill_defaults();
     check_layout();
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};

@@ -138,6 +138,7 @@ class Debian:
     def manifest(cls, standby):
         role = {"ip": cls.address, "image": "postgres.qcow2",
                 "volumes": {"data": {"size": "256M", "mount": "/var/lib/postgresql"}},
+                "scsi_disks": "none",  # The image has no SCSI modules.
                 "start": "systemctl start postgresql@15-main", "health_check": {"tcp": 5432},
                 **({"standby": True} if standby else {})}
         return json.dumps({"generic": {cls.resource: {

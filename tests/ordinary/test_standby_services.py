@@ -39,6 +39,7 @@ def query(text):
 
 def test_the_service_waits_for_start_after_a_takeover_and_after_a_reboot(cluster):
     db = WithStandby(cluster, "db", ADDRESS, image="postgres.qcow2", vm_mem="384M", start=START,
+                     scsi_disks="none",  # The image has no SCSI modules.
                      volumes={"data": {"size": "256M", "mount": DATA}}).apply()
     standby = db.wait_for_standby()
     query("CREATE TABLE numbers AS SELECT 7; SELECT 1")

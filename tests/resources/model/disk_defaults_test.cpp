@@ -52,6 +52,9 @@ class DiskDefaults : public ::testing::Test {
     const InstanceName name{"shop-" + role + "-1"};
     return std::ranges::find(stored_->instances, name, &Instance::name)->disk;
   }
+  [[nodiscard]] bool has_scsi() const {
+    return std::ranges::count(stored_->instances, ScsiDisks::volumes, &Instance::scsi_disks) == 1;
+  }
   [[nodiscard]] bool is_unchanged() const { return *before_->resource == *stored_->resource; }
 
   ClusterState cluster_;
@@ -92,6 +95,32 @@ TEST_F(DiskDefaults, AnOfflineHostCountsButOneThatCannotReplicateDoesNot) {
   cluster_.hosts[1].state = HostState::lost;
   apply();
   EXPECT_EQ(disk_of("database"), Disk::replicated);
+}
+
+const std::string mounted = ", volumes: {data: {size: 1G, mount: /srv}}";
+
+TEST_F(DiskDefaults, TheFirstReplicatedVolumesGetScsiAndKeepIt) {
+  apply("", ", volumes: {}");
+  EXPECT_FALSE(has_scsi());
+  apply("", mounted);
+  EXPECT_TRUE(has_scsi());
+  apply("", mounted);
+  EXPECT_TRUE(is_unchanged());
+  apply("disk: local", mounted);
+  EXPECT_TRUE(has_scsi());
+}
+
+TEST_F(DiskDefaults, OtherVolumesGetVirtioAndKeepIt) {
+  for (const auto& [wide, own] :
+       {std::pair{"disk: local", mounted}, std::pair{"scsi_disks: none", mounted},
+        std::pair{"", mounted + ", scsi_disks: none"},
+        std::pair{"", std::string(", volumes: {data: {size: 1G}}")}}) {
+    stored_.reset();
+    apply(wide, own);
+    EXPECT_FALSE(has_scsi()) << wide << own;
+    apply("disk: replicated", mounted);
+    EXPECT_FALSE(has_scsi()) << wide << own;
+  }
 }
 
 TEST_F(DiskDefaults, AddedHostsChangeNothing) {

@@ -38,7 +38,7 @@ Stored stored(const std::string& text, const std::string& name = "m.yaml") {
   const Read read = read_manifest(text, name, files);
   if (!read.resource) throw std::runtime_error(text + manifests::join(read.messages, "\n"));
   Stored result{*read.resource, read.own_type.value_or(built_in(read.resource->type))};
-  result.resource.default_disk = false;
+  result.resource.default_disk = result.resource.default_scsi = false;
   return result;
 }
 
@@ -59,7 +59,7 @@ void expect_round_trip(const std::string& manifest) {
     const Read read = read_manifest(text, name);
     ASSERT_TRUE(read.resource) << manifests::join(read.messages, "\n");
     Resource after = *read.resource;
-    after.default_disk = false;
+    after.default_disk = after.default_scsi = false;
     EXPECT_EQ(restore_hidden_secrets(after, &before.resource), Lines{});
     fill_secrets(after, before.type, &before.resource, [] { return "another"; });
     EXPECT_EQ(after.attributes, before.resource.attributes);

@@ -21,7 +21,8 @@ def cluster_fixture():
 
 
 @pytest.mark.parametrize("name, address, settings", [
-    ("virtio", "10.77.9.1", {}), ("scsi", "10.77.9.2", {"scsi_disks": "all", "disk_size": "2G"})])
+    ("virtio", "10.77.9.1", {"scsi_disks": "none"}),
+    ("scsi", "10.77.9.2", {"scsi_disks": "all", "disk_size": "2G"})])
 def test_the_vm_can_be_backed_up_migrated_and_restarted(cluster, name, address, settings):
     if not (cluster.directory / "backups").exists():
         backups.add_repository(cluster, "main", cluster.directory / "backups")
@@ -30,7 +31,7 @@ def test_the_vm_can_be_backed_up_migrated_and_restarted(cluster, name, address, 
     with db.writer() as writer:
         cluster.boot(db.fail_over(writer))
         assert db.boot_id() == standby.boot_id
-        if settings:  # Only this way of trimming reaches the replica.
+        if name == "scsi":  # Only this way of trimming reaches the replica.
             modes = db.shell("cat /sys/class/scsi_disk/*/provisioning_mode")
             assert modes.split() == ["writesame_16"] * 2
         db.shell("echo after the takeover >/dev/ttyS0")

@@ -61,7 +61,7 @@ def test_a_failed_hot_plug_gives_way_to_a_boot_of_the_former_root_disk(cluster, 
     db.shell("touch /data/former && sync")
     obstacle = standby.host.directory / "obstacle.img"
     obstacle.write_bytes(bytes(1 << 20))
-    standby.host.virsh("attach-disk", db.name, obstacle, "vdb")
+    standby.host.virsh("attach-disk", db.name, obstacle, "sda")
     cluster.boot(db.fail_over(writer))
     db.shell("test -e /data/former")
 
