@@ -77,6 +77,7 @@ struct Config {
   double mass_failure_share = 0.5;  // recovery.mass_failure_threshold (rule 19)
   Duration hung_disk_timeout = default_hung_disk_timeout;  // 0 means never.
   int starts_max = 0;                    // recovery.max_concurrent_starts; 0 means no limit.
+  int host_starts_max = 8;               // The same for each host.
   std::optional<int> reserve;            // recovery.failover_capacity; empty for the default.
   bool evacuates_degraded_hosts = true;  // recovery.evacuate_degraded_hosts
   // How long VMs wait for a missing host after a full-cluster outage.

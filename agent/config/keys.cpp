@@ -307,6 +307,10 @@ const std::vector<Key>& keys() {
        "The largest number of VMs in the cluster that may be starting or booting at once. 0 means "
        "no limit.",
        [](Draft& d, const Field& f) { keep(f.number(0, starts_limit), d.config.starts_max); }},
+      {"recovery.max_concurrent_starts_per_host", "8",
+       "The largest number of VMs on one host that may be starting or booting at once. A boot "
+       "counts for at most 30 s. 0 means no limit. Set the same value on every host.",
+       [](Draft& d, const Field& f) { keep(f.number(0, starts_limit), d.config.host_starts_max); }},
       {"recovery.evacuate_degraded_hosts", "true",
        "Whether replicas and VMs move off a degraded host automatically. Set the same value on "
        "every host.",

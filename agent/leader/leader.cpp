@@ -334,6 +334,7 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.mass_failure_share = config_.mass_failure_share;
   cluster.disabled_clause = config_.disabled_clause;
   cluster.starts_max = config_.starts_max;
+  cluster.host_starts_max = config_.host_starts_max;
   cluster.failover_hosts = config_.failover_hosts;
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);

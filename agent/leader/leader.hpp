@@ -48,6 +48,7 @@ struct LeaderConfig {
   int disabled_clause = 0;   // For tests only; see ClusterState.
   std::string cluster_id{};  // Backups are labeled with it.
   std::shared_ptr<SafeMode> safe_mode = std::make_shared<SafeMode>();  // That of this agent.
+  int host_starts_max = 0;                                             // See ClusterState.
 };
 
 class Leader {

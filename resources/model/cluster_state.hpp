@@ -171,7 +171,8 @@ struct ClusterState {
   std::map<HostId, Time> cut_from_ceph;
   // Failover is suspended if a larger share of the hosts is away. From 0 to 1. (rule 19)
   double mass_failure_share = 0.5;
-  int starts_max = 0;  // The limit of VMs that start or boot at once; 0 means no limit.
+  int starts_max = 0;       // The limit of VMs that start or boot at once; 0 means no limit.
+  int host_starts_max = 0;  // The same for each host.
   // The number of host losses that the failover capacity must cover (failover_capacity.hpp). None
   // selects the default for the cluster's size.
   std::optional<int> failover_hosts;

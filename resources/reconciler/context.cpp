@@ -25,11 +25,6 @@ std::string describe_failure(const std::string& what, const Failure& failure, Du
          format_duration(delay) + ": " + brief(failure.error);
 }
 
-bool boots_guest(const ActionSpec& work) {
-  const auto* start = std::get_if<StartVm>(&work);
-  return start ? start->standby == Incarnation{} : std::holds_alternative<StartStandby>(work);
-}
-
 // Makes an isolated VM that is about to be created block the seats of the other labs too.
 void block_other_labs(const ClusterState& cluster, ActionSpec& work) {
   auto* start = std::get_if<StartVm>(&work);
@@ -60,22 +55,6 @@ Context::Context(const ClusterState& state)
       lowest_priority(lowest_priority_of(state)),
       reservations(state, index) {
   plan.mass_failure = mass_failure.reason;
-  if (cluster.starts_max > 0) count_starting();
-}
-
-// A booting guest keeps its host and the storage as busy as a start in flight does.
-void Context::count_starting() {
-  for (const InFlight& command : cluster.in_flight) {
-    if (!reports_progress(index.host(command.action.on))) continue;
-    if (boots_guest(command.action.work)) ++starting_;
-  }
-  for (const Observed& seen : cluster.observed) {
-    const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
-                       seen.readiness == Readiness::booting;
-    if (!boots || cluster.now - seen.since >= usual_boot_time) continue;
-    ++starting_;
-    requeue(seen.since + usual_boot_time);
-  }
 }
 
 Subject Context::subject(std::size_t resource, std::size_t which) const {
@@ -133,13 +112,11 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
     const std::string what = to_string(Action{instance, on, work, {}}, host.name);
     return {ReasonCode::backoff, describe_failure(what, *failure, next - cluster.now)};
   }
-  if (boots_guest(work) && cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
-    return {ReasonCode::concurrency_limit,
-            "queued: " + std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
-                " already starting, and recovery.max_concurrent_starts is " +
-                std::to_string(cluster.starts_max)};
-  }
-  return {};
+  if (!boots_guest(work)) return {};
+  std::string queued = boots_.queue_reason(host, index.resource_of(instance));
+  if (queued.empty()) return {};
+  if (const auto expiry = boots_.next_expiry()) requeue(*expiry);
+  return {ReasonCode::concurrency_limit, std::move(queued)};
 }
 
 Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
@@ -158,7 +135,6 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   if (Reason why = obstacle(instance, on, work, despite_maintenance); !why.empty()) {
     return wait(instance, why.code, std::move(why.text));
   }
-  if (boots_guest(work)) ++starting_;
   if (const auto* start = std::get_if<StartVm>(&work)) reservations.note_start(on, start->instance);
   block_other_labs(cluster, work);
   if (const std::string warning = damage_warning(cluster, instance, work); !warning.empty())
@@ -166,6 +142,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   plan.actions.push_back(
       {instance, on, std::move(work), std::move(reason), index.resource_of(instance)});
   ledger().of(on)->slots.take(plan.actions.back());
+  boots_.take(plan.actions.back());
   return Decision(Decision::Kind::act);
 }
 

@@ -5,6 +5,7 @@
 
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/reconciler/boot_slots.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/predicates.hpp"
@@ -104,9 +105,7 @@ class Context {
   [[nodiscard]] std::string describe_progress(const Action& action) const;
 
  private:
-  void count_starting();
-
-  int starting_ = 0;  // The VMs that start or boot. It is complete only if there is a limit.
+  BootSlots boots_{cluster, index};
 };
 
 }  // namespace cierzo::reconciler

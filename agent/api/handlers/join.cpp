@@ -73,6 +73,8 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
   if (own.mass_failure_share != Config().mass_failure_share)
     add("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
   if (own.starts_max != 0) add("recovery.max_concurrent_starts", std::to_string(own.starts_max));
+  if (own.host_starts_max != Config().host_starts_max)
+    add("recovery.max_concurrent_starts_per_host", std::to_string(own.host_starts_max));
   if (!own.evacuates_degraded_hosts) add("recovery.evacuate_degraded_hosts", "false");
   if (own.reserve) add("recovery.failover_capacity", std::to_string(*own.reserve));
   if (const Duration hung = own.hung_disk_timeout; hung != default_hung_disk_timeout)

@@ -234,6 +234,7 @@ ClusterState FakeCluster::cluster() const {
   cluster.images_awaited = images_awaited;
   cluster.mass_failure_share = mass_failure_share;
   cluster.starts_max = starts_max;
+  cluster.host_starts_max = host_starts_max;
   cluster.failover_hosts = reserve;
   cluster.move = move;
   cluster.outage = outage;

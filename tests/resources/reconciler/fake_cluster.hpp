@@ -71,7 +71,7 @@ class FakeCluster {
   std::map<std::string, Time> images_awaited;
   double mass_failure_share = 0.5;
   bool maintenance = false;
-  int starts_max = 0;
+  int starts_max = 0, host_starts_max = 0;
   std::optional<int> reserve;
   std::optional<Move> move;
   std::optional<FullOutage> outage;

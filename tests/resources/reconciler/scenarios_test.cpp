@@ -542,6 +542,7 @@ class Scenario {
   void set_limits(const Command& c) {
     cluster_.mass_failure_share = std::stod(c.option("mass-failure", "0.5"));
     cluster_.starts_max = std::stoi(c.option("starts", "0"));
+    cluster_.host_starts_max = std::stoi(c.option("host-starts", "0"));
     const std::string hosts = c.option("failover-capacity");
     cluster_.reserve = hosts.empty() ? std::nullopt : std::optional(std::stoi(hosts));
     cluster_.copies_take_time = c.option("copies") == "slow";
