@@ -29,8 +29,7 @@ find_volume() {
   [ -n "$device" ]
 }
 locate() {
-  find_volume "$@" || volume_fails "no virtio disk has the serial number $2; a guest without" \
-    "the modules virtio_scsi and sd_mod needs scsi_disks: none"
+  find_volume "$@" || volume_fails "no virtio disk has the serial number $2"
   resolve "$3"
 }
 resolve() {
@@ -139,12 +138,14 @@ await_volume() {
       echo 1 >/sys/bus/pci/rescan
       for scan in /sys/class/scsi_host/*/scan; do echo '- - -' >"$scan"; done
     fi 2>/dev/null
-    [ $tries != 200 ] || volume_fails "the guest has not noticed it"
+    [ $tries != 200 ] || volume_fails "the guest has not noticed it; without the modules" \
+      "virtio_scsi and sd_mod, it needs scsi_disks: none"
     sleep 0.05
   done
 }
 mount_volume() {
-  [ -z "$taking_over" ] || await_volume "$@"
+  # A booting guest scans its SCSI bus in the background.
+  { [ -z "$taking_over" ] && find_volume "$@"; } || await_volume "$@"
   locate "$@"
   read -r sectors <"/sys/block/${device##*/}/size"
   size=$((sectors / 2048 - 1)) blocks=
