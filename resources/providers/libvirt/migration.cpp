@@ -15,6 +15,7 @@
 #include "resources/providers/libvirt/backup/bitmaps.hpp"
 #include "resources/providers/libvirt/backup/departure.hpp"
 #include "resources/providers/libvirt/compute.hpp"
+#include "resources/providers/libvirt/convergence.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 
 namespace cierzo::libvirt {
@@ -25,9 +26,10 @@ using std::chrono::steady_clock;
 
 constexpr auto progress_interval = 1s;
 constexpr auto end_limit = 5s;
-constexpr unsigned long sockets_since = 6'008'000;  // The first to migrate over Unix sockets.
-// The longest pause at switchover. QEMU switches once the remaining copy fits into this time.
-constexpr unsigned long long downtime_ms = 300;
+constexpr unsigned long sockets_since = 6'008'000;   // The first to migrate over Unix sockets.
+constexpr unsigned long long monitor_wait_ms = 300;  // A longer wait holds up the guest's devices.
+constexpr const char* too_busy_text =
+    "the guest changes its memory faster than the link can copy it; try again when it is less busy";
 
 struct Destination {
   Processor processor;
@@ -97,6 +99,31 @@ void chown_to_qemu(const std::string& path, const Connection& connection) {
     refuse("cannot make QEMU's user the owner of " + path);
 }
 
+// After a failure, the previous value applies.
+void set_downtime(virDomainPtr domain, const Convergence& convergence) {
+  const auto ms = static_cast<unsigned long long>(convergence.downtime().count());
+  virDomainMigrateSetMaxDowntime(domain, ms, 0);
+}
+
+// A figure that libvirt does not have is 0.
+struct MigrationFigures {
+  unsigned long long bytes = 0, done = 0, pass = 0;
+  int throttle_percent = 0;
+};
+
+MigrationFigures read_migration_figures(virDomainPtr domain) {
+  MigrationFigures job;
+  virTypedParameterPtr list = nullptr;
+  int type = 0, count = 0;
+  if (virDomainGetJobStats(domain, &type, &list, &count, 0) != 0) return job;
+  virTypedParamsGetULLong(list, count, VIR_DOMAIN_JOB_DATA_TOTAL, &job.bytes);
+  virTypedParamsGetULLong(list, count, VIR_DOMAIN_JOB_DATA_PROCESSED, &job.done);
+  virTypedParamsGetULLong(list, count, VIR_DOMAIN_JOB_MEMORY_ITERATION, &job.pass);
+  virTypedParamsGetInt(list, count, VIR_DOMAIN_JOB_AUTO_CONVERGE_THROTTLE, &job.throttle_percent);
+  virTypedParamsFree(list, count);
+  return job;
+}
+
 class Parameters {
  public:
   Parameters() = default;
@@ -122,6 +149,7 @@ struct Migrations::Run {
   std::mutex mutex;
   std::condition_variable changed;
   MigrationProgress progress;
+  Convergence convergence;
   steady_clock::time_point asked{};
   bool over = false;
   bool is_live = true;  // Otherwise libvirt pauses the VM after the disks are copied.
@@ -179,8 +207,7 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + sockets.disks);
     chown_to_qemu(sockets.disks, migrating.connection);  // QEMU connects to this socket itself.
   }
-  // On failure, the default applies.
-  virDomainMigrateSetMaxDowntime(migrating.handle.get(), downtime_ms, 0);
+  set_downtime(migrating.handle.get(), run->convergence);
 
   runs_[name] = run;
   const std::string socket = disk.departure ? disk.departure->socket : sockets.hypervisor;
@@ -198,7 +225,10 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     run->over = true;
     run->progress.finished = gone;
     if (gone && departure) run->progress.departed = departure->result();
-    if (!left) run->progress.outcome = {FailureKind::other, error};
+    if (!left) {
+      run->progress.outcome = {FailureKind::other,
+                               run->convergence.is_hopeless() ? too_busy_text : error};
+    }
     if (left && !gone) {
       run->progress.outcome = {FailureKind::other,
                                name + " was migrated, but could not be removed from the source"};
@@ -232,8 +262,9 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     return std::exchange(run->progress, {run->progress.outcome, run->progress.finished});
   if (now - run->asked < progress_interval) return run->progress;
   run->asked = now;
+  const Convergence convergence = run->convergence;
   run_lock.unlock();
-  virDomainJobInfo info{};
+  MigrationFigures job;
   bool holds_vm = false;
   (void)guarded([&] {  // The migration's thread reports the loss of libvirtd.
     const auto connection = link.get();
@@ -241,17 +272,21 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     if (!domain) return;
     // QEMU connects to the destination's disks in its main loop, which then serves neither its
     // monitor nor the guest's devices. The job's figures need the monitor too.
-    const bool hangs = monitor_hangs(domain, downtime_ms);
-    if (!hangs) virDomainGetJobInfo(domain.get(), &info);
+    const bool hangs = monitor_hangs(domain, monitor_wait_ms);
+    if (!hangs) job = read_migration_figures(domain.get());
     holds_vm = hangs || run_state(domain) == RunState::paused;
+    if (holds_vm || job.throttle_percent == 0) return;
+    set_downtime(domain.get(), convergence);
+    if (convergence.is_hopeless()) virDomainAbortJob(domain.get());
   });
   run_lock.lock();
+  run->convergence.observe(job.throttle_percent, job.pass);
   // The planned pause lasts as long as the copy advances.
-  const bool is_planned = !run->is_live && info.dataProcessed > run->progress.done;
+  const bool is_planned = !run->is_live && job.done > run->progress.done;
   run->progress.holds_vm = holds_vm && !is_planned;
-  if (info.dataTotal > 0) {
-    run->progress.bytes = info.dataTotal;
-    run->progress.done = info.dataProcessed;
+  if (job.bytes > 0) {
+    run->progress.bytes = job.bytes;
+    run->progress.done = job.done;
   }
   return run->progress;
 }
