@@ -15,7 +15,7 @@ from kvm_cluster import KvmCluster, assert_runs_under_kvm, migrate
 
 VLAN, ADDRESS, MAC = "20", "10.20.0.10", "52:54:00:00:20:01"
 MANIFEST = json.dumps({"generic": {"tagged": {
-    "ensure": "running", "vm_mem": "128 MiB",
+    "ensure": "running", "vm_mem": "128 MiB", "network_bandwidth": "1000K",
     "vm": {"image": RECORDER_IMAGE, "interfaces": [{"ip": ADDRESS, "mac": MAC}]}}}})
 
 
@@ -67,3 +67,7 @@ def test_a_migrated_vm_is_reachable_in_its_vlan_and_never_sends_outside_it(clust
     assert sightings() == {(VLAN, port(target.number))}
     assert vm.shell("cat /proc/sys/kernel/random/boot_id") == boot
     assert_runs_under_kvm(vm)
+    # Not every kernel of a test machine can limit bandwidth either.
+    tap = target.virsh("domiflist", vm.name).split()[-5]
+    assert "rate 8192Kbit" in target.run("tc", "class", "show", "dev", tap)
+    assert "rate 8192Kbit" in target.run("tc", "filter", "show", "dev", tap, "parent", "ffff:")

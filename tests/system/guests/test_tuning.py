@@ -1,0 +1,62 @@
+"""A guest sees the defaults for speed, and its disk limits hold with a replica and on another host."""
+
+import os
+import pathlib
+import re
+import time
+
+import pytest
+
+from harness import samples
+from harness.cluster import Cluster
+from harness.replication import Instance
+from harness.writers import recorder_images, recorder_manifest
+
+VOLUMES = {"data": {"size": "64M", "mount": "/store"}}
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster(hosts=2, images=recorder_images()) as created:
+        created.start_agents()
+        created.wait_until_online()
+        yield created
+
+
+def uses_direct_io(vm):
+    """True if QEMU has opened all of its qcow2 files with O_DIRECT."""
+    process = pathlib.Path(f"/proc/{vm.pid()}")
+    flags = [re.search(r"flags:\s*(\d+)", (process / "fdinfo" / link.name).read_text("ascii"))[1]
+             for link in (process / "fd").iterdir() if os.path.realpath(link).endswith(".qcow2")]
+    return flags and all(int(one, 8) & os.O_DIRECT for one in flags)
+
+
+def seconds_to_read(vm, volume, size, count):
+    """Reads that many blocks from the root disk, and as many from the volume at the same time."""
+    began = time.monotonic()
+    read = f"dd of=/dev/null iflag=direct bs={size} count={count}"
+    vm.shell(f"{read} if=/dev/vda & {read} if=/dev/{volume} && wait $!")
+    return time.monotonic() - began
+
+
+def test_a_local_vm_keeps_its_defaults_and_its_limit_in_a_migration(cluster):
+    samples.apply(cluster, cluster.leader(), recorder_manifest(
+        "fast", "10.77.9.1", disk="local", vm_ncpu=2, vm_mem="160M", volumes=VOLUMES, disk_iops=100))
+    vm = Instance(cluster, "fast-vm-1")
+    cluster.agentctl(vm.primary(), "migrate", vm.name, seconds=120)
+    assert vm.shell("cat /sys/bus/cpu/devices/*/topology/physical_package_id").split() == ["0", "0"]
+    assert "tx-1" in vm.shell("ls /sys/class/net/eth0/queues")
+    assert vm.primary().virsh("dumpxml", vm.name).count("iothread='1'") == 2
+    assert uses_direct_io(vm)
+    assert seconds_to_read(vm, "vdb", "4k", 200) > 3.5
+    cluster.agentctl(vm.primary(), "delete", "--yes", "fast")
+
+
+def test_a_replicated_volume_can_trim_and_keeps_its_limit(cluster):
+    samples.apply(cluster, cluster.leader(), recorder_manifest(
+        "safe", "10.77.9.2", volumes=VOLUMES, disk_bandwidth="8M"))
+    vm = Instance(cluster, "safe-vm-1")
+    vm.wait_until_in_sync()
+    assert vm.shell("cat /sys/class/scsi_disk/*/provisioning_mode") == "writesame_16"
+    assert uses_direct_io(vm)
+    assert seconds_to_read(vm, "sda", "256k", 64) > 3.5
