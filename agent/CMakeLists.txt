@@ -39,7 +39,7 @@ cierzo_library(runtime runtime DEPENDS clock common LINKS spdlog::spdlog OpenSSL
 target_compile_definitions(cierzo_runtime PUBLIC BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
 target_link_libraries(cierzo_runtime PUBLIC Threads::Threads)
 
-cierzo_library(cluster guard/client cluster notify login links usage problems
+cierzo_library(cluster guard/client cluster notify login links usage doctor problems
   DEPENDS guard os proto runtime schema LINKS OpenSSL::Crypto PkgConfig::CURL ${PAM}
   SEPARATE login/pam.cpp notify/curl_sender.cpp)
 cierzo_library(net net tunnel DEPENDS cluster LINKS OpenSSL::SSL PkgConfig::ZMQ)

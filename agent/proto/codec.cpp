@@ -176,6 +176,8 @@ void describe(Table<ReplicatedEvents>& table) {
 
 void describe(Table<JobMessage>& table) { table.add("bytes", &JobMessage::bytes); }
 
+void describe(Table<DoctorMessage>& table) { table.add("bytes", &DoctorMessage::bytes); }
+
 }  // namespace cierzo::codec
 
 namespace cierzo {

@@ -205,10 +205,16 @@ struct BandwidthGrant {
   std::uint64_t rate = 0;
 };
 
+// A question of `agentctl doctor`, or its answer: a serialized doctor::Message (doctor.proto).
+struct DoctorMessage {
+  std::string bytes;
+};
+
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
                  JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer,
-                 PathReport, ReachMessage, BandwidthRequest, BandwidthGrant, BackupChains>;
+                 PathReport, ReachMessage, BandwidthRequest, BandwidthGrant, BackupChains,
+                 DoctorMessage>;
 
 }  // namespace cierzo

@@ -5,7 +5,7 @@ find_program(PROTOC protoc REQUIRED)
 set(wire_dir ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${wire_dir})
 add_library(cierzo_wire STATIC)
-foreach(schema resource peer api backup jobs/job)
+foreach(schema resource peer api backup doctor jobs/job)
   set(generated ${wire_dir}/agent/proto/${schema}.pb.cc ${wire_dir}/agent/proto/${schema}.pb.h)
   add_custom_command(
     OUTPUT ${generated}

@@ -47,6 +47,7 @@ enum class Pool {
   login,
   cloud,
   upgrade,
+  doctor,
   parser,  // Calls that wait for a process that parses untrusted input.
   planning,
 };

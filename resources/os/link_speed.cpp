@@ -77,16 +77,21 @@ std::uint64_t read_link_speed(const std::string& directory) {
 }
 
 std::uint64_t read_link_speed_to(const std::string& host) {
+  const std::string interface = find_interface_to(host);
+  return interface.empty() ? 0 : read_link_speed("/sys/class/net/" + interface);
+}
+
+std::string find_interface_to(const std::string& host) {
   const std::string source = find_source_address(host);
   ifaddrs* all = nullptr;
-  if (source.empty() || ::getifaddrs(&all) != 0) return 0;
+  if (source.empty() || ::getifaddrs(&all) != 0) return {};
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(all, ::freeifaddrs);
   for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
     if (one->ifa_addr == nullptr || print_numeric_host(one->ifa_addr) != source) continue;
     const std::string label = one->ifa_name;  // That of an alias is "eth0:1".
-    return read_link_speed("/sys/class/net/" + label.substr(0, label.find(':')));
+    return label.substr(0, label.find(':'));
   }
-  return 0;
+  return {};
 }
 
 }  // namespace cierzo

@@ -14,4 +14,7 @@ namespace cierzo {
 // The same for the interface that has this IP address or DNS name, or else that leads to it.
 [[nodiscard]] std::uint64_t read_link_speed_to(const std::string& host);
 
+// Returns the name of that interface, or an empty string.
+[[nodiscard]] std::string find_interface_to(const std::string& host);
+
 }  // namespace cierzo

@@ -84,6 +84,7 @@ const std::vector<Library>& libraries() {
       {"agent/login"},
       {"agent/links"},
       {"agent/usage"},
+      {"agent/doctor"},
       {"agent/net"},
       {"agent/worker", false, {"checks", "disk", "jobs", "network", "standby", "upgrade"}},
       {"agent/worker/backup"},

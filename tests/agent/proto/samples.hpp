@@ -104,7 +104,8 @@ inline std::vector<PeerMessage> one_of_each() {
   add(BandwidthRequest{});
   add(BandwidthGrant{});
   add(BackupChains{});
-  static_assert(std::variant_size_v<PeerMessage> == 24, "a new kind of message: add it above");
+  add(DoctorMessage{});
+  static_assert(std::variant_size_v<PeerMessage> == 25, "a new kind of message: add it above");
   return all;
 }
 
