@@ -94,7 +94,7 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                     address_tester_}),
       router_({deps_.executor, api_backend_, catalog_, api_backend_, events_,
                deps_.audit_archive != nullptr ? &audit_ : nullptr, &notifier_, &usage_,
-               deps_.logins, deps_.may_fork},
+               deps_.logins, deps_.may_fork, deps_.doctor},
               deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 

@@ -18,6 +18,7 @@
 #include "agent/api/http/tcp_listener.hpp"
 #include "agent/config/address.hpp"
 #include "agent/crash_files.hpp"
+#include "agent/doctor/probes.hpp"
 #include "agent/guard/client/client.hpp"
 #include "agent/images/tasks.hpp"
 #include "agent/links/bandwidth_budget.hpp"
@@ -152,6 +153,9 @@ class Daemon final : private PeerNetwork, private AgentProcess {
             {config.self, config.bandwidth_limit, config.migration_link, read_link_speed_to}),
         backups_(*drivers_->backup, *drivers_->transfers, config.state + "/backup"),
         chains_(executor_, *this, *drivers_->backup, config.state + "/backup"),
+        doctor_(executor_, *this,
+                doctor::make_host_probes(config, tunnel_config(config).address, resolve_address),
+                cierzo::random_id()),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
                                               std::bind_front(&Agent::request, &agent_))) {
@@ -265,6 +269,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     made.tokens = &tokens_;
     made.logins = &logins_;
     made.tasks = &tasks_;
+    made.doctor = &doctor_;
     made.on_departure = std::bind_front(&ChainCourier::send, &chains_);
     made.crashes = crashes_.history();
     made.upgrade =
@@ -345,6 +350,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                 return bandwidth_.received(from, *grant);
               if (const auto* chains = std::get_if<BackupChains>(&message))
                 return chains_.received(*chains);
+              if (const auto* checkup = std::get_if<DoctorMessage>(&message))
+                return doctor_.received(from, *checkup);
               agent_.received(from, std::move(message));
             },
             [this](HostId peer, bool up) {
@@ -420,6 +427,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   BandwidthBudget bandwidth_;
   BackupPerformer backups_;
   ChainCourier chains_;
+  doctor::Service doctor_;
   TaskRunner tasks_;
   std::unique_ptr<api::Server> server_;
   std::unique_ptr<TcpListener> web_;

@@ -28,6 +28,9 @@ namespace api {
 class TokenTable;
 struct Logins;
 }  // namespace api
+namespace doctor {
+class Service;
+}
 
 // The network between agents. Main loop only.
 class PeerNetwork : public LinkNetwork {
@@ -77,6 +80,7 @@ struct AgentDependencies {
   bool may_fork = false;  // Without it admission runs in this process, and has no limits.
   CrashHistory crashes{};
   Migrator::Departed on_departure{};  // Without it the backup after a live migration is full.
+  doctor::Service* doctor = nullptr;  // Without it no host can be checked.
 };
 
 }  // namespace cierzo

@@ -26,6 +26,9 @@
 namespace cierzo {
 class UsageService;
 }
+namespace cierzo::doctor {
+class Service;
+}
 namespace cierzo::notify {
 class HostNotifier;
 }
@@ -153,6 +156,7 @@ struct Dependencies {
   UsageService* usage = nullptr;                   // Without it there are no usage figures.
   Logins* logins = nullptr;                        // Without it nobody can log in.
   bool may_fork = false;                           // See AgentDependencies.
+  doctor::Service* doctor = nullptr;               // Without it no host can be checked.
   Containment* containment = nullptr;              // The Router sets it.
 };
 

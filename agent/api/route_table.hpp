@@ -16,10 +16,16 @@ struct ManifestSource;
 // status.cpp
 void get_status(const Call&);
 void get_hosts(const Call&);
+// Returns the view of get_hosts(). The leader may be null.
+[[nodiscard]] StatusView status_without_resources(const Call&, Leader*);
 // Calls `use` with the view of get_status() on another thread, and then `then` on the main loop. An
 // error answers the call instead.
 void collect_status(const Call&, Leader&, std::function<void(StatusView&)> use,
                     std::function<void()> then);
+
+// doctor.cpp
+void run_checkup(const Call&);
+void get_host_logs(const Call&);
 
 // events.cpp
 void get_events(const Call&);
@@ -243,6 +249,12 @@ inline constexpr Route route_table[] = {
     {"GET", "/v1/usage/hosts/{host}", "Return a host's usage over the last day.", Role::reader,
      ServedBy::leader_or_local, Mutates::no, adapt<get_host_usage, UsageHistoryView>,
      Scope::cluster, Query::seconds},
+    // It makes every host connect to every other, and write to its disk.
+    {"GET", "/v1/doctor", "Check the setup of all hosts, within 10 s.", Role::operating,
+     ServedBy::leader_or_local, Mutates::no, adapt<run_checkup, DoctorView>},
+    {"GET", "/v1/doctor/logs/{host}", "Return a host's logs for a bug report.", Role::admin,
+     ServedBy::leader_or_local, Mutates::no, adapt<get_host_logs, HostLogsView>, Scope::cluster,
+     Query::none, Audit::always},
     {"GET", "/v1/images", "List the images on all hosts.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_images, ImagesView>},
     {"POST", "/v1/images", "Claim the name of a new image.", Role::operating, ServedBy::leader,

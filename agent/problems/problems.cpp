@@ -349,6 +349,10 @@ api::ProblemRow problem_row(const Problem& problem) {
 
 }  // namespace
 
+std::string abbreviate_names(const std::vector<std::string>& names) {
+  return abbreviated_list(names);
+}
+
 bool is_unhealthy(const api::InstanceRow& instance) {
   return instance.health() == api::InstanceHealth::failing ||
          instance.health() == api::InstanceHealth::flapping;

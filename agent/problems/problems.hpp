@@ -25,4 +25,7 @@ void add_problem_rows(api::StatusView& view);
 
 [[nodiscard]] bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource);
 
+// Returns "a, b", or "a, b, c, d, e and 3 more".
+[[nodiscard]] std::string abbreviate_names(const std::vector<std::string>& names);
+
 }  // namespace cierzo::problems

@@ -13,7 +13,6 @@
 #include "monitor/status/status.hpp"
 
 namespace cierzo::api {
-namespace {
 
 // Without a leader the view shows what this host knows, and says so. (rule 21)
 StatusView status_without_resources(const Call& call, Leader* leader) {
@@ -53,6 +52,8 @@ StatusView status_without_resources(const Call& call, Leader* leader) {
   }
   return view;
 }
+
+namespace {
 
 // Removes what concerns other resources than those of a limited token.
 void keep_scope(const Identity& identity, StatusView& view) {
