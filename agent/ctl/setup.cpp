@@ -12,7 +12,8 @@
 
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
-#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/output/findings.hpp"
+#include "agent/ctl/wait.hpp"
 #include "agent/login/certificate.hpp"
 #include "agent/login/urls.hpp"
 #include "manifests/join.hpp"
@@ -28,6 +29,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* default_listen = "tcp://*:7400";
 constexpr Duration service_start_limit = std::chrono::minutes(10);
+constexpr Duration first_report_limit = std::chrono::seconds(20);
 constexpr const char* start_command = "systemctl enable --now cierzo-guard agentd";
 constexpr const char* config_header =
     R"(# Configuration of the Cierzo agent on this host. See man agentd.yaml.
@@ -77,6 +79,19 @@ std::string http_section(const ConfigFile& file) {
                      is_ipv6(without_port(file.address)) ? "[::]" : "0.0.0.0",
                      double_quoted((directory / "http.pem").string()),
                      double_quoted((directory / "http.key").string()));
+}
+
+// A new agent needs a moment to find its leader and to probe QEMU, which is no finding.
+void add_checkup(const Context& context, api::SetupView& view) {
+  Waiting waiting(context, first_report_limit);
+  do {
+    const auto answer = ask_view<api::DoctorView>(context, "GET", "/v1/doctor");
+    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
+      return view.add_warnings("the hosts were not checked: " + refusal->message +
+                               "; run: agentctl doctor");
+    }
+    *view.mutable_doctor() = std::get<api::DoctorView>(answer);
+  } while (std::ranges::count(view.doctor().incomplete(), view.name()) > 0 && waiting.again());
 }
 
 }  // namespace
@@ -193,7 +208,8 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
                 {started.output}};
 }
 
-void print_setup(Context& context, const api::SetupView& view) {
+void finish_setup(Context& context, api::SetupView view) {
+  if (view.started()) add_checkup(context, view);
   print_warnings(context, view.warnings());
   const std::string console = view.console_url().empty()
                                   ? ""
@@ -206,6 +222,9 @@ void print_setup(Context& context, const api::SetupView& view) {
                     view.name(), view.id(), view.address(),
                     view.started() ? "; its agent is running" : "") +
             console);
+  if (!view.has_doctor()) return;
+  context.err << show_findings(view.doctor(), {false, context.columns});
+  if (!view.doctor().findings().empty()) context.err << "to check again, run: agentctl doctor\n";
 }
 
 bool is_path_taken(const std::string& path) {

@@ -49,8 +49,9 @@ void set_up_console(api::SetupView& view);
 // a warning unless --no-start was given. Throws Refusal if they fail to start.
 [[nodiscard]] bool start_units(const SetupOptions& setup, Warnings& warnings);
 
-// Prints the warnings and the result.
-void print_setup(Context& context, const api::SetupView& view);
+// Runs the checks of `agentctl doctor` if the agent was started, and prints the warnings, the
+// result and the findings. No finding fails the setup, because the host is a member by now.
+void finish_setup(Context& context, api::SetupView view);
 
 // Returns true if the path exists, even as a dangling symbolic link.
 [[nodiscard]] bool is_path_taken(const std::string& path);

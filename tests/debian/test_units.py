@@ -22,6 +22,7 @@ def booted_host():
         "the units must not start before `cluster init`"
     output = created.type("agentctl cluster init --address 127.0.0.1")
     assert states(created) == ["active", "active"], output
+    assert "checked 1 host: " in output, output
     yield created
     created.close()
 

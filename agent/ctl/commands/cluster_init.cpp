@@ -71,7 +71,7 @@ int check_existing_config(Context& context, const InitOptions& options) {
   }
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
-  print_setup(context, view);
+  finish_setup(context, view);
   return exit_done;
 }
 
@@ -144,7 +144,7 @@ int run_cluster_init(Context& context, const InitOptions& options) {
   }
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
-  print_setup(context, view);
+  finish_setup(context, view);
   context.err << invite_hint;
   return exit_done;
 }

@@ -177,7 +177,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   if (view.started()) wait_until_online(context, view);
-  print_setup(context, view);
+  finish_setup(context, view);
   context.err << describe_voters(static_cast<std::size_t>(cluster.members_size()));
   return exit_done;
 }
