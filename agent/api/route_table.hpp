@@ -252,8 +252,9 @@ inline constexpr Route route_table[] = {
     // It makes every host connect to every other, and write to its disk.
     {"GET", "/v1/doctor", "Check the setup of all hosts, within 10 s.", Role::operating,
      ServedBy::leader_or_local, Mutates::no, adapt<run_checkup, DoctorView>},
+    // A forwarded response would share a connection with the heartbeats.
     {"GET", "/v1/doctor/logs/{host}", "Return a host's logs for a bug report.", Role::admin,
-     ServedBy::leader_or_local, Mutates::no, adapt<get_host_logs, HostLogsView>, Scope::cluster,
+     ServedBy::any_host, Mutates::no, adapt<get_host_logs, HostLogsView>, Scope::cluster,
      Query::none, Audit::always},
     {"GET", "/v1/images", "List the images on all hosts.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_images, ImagesView>},

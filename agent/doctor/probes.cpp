@@ -93,8 +93,8 @@ std::string read_host_logs() {
     words.insert(words.begin(), {"journalctl", "--output=short-iso-precise", "--lines=2000"});
     return words;
   };
-  // Each keeps its last KiB. The sum is small, because the answer shares a connection with the
-  // heartbeats. libvirtd's lower levels would show the scripts and secrets that pass to the guests.
+  // The number says how many KiB are kept from the end of the output. The sum must fit into one
+  // message. libvirtd's lower levels would show the scripts and secrets that pass to the guests.
   const std::pair<Words, std::size_t> sources[] = {
       {{"uname", "-a"}, 1},
       {{"cat", "/etc/os-release", "/proc/loadavg", "/proc/meminfo"}, 4},

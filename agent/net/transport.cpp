@@ -474,8 +474,11 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   }
   const auto link = peers_.find(to);
   if (link == peers_.end()) return false;
-  const bool bulk =
-      std::holds_alternative<ImageBytes>(message) || std::holds_alternative<BackupChains>(message);
+  constexpr std::size_t small_bytes_max = 16 * 1024;  // The logs of a bug report are larger.
+  const auto* checkup = std::get_if<DoctorMessage>(&message);
+  const bool bulk = std::holds_alternative<ImageBytes>(message) ||
+                    std::holds_alternative<BackupChains>(message) ||
+                    (checkup != nullptr && checkup->bytes.size() > small_bytes_max);
   return bulk ? link->second.send_bulk(encode(message), instant_now())
               : link->second.send(message, instant_now());
 }

@@ -56,7 +56,8 @@ def checked_cluster():
         for host in created.hosts:
             certify(host, 90)
             journal = host.directory / "journalctl"  # The hosts have no journal.
-            journal.write_text("#!/bin/sh\ncat /var/log/libvirt/agentd.log\n", encoding="utf-8")
+            journal.write_text("#!/bin/sh\nseq 100000; cat /var/log/libvirt/agentd.log\n",
+                               encoding="utf-8")
             journal.chmod(0o755)
             host.clock = ["env", f"PATH={host.directory}:{os.environ['PATH']}"]
         created.start_agents()
