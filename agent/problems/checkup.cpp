@@ -104,11 +104,13 @@ void check_hosts(const Checkup& checkup, const Findings& found) {
   }
   for (const CheckedHost& host : checkup.hosts) {
     api::StatusView alone;
-    if (!checkup.no_leader && std::ranges::any_of(host.row.reason_codes(), is_other_host_fault))
+    const bool is_online = host.row.state() == api::HostState::online;
+    if (!checkup.no_leader &&
+        (!is_online || std::ranges::any_of(host.row.reason_codes(), is_other_host_fault)))
       *alone.add_hosts() = host.row;
     for (const Problem& problem : find_problems(alone))
       found.error(host, problem.text, problem.hint);
-    if (!host.has_answered && (checkup.no_leader || host.row.state() == api::HostState::online)) {
+    if (!host.has_answered && (checkup.no_leader || is_online)) {
       found.error(host, "the agent has not answered, so the host was not checked",
                   "check its network, and run there: systemctl status agentd");
     }

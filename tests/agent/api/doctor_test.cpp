@@ -92,6 +92,13 @@ TEST_F(CheckupTest, AHostThatWasNotCheckedNeverPasses) {
             "error sync node1: the measurement failed: I/O error");
 }
 
+TEST_F(CheckupTest, AHostThatIsOffIsAnErrorEvenIfThatIsIntended) {
+  node(2).has_answered = false;
+  node(2).row.set_state(api::HostState::lost);
+  node(2).row.add_reason_codes(api::HostReason::drained);
+  EXPECT_EQ(findings(), "error hosts node2: node2 is lost");
+}
+
 TEST_F(CheckupTest, NamesTheHostsThatDifferAndPutsErrorsFirst) {
   node(1).platform.vendor = "AMD";
   node(1).platform.cpu.features = "aes sse4a";

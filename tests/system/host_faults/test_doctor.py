@@ -181,6 +181,12 @@ def test_a_badly_installed_host(cluster):
                "error certificates node3: .* expires on")
 
 
+def test_a_slow_state_disk(cluster):
+    with hardware.slow_disk(cluster, cluster.host(3), 1):
+        rows = [row for row in doctor(cluster)["findings"] if row["check"] == "sync"]
+    assert any("node3" in row["hosts"] and "the leases need" in row["text"] for row in rows), rows
+
+
 def test_a_hung_state_disk(cluster):
     disk = cluster.host(3).loop_disk
     disk.freeze()
