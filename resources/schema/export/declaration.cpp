@@ -109,15 +109,21 @@ void put_built_in(Hash& to, std::string_view name, const std::string& text, cons
 }
 
 void put_common_attributes(Hash& to, const Resource& resource, const Type& type) {
+  const std::vector<Instance> vms = expand(resource, type);
   // Without `disk`, another cluster would replicate the local disks of stateful VMs.
-  const bool names_disk = std::ranges::any_of(expand(resource, type), [](const Instance& one) {
-    return one.stateful && one.disk == Disk::local;
+  const bool names_disk = std::ranges::any_of(
+      vms, [](const Instance& one) { return one.stateful && one.disk == Disk::local; });
+  // Without `scsi_disks`, it would put volumes on a bus for which the guest may lack the driver.
+  const bool names_bus = std::ranges::any_of(vms, [](const Instance& one) {
+    return one.disk == Disk::replicated && one.scsi_disks == ScsiDisks::none &&
+           !mounted_volumes(one.volumes).empty();
   });
   const Resource defaults;
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
     const std::string name(attribute.name), text = attribute.print(resource);
     const bool is_hidden = type.attributes.contains(name) || type.role(RoleName{name});
-    const bool is_needed = name == "ensure" || (name == "disk" && names_disk);
+    const bool is_needed =
+        name == "ensure" || (name == "disk" && names_disk) || (name == "scsi_disks" && names_bus);
     if (is_hidden) continue;
     if (name == "backup" && resource.backup) {
       put(to, name, backup_value(*resource.backup));

@@ -86,6 +86,16 @@ TEST(Export, KeepsChannelsAndChecksFromTheHost) {
 )");
 }
 
+TEST(Export, KeepsReplicatedVolumesOffScsi) {
+  const std::string text = exported(stored(R"(generic:
+  a:
+    ensure: running
+    scsi_disks: none
+    db: {ip: 10.0.0.1, image: a, disk: replicated, volumes: {data: {size: 1G, mount: /srv}}}
+)"));
+  EXPECT_NE(text.find("scsi_disks: none"), text.npos) << text;
+}
+
 TEST(Export, ShowsOnlyWhatDiffersFromTheDefaults) {
   Stored web = stored(R"(web:
   shop:
