@@ -29,7 +29,7 @@ find_volume() {
   [ -n "$device" ]
 }
 locate() {
-  find_volume "$@" || volume_fails "no virtio disk has the serial number $2"
+  find_volume "$@" || volume_fails "no disk has the serial number $2"
   resolve "$3"
 }
 resolve() {
