@@ -260,6 +260,8 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.new_disk = metadata.new_disk;
     seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());
     if (watch) watch->describe(seen);
+    seen.just_started =
+        seen.readiness == Readiness::booting && started && now - *started < busy_boot_time;
     seen.network_digest = digest_to_report(seen.network_digest, metadata.resizes);
     seen.last_reset = metadata.last_reset;
     if (watchdog_reset && now - *watchdog_reset < watchdog_reset_reported)

@@ -166,6 +166,7 @@ struct Observed {
   std::string storage_class{};   // These two are as in DiskUse, if there is an `overlay`.
   int moved_percent = 0;
   bool awaits_space = false;  // It is paused, and must stay so until its host has disk space.
+  bool just_started = false;  // It is `booting`, and was started less than `busy_boot_time` ago.
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

@@ -39,6 +39,8 @@ inline constexpr int shutdowns_per_host_max = 32;
 // A guest that has not answered after this time may still be booting (GuestTimeouts::boot), but
 // other work no longer waits for it.
 inline constexpr Duration usual_boot_time = std::chrono::minutes(2);
+// A boot holds up the other starts on its host for at most this long. Some guests never answer.
+inline constexpr Duration busy_boot_time = std::chrono::seconds(30);
 // The limit of a shutdown that is not worth GuestTimeouts::shutdown.
 inline constexpr Duration short_stop_grace = std::chrono::seconds(30);
 inline constexpr const char* forced_off_text =

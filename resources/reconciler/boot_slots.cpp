@@ -9,9 +9,6 @@
 namespace cierzo::reconciler {
 namespace {
 
-// The limit for each host is on by default, so guests that never answer must not hold it for long.
-constexpr Duration busy_boot_time = std::chrono::seconds(30);
-
 std::string describe_boots(int count) {
   return "queued: " + std::to_string(count) + (count == 1 ? " VM is" : " VMs are") +
          " already starting";
@@ -38,7 +35,9 @@ BootSlots::BootSlots(const ClusterState& cluster, const StateIndex& index) : clu
       ++in_cluster_;
       note_expiry(seen.since + usual_boot_time);
     }
-    if (cluster.host_starts_max > 0 && cluster.now < seen.since + busy_boot_time) {
+    // A guest that reboots itself must not block a failover, nor a silent one that has resumed.
+    if (cluster.host_starts_max > 0 && seen.just_started &&
+        cluster.now < seen.since + busy_boot_time) {
       on_hosts_[seen.host][seen.resource].insert(seen.name);
       note_expiry(seen.since + busy_boot_time);
     }
@@ -59,7 +58,7 @@ std::string BootSlots::queue_reason(const HostView& host, const ResourceName& re
   const int limit = cluster_.host_starts_max;
   const auto booting = on_hosts_.find(host.id);
   if (limit == 0 || booting == on_hosts_.end()) return {};
-  // The guests of one resource can reboot forever, and must not block the failover of another.
+  // A large resource can boot for minutes, and must not block the failover of another.
   const int share = std::max(limit - spare_slots, 1);
   int all = 0, counted = 0;
   for (const auto& [owner, vms] : booting->second) {

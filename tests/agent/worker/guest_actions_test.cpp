@@ -198,6 +198,15 @@ TEST_F(WorkerTest, ProbesAHangingGuestWithBackoff) {
 }
 
 // A guest that reboots by itself loses its configuration, and the report shows that.
+TEST_F(WorkerTest, OnlyTheBootAfterAStartHoldsUpOtherStarts) {
+  const auto holds_up = [this] { return seen() && seen()->just_started; };
+  worker_->command(command(1, start_vm(1)));
+  EXPECT_TRUE(executor_.run_until(holds_up, 10s));
+  executor_.run_for(30s);
+  provider_.reboot_guest(app1);
+  EXPECT_FALSE(executor_.run_until(holds_up, 30s));
+}
+
 TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));

@@ -609,6 +609,8 @@ class Scenario {
       } else if (name == "answers") {
         set_answers(copy, value == "yes");
         copy.since = cluster_.now;
+      } else if (name == "just-started") {
+        copy.just_started = value == "yes";
       } else if (name == "refuses") {
         copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: permission denied for root" : "";
       } else if (name == "unconfigured") {
