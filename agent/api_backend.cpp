@@ -68,6 +68,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     api::HostRow& row = rows.emplace_back(
         host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
     row.set_witness(member != nullptr && member->witness);
+    if (!facts.zone.empty()) row.set_zone(facts.zone);
     row.set_healthy(facts.state == HostState::online && row.reason().empty());
     if (report != nullptr) row.set_version(report->software);
     add_maintenance(row, maintenance,

@@ -58,6 +58,7 @@ std::vector<HostFacts> HostTable::all_hosts() const {
     HostFacts host;
     host.id = member.id;
     host.name = member.name;
+    host.zone = member.zone;
     // A resource's pool names hosts without the port.
     host.address = without_port(member.address);
     if (member.id != self_ && next != others.end()) {

@@ -4,10 +4,12 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/membership.hpp"
+#include "agent/cluster/zones.hpp"
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/api.pb.h"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 namespace {
@@ -37,6 +39,8 @@ std::optional<JoinDecision> check_request(const api::JoinRequest& request,
   if (const auto problem = key_error(request.key())) {
     return refuse("key: " + *problem, "create a valid key: agentctl keygen");
   }
+  if (const auto problem = zone_error(request.zone(), members.all()))
+    return refuse(*problem, "choose a valid zone: agentctl host join --zone ZONE");
   const auto endpoint = endpoint_of(request.address());
   if (!endpoint) {
     return refuse("address: '" + request.address() + "' is not a valid address",
@@ -127,7 +131,16 @@ std::optional<HostId> next_vote(const election::Members& members, const std::set
   const std::size_t needed = voters % 2 == 0 ? 1 : 2;  // To reach an odd number again.
   if (members.changing() || voters >= recommended_voters(members.all().size())) return std::nullopt;
   if (waiting.size() < needed) return std::nullopt;
-  return *waiting.begin();
+  std::vector<election::Member> after = members.all();
+  for (std::set<HostId> left = waiting; left.size() + needed > waiting.size();) {
+    const HostId next = choose_voter(after, left);
+    find_by(after, &election::Member::id, next)->voter = true;
+    left.erase(next);
+  }
+  if (find_zone_with_quorum(members.all()).empty() && !find_zone_with_quorum(after).empty() &&
+      voters > 2)
+    return std::nullopt;
+  return choose_voter(members.all(), waiting);
 }
 
 }  // namespace cierzo

@@ -64,6 +64,7 @@ inline constexpr const char* vote_prefix = "vote/";
 
 // Returns the next host to promote among the reachable `waiting` ones, if any. A promotion begins
 // only if it can lead to an odd number, because an even number tolerates no more failures.
+// More than three voters are not worth making quorum depend on one zone.
 [[nodiscard]] std::optional<HostId> next_vote(const election::Members& members,
                                               const std::set<HostId>& waiting);
 

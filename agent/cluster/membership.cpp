@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/cluster/zones.hpp"
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/api.pb.h"
@@ -65,6 +66,12 @@ void check_key(const std::string& key, MemberChange& result) {
   }
 }
 
+void set_zone(const api::HostChange& change, election::Member& member, MemberChange& result) {
+  if (const auto problem = zone_error(change.zone(), result.members))
+    result.errors.push_back(*problem);
+  if (!change.zone().empty()) member.zone = parse_zone(change.zone());
+}
+
 void add(const api::HostChange& change, MemberChange& result) {
   if (change.id() == 0) result.errors.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
@@ -73,6 +80,7 @@ void add(const api::HostChange& change, MemberChange& result) {
   assign_addresses(change.address(), added, result.errors);
   check_unique_addresses(added, result.members, result.errors);
   check_key(change.key(), result);
+  set_zone(change, added, result);
   // A new voter must be reachable, and a host is not reachable before it is a member.
   if (change.voter() == "yes" || change.witness()) {
     result.errors.emplace_back("a host can become a voter only after it has joined");
@@ -195,6 +203,7 @@ void set(const api::HostChange& change, election::Member& member, const HostUsag
   }
   if (change.witness()) member.voter = member.witness = true;
   set_address(change, member, result);
+  set_zone(change, member, result);
   result.unchanged = member == before;
 }
 
@@ -249,6 +258,10 @@ void add_voter_warnings(MemberChange& result) {
   if (voters > voters_max)
     result.warnings.push_back(std::to_string(voters) +
                               " voters slow down every write; use at most 7");
+  if (const std::string zone = find_zone_with_quorum(result.members); !zone.empty())
+    result.warnings.push_back("the loss of zone " + zone +
+                              " would end the quorum; spread the voters over three zones with: "
+                              "agentctl host set HOST --voter yes|no");
 }
 
 }  // namespace

@@ -28,6 +28,7 @@ struct Member {
   std::string next_key{};
   std::vector<std::string>
       retired_keys{};  // They identify nothing, but a file may still have them.
+  std::string zone{};  // Its rack or room, as one word; usually empty. Opaque too.
   bool operator==(const Member&) const = default;
 
   bool has_key(const std::string& one) const {

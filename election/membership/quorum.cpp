@@ -27,9 +27,16 @@ bool read_member(std::istream& line, Member& member) {
   member.name = unword(member.name);
   member.address = unword(member.address);
   member.key = unword(member.key);
-  for (std::string mark, key; !(line >> std::ws).eof();) {
-    if (!(line >> mark >> key) || (mark != "next" && mark != "retired")) return false;
-    (mark == "next" ? member.next_key : member.retired_keys.emplace_back()) = key;
+  for (std::string mark, value; !(line >> std::ws).eof();) {
+    if (!(line >> mark >> value)) return false;
+    if (mark == "zone")
+      member.zone = value;
+    else if (mark == "next")
+      member.next_key = value;
+    else if (mark == "retired")
+      member.retired_keys.push_back(value);
+    else
+      return false;
   }
   member.leaving = kind == "leaving";
   member.voter = kind == "voter" || kind == "witness";
@@ -156,6 +163,7 @@ std::string encode(const Members& members) {
   for (const Member& member : members.all()) {
     out << "host " << member.id.value << ' ' << kind_of(member) << ' ' << word(member.name) << ' '
         << word(member.address) << ' ' << word(member.key);
+    if (!member.zone.empty()) out << " zone " << member.zone;
     if (!member.next_key.empty()) out << " next " << member.next_key;
     for (const std::string& key : member.retired_keys) out << " retired " << key;
     out << '\n';

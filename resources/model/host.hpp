@@ -152,7 +152,12 @@ struct HostFacts {
   // Its agent stopped while it had no VM and no command, so `instances_at_stop` are only disks. The
   // planner gets such a host as lost and fenced, without a confirmation. (rule 28)
   bool vacated = false;
+  std::string zone{};  // Its rack or room. A host without one fails independently of all others.
 };
+
+[[nodiscard]] inline bool shares_zone(const HostFacts& a, const HostFacts& b) {
+  return !a.zone.empty() && a.zone == b.zone;
+}
 
 // A host together with its last report. Without a report, the inventory has its defaults.
 struct HostView : HostFacts, HostInventory {

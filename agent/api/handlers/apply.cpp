@@ -595,6 +595,7 @@ void export_catalog(const Call& call, Leader& leader) {
     added.set_key(member.key);
     added.set_voter(member.voter ? "yes" : "no");
     added.set_witness(member.witness);
+    if (!member.zone.empty()) added.set_zone(member.zone);
   }
   answer_aside(call, Lane::change,
                std::bind_front(complete_export, view, leader.desired(), call.cluster.committed()));

@@ -6,6 +6,7 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 
 namespace cierzo::api {
@@ -68,13 +69,22 @@ void preview_host_loss(const Call& call, Leader&, const LossRequest& request) {
   std::vector<std::string> errors;
   LossView view;
   std::set<HostId> lost;
+  std::set<std::string> zones;
+  for (const HostFacts& host : hosts) {
+    if (!host.zone.empty()) zones.insert(host.zone);
+  }
   for (const std::string& name : request.hosts()) {
     if (errors.size() > hosts.size()) break;  // Each suggestion takes time.
-    if (const auto host = std::ranges::find(hosts, name, &HostFacts::name); host != hosts.end()) {
-      if (lost.insert(host->id).second) view.add_hosts(name);
+    const bool is_host = find_by(hosts, &HostFacts::name, name) != nullptr;
+    if (!is_host && !zones.contains(name)) {
+      errors.push_back(name + " is not a host of this cluster; " + suggest_host(name, hosts) +
+                       (zones.empty() ? "" : " (zones: " + manifests::join(zones, ", ") + ")"));
       continue;
     }
-    errors.push_back(name + " is not a host of this cluster; " + suggest_host(name, hosts));
+    for (const HostFacts& host : hosts) {
+      if ((is_host ? host.name : host.zone) == name && lost.insert(host.id).second)
+        view.add_hosts(host.name);
+    }
   }
   if (request.hosts().empty()) errors.emplace_back("no host was given");
   if (!errors.empty()) return call.answer(refused("the loss cannot be simulated", errors));

@@ -35,7 +35,8 @@ void report_hosts(Context& context, const api::CatalogExport& view, const api::S
     context.err << host.name() << ": host is in the file but not in this cluster; to add it, run: "
                 << "agentctl host add " << quote_argument(host.name()) << " --id " << host.id()
                 << " --address " << quote_argument(host.address()) << " --key "
-                << quote_argument(host.key()) << "\n";
+                << quote_argument(host.key())
+                << (host.zone().empty() ? "" : " --zone " + quote_argument(host.zone())) << "\n";
   }
 }
 

@@ -28,6 +28,7 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
            style);
   if (!itself) return out;
   out += line("address", host.address(), style);
+  if (host.has_zone()) out += line("zone", host.zone(), style);
   for (const api::LinkRow& link : host.links()) {
     out += line("link " + std::to_string(link.number()),
                 link.address() + ", " + api::word(link.state()), style);

@@ -44,6 +44,10 @@ Option host_address_option(HostOptions& options) {
           "Address of its agent; for redundant links, all addresses separated by commas"};
 }
 
+Option host_zone_option(HostOptions& options) {
+  return {"--zone ZONE", options.change.mutable_zone(), "Rack or room of the host, or `none`"};
+}
+
 Option force_removal_option(HostOptions& options) {
   return {"--force", &options.force,
           "Confirm that the lost host is permanently off; stateful VMs without a replica still "
@@ -57,7 +61,8 @@ std::vector<Option> declare_host_add(HostOptions& options) {
   options.change.set_action("add");
   return {host_name_argument(options), Option("--id N", &options.id, "Unique host ID").require(),
           host_address_option(options).require(),
-          Option("--key KEY", options.change.mutable_key(), "Public key of the host").require()};
+          Option("--key KEY", options.change.mutable_key(), "Public key of the host").require(),
+          host_zone_option(options)};
 }
 
 const Registration host_add_subcommand(
@@ -81,18 +86,19 @@ std::vector<Option> declare_host_set(HostOptions& options) {
       Option("--force", &options.force,
              "Do not test the addresses; with --witness, confirm that a host without a hypervisor "
              "runs no VMs"),
-      host_address_option(options)};
+      host_address_option(options),
+      host_zone_option(options)};
 }
 
 const Registration host_set_subcommand(
     {.name = "host set",
-     .summary = "Change a host's vote or addresses",
+     .summary = "Change a host's vote, addresses or zone",
      .description = R"(
 The other hosts test each new address first, and nothing is changed if they
 cannot reach the host's agent there. The list replaces all addresses of the
 host. Its first entry is link 0, its second is link 1, and so on.
 )",
-     .examples = {"agentctl host set node4 --voter yes",
+     .examples = {"agentctl host set node4 --voter yes", "agentctl host set node4 --zone rack2",
                   "agentctl host set node4 --address 10.77.0.14,10.78.0.14"}},
     declare_host_set, run_host_change);
 

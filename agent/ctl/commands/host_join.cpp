@@ -19,6 +19,7 @@ namespace {
 
 struct JoinOptions : SetupOptions {
   std::string token;  // "-" reads it from standard input. If it is empty, the user is asked.
+  std::string zone;
 };
 
 constexpr Duration online_timeout = std::chrono::seconds(20);
@@ -154,6 +155,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
     request.set_name(view.name());
     request.set_address(view.address());
     request.set_key(view.key());
+    if (!options.zone.empty()) request.set_zone(options.zone);
     const api::ApiResponse response =
         ask_to_join(*token, request, listen, keys,
                     [&](const std::string& text) { context.err << text << "\n"; });
@@ -189,6 +191,7 @@ std::vector<Option> declare_host_join(JoinOptions& options) {
       Option(
           "TOKEN", &options.token,
           "Join token, or - for standard input (default: prompt). Other users can see arguments"));
+  all.push_back(Option("--zone ZONE", &options.zone, "Rack or room of this host"));
   return all;
 }
 

@@ -86,22 +86,22 @@ std::vector<Option> declare_plan(PlanOptions& options) {
           keep_disks_option(options.keep_disks),
           allow_restart_option(options.allow_restart),
           Option("--assume-lost HOST", &options.assume_lost,
-                 "Show what would happen if this host and those named after it failed")
+                 "Show what would happen if this host or zone and those named after it failed")
               .exclude({"--out", "--new-disks"})};
 }
 
-const Registration plan_subcommand({.name = "plan",
-                                    .summary = "Show what apply would change",
-                                    .description = R"(
+const Registration plan_subcommand(
+    {.name = "plan",
+     .summary = "Show what apply would change",
+     .description = R"(
 Prints the changes, their effect on VMs (`=>`) and the first actions. Without
 manifests it shows what the leader is doing now. With --assume-lost it shows
 which VMs would restart where, which would find no host, and whose data would be
 unavailable. It changes nothing.
 )",
-                                    .examples = {"agentctl plan web.yaml",
-                                                 "agentctl plan --out web.plan web.yaml",
-                                                 "agentctl plan --assume-lost node1 node2"}},
-                                   declare_plan, run_plan);
+     .examples = {"agentctl plan web.yaml", "agentctl plan --out web.plan web.yaml",
+                  "agentctl plan --assume-lost node1 node2", "agentctl plan --assume-lost rack2"}},
+    declare_plan, run_plan);
 
 }  // namespace
 }  // namespace cierzo::ctl

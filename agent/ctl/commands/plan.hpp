@@ -14,7 +14,7 @@ struct PlanOptions {
   bool new_disks = false;
   bool keep_disks = false;
   bool allow_restart = false;
-  std::vector<std::string> assume_lost{};  // Names of hosts.
+  std::vector<std::string> assume_lost{};  // Names of hosts or zones.
 };
 
 // Returns the exit code.

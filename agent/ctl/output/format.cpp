@@ -210,6 +210,8 @@ std::string show_hosts(const api::StatusView& view, bool color) {
                  {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}, {"DISK FREE"}};
   const bool has_links = std::ranges::any_of(
       view.hosts(), [](const api::HostRow& host) { return !host.links().empty(); });
+  const bool has_zones = std::ranges::any_of(view.hosts(), &api::HostRow::has_zone);
+  if (has_zones) headers.push_back({"ZONE"});
   if (has_links) headers.push_back({"LINKS"});
   if (versions.size() > 1) headers.push_back({"VERSION"});
   std::vector<Row> rows;
@@ -230,6 +232,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
          {host.disk_total_bytes() == 0 ? "-"
                                        : gib(host.disk_free_bytes() / 1024) + " of " +
                                              gib(host.disk_total_bytes() / 1024)}});
+    if (has_zones) rows.back().push_back({or_dash(host.zone())});
     if (has_links) rows.back().push_back({link_states(host)});
     if (versions.size() > 1) rows.back().push_back({or_dash(host.version())});
     for (const api::StorageClassRow& one : host.storage_classes()) {

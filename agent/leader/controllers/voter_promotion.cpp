@@ -1,11 +1,13 @@
 // A host that joins with a token starts without a vote and may leave a request for one in the
 // catalog (agent/cluster/join_tokens.hpp). This controller grants the requests, one at a time.
+// A host that still waits takes over a vote of a zone that has too many.
 #include <algorithm>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "agent/cluster/join_tokens.hpp"
+#include "agent/cluster/zones.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 
 namespace cierzo {
@@ -31,24 +33,41 @@ class VoterPromotionController final : public Controller {
       });
       if (host == all.end() || host->voter) {
         obsolete.push_back({entry.key, std::nullopt});
-      } else {
-        const election::HostStatus status = node.host(host->id, context_.now());
-        const bool online = status.seen && status.liveness == election::Liveness::online;
-        if (online && !status.has_fencing_record) candidates.insert(host->id);
+      } else if (is_online(host->id)) {
+        candidates.insert(host->id);
       }
     }
-    if (const auto next = next_vote(node.members(), candidates)) {
-      promote(*next);
+    if (auto members = next_members(candidates)) {
+      change(std::move(*members));
     } else if (!obsolete.empty()) {
       context_.catalog.write(std::move(obsolete), {});
     }
   }
 
  private:
-  void promote(HostId host) {
+  [[nodiscard]] bool is_online(HostId host) const {
+    const election::HostStatus status = context_.node.host(host, context_.now());
+    return status.seen && status.liveness == election::Liveness::online &&
+           !status.has_fencing_record;
+  }
+
+  [[nodiscard]] std::optional<std::vector<election::Member>> next_members(
+      const std::set<HostId>& candidates) const {
+    const election::Members& members = context_.node.members();
+    if (const auto next = next_vote(members, candidates)) {
+      std::vector<election::Member> all = members.all();
+      for (election::Member& member : all) member.voter = member.voter || member.id == *next;
+      return all;
+    }
+    const HostId self = context_.node.term().owner;
+    const auto is_away = [&](HostId voter) { return voter != self && !is_online(voter); };
+    if (candidates.empty() || members.changing() || std::ranges::any_of(members.voters(), is_away))
+      return std::nullopt;
+    return move_vote(members.all(), candidates, self);
+  }
+
+  void change(std::vector<election::Member> members) {
     not_before_ = context_.now() + promotion_retry;
-    std::vector<election::Member> members = context_.node.members().all();
-    for (election::Member& member : members) member.voter = member.voter || member.id == host;
     // The outcome may arrive after the term has ended, so this must not capture the controller.
     const auto done = [&context = context_, &not_before = not_before_](WriteOutcome outcome,
                                                                        const std::string&) {

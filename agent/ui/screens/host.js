@@ -11,7 +11,7 @@ import {problem_list} from "../parts/problems.js";
 // "Confirm lost" is among the remedies of the host's problem, because the leader knows when it is safe to offer.
 function draw_heading({host, label, leads}) {
   const {name, witness, voter, reason_codes} = host;
-  return heading(name, dotted(state(...label), leads && "leader", witness ? "witness" : voter ? "voter" : "non-voter", host.address),
+  return heading(name, dotted(state(...label), leads && "leader", witness ? "witness" : voter ? "voter" : "non-voter", host.address, host.zone),
     host.healthy && host.reason && note(host.reason),
     toolbar(!witness && action(host.drain === "no" && !reason_codes.includes("shutdown") ? "drain" : "undrain", name),
       action(reason_codes.includes("maintenance") ? "end_maintenance" : "begin_maintenance", name),

@@ -1,6 +1,7 @@
 // Tests joining with a token, and the promotion of joined hosts to voters.
 #include "agent/cluster/join_tokens.hpp"
 
+#include "agent/cluster/zones.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/token.hpp"
 #include "tests/agent/api/router_fixture.hpp"
@@ -214,6 +215,32 @@ TEST(Votes, are_given_in_pairs) {
   EXPECT_EQ(next_vote(cluster(3, 2), {three}), three);
   EXPECT_EQ(next_vote(cluster(4, 3), {four}), std::nullopt);
   EXPECT_EQ(next_vote(cluster(9, 7), {HostId{8}, HostId{9}}), std::nullopt) << "seven are enough";
+}
+
+// Each letter is the zone of one host, and '-' is none.
+Members in_zones(const std::string& zones, std::size_t voters) {
+  std::vector<Member> all = cluster(zones.size(), voters).all();
+  for (std::size_t i = 0; i < all.size(); ++i)
+    all[i].zone = zones[i] == '-' ? "" : zones.substr(i, 1);
+  return Members(all);
+}
+
+TEST(Votes, go_to_the_zone_with_the_fewest) {
+  EXPECT_EQ(next_vote(in_zones("aabc", 1), {HostId{2}, HostId{3}, HostId{4}}), HostId{3});
+  EXPECT_EQ(next_vote(in_zones("abcab", 3), {HostId{4}, HostId{5}}), HostId{4});
+  EXPECT_EQ(next_vote(in_zones("abcaa", 3), {HostId{4}, HostId{5}}), std::nullopt)
+      << "zone a would have three of five";
+  EXPECT_EQ(next_vote(in_zones("aaaaa", 3), {HostId{4}, HostId{5}}), HostId{4});
+}
+
+TEST(Votes, leave_a_zone_that_quorum_depends_on) {
+  const HostId leader{2}, waiting{4};
+  const auto moved = move_vote(in_zones("aabc", 3).all(), {waiting}, leader);
+  ASSERT_TRUE(moved);
+  EXPECT_EQ(Members(*moved).voters(), (std::vector{leader, HostId{3}, waiting}));
+  EXPECT_TRUE(errors_of_change(in_zones("aabc", 3), *moved).empty());
+  for (const char* zones : {"aabb", "abcd", "aab-", "aaaa", "---a"})
+    EXPECT_FALSE(move_vote(in_zones(zones, 3).all(), {waiting}, leader)) << zones;
 }
 
 TEST(Votes, wait_while_the_voters_change) {

@@ -52,6 +52,22 @@ class MembershipTest : public ::testing::Test {
   std::map<HostId, HostUsage> usage_;
 };
 
+TEST_F(MembershipTest, AZoneIsStoredAndMustNotHoldTheQuorum) {
+  const auto set_zone = [this](const std::string& host, const std::string& zone) {
+    api::HostChange change = on("set", host);
+    change.set_zone(zone);
+    return validate(change);
+  };
+  members_ = election::decode_members(encode(Members(set_zone("node1", "rack1").members))).value();
+  EXPECT_EQ(members_.all()[0].zone, "rack1");
+  EXPECT_TRUE(set_zone("node1", "rack1").unchanged);
+  EXPECT_TRUE(set_zone("node1", "").unchanged);
+  EXPECT_EQ(set_zone("node1", "none").members[0].zone, "");
+  for (const char* bad : {"rack 1", "node2"}) EXPECT_EQ(set_zone("node1", bad).errors.size(), 1U);
+  EXPECT_TRUE(set_zone("node2", "rack2").warnings.empty());
+  EXPECT_TRUE(set_zone("node2", "rack1").warnings.at(0).starts_with("the loss of zone rack1"));
+}
+
 TEST_F(MembershipTest, AHostIsAddedWithoutAVote) {
   const MemberChange result = validate(add("node4", 4));
   EXPECT_TRUE(result.errors.empty());
