@@ -45,6 +45,7 @@
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/link_speed.hpp"
+#include "resources/os/memory_protection.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/ec2/driver.hpp"
 #include "resources/providers/libvirt/factory.hpp"
@@ -486,6 +487,7 @@ int run_daemon(const Config& config) {
   log::start(config.log_level);
   log::on_every_line({"host", config.name});
   install_crash_handler();
+  if (const std::string problem = protect_own_memory(); !problem.empty()) log::info(problem);
   asio::io_context io(1);
   {
     Daemon daemon(io, config);

@@ -17,6 +17,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/memory_protection.hpp"
 
 extern char** environ;
 
@@ -128,7 +129,10 @@ Child::Child(const std::vector<std::string>& words, const ChildOptions& options)
     refuse(error == ENOENT ? FailureKind::not_found : FailureKind::other,
            words.front() + ": " + std::strerror(error));
   }
-  if (options.low_priority) lower_priority(pid_);
+  if (options.low_priority)
+    lower_priority(pid_);
+  else
+    drop_inherited_protection(pid_);
   process_ = UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
   if (process_) return;
   kill();
