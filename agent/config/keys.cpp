@@ -177,7 +177,7 @@ const std::vector<Key>& keys() {
        "The total number of virtual CPUs that VMs may have on this host.",
        [](Draft& d, const Field& f) { keep(f.number(1, cpus_max), d.config.capacity.cpus); }},
       {"capacity.reserved_memory",
-       "512 MiB or 5% of the memory, whichever is more; 25% below 2 GiB",
+       "512 MiB or 3% of the memory, whichever is more; 25% below 2 GiB",
        "The memory that is reserved for the host itself. It cannot be combined with "
        "`capacity.memory`.",
        [](Draft& d, const Field& f) { d.config.capacity.reserved_memory_kib = f.memory_kib(0); }},
@@ -317,7 +317,8 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.evacuates_degraded_hosts); }},
       {"recovery.failover_capacity", "1 with three or more hosts, otherwise 0",
        "The number of host failures for which the other hosts should have free capacity (N+1). "
-       "`agentctl status`, `plan` and `apply` warn if they do not.",
+       "`agentctl status`, `plan` and `apply` warn if they do not. Replicas reserve memory for "
+       "that many failures, and at least for one.",
        [](Draft& d, const Field& f) { keep(f.number(0, failover_hosts_max), d.config.reserve); }},
       {"recovery.hung_disk_timeout", "30s",
        "How long this host's disk may complete no write before its VMs fail over to their "

@@ -190,6 +190,7 @@ void describe(Table<HostCapacity>& table) {
   table.add("disk_total_bytes", &HostCapacity::disk_total_bytes);
   table.add("disk_free_bytes", &HostCapacity::disk_free_bytes);
   table.add("classes", &HostCapacity::classes);
+  table.add("vm_overhead_kib", &HostCapacity::vm_overhead_kib);
 }
 
 void describe(Table<ImageCopy>& table) {

@@ -38,8 +38,8 @@ class LossSimulation {
 
   // Places every instance where it is or will be. Returns false if that would take too long.
   bool settle();
-  // Describes the first loss of `number` hosts for which the capacity is insufficient. With
-  // `try_all` it goes on to the other losses, which completes shortage().
+  // Describes the first loss of `number` hosts or of a zone for which the capacity is insufficient.
+  // With `try_all` it goes on to the other losses, which completes shortage().
   Reason first_without_capacity(std::size_t number, bool try_all = false);
   [[nodiscard]] const CapacityShortage& shortage() const { return shortage_; }
   // Loses these hosts for good, instead of settle() and first_without_capacity().
@@ -59,8 +59,8 @@ class LossSimulation {
   const Overflow* put_in_cloud(const Placed& placed);
   void add_replicated(const Placed& placed, HostId primary, bool is_new);
   Reason promote(const Instance& instance, std::map<HostId, FreeCapacity>& capacities);
-  Reason lose(const std::vector<HostView*>& hosts);
-  Reason describe_shortage(const std::vector<HostView*>& hosts, const std::vector<Placed>& unplaced,
+  Reason lose(const std::vector<HostView*>& hosts, const std::string& zone = {});
+  Reason describe_shortage(const std::string& loss, const std::vector<Placed>& unplaced,
                            const Reason& reason) const;
   [[nodiscard]] HostId host_of(const Placed& placed) const;
   [[nodiscard]] bool is_gone(HostId id) const {
@@ -117,6 +117,7 @@ Placement LossSimulation::find(const Placed& placed, bool is_new) {
   PlacementRequest request{&instance, &siblings_[placed.resource][instance.roles.front()],
                            &nothing_failed};
   request.spares_standbys = is_new;
+  request.is_displaced = !is_new;
   evaluations_ += cluster_.hosts.size();
   Placement placement = place(request, ledger_);
   if (!placement.host && can_fetch_image(instance)) placement.host = place_copy(request, ledger_);
@@ -150,9 +151,11 @@ void LossSimulation::add_replicated(const Placed& placed, HostId primary, bool i
     host = place_replica({&instance, index_.host(primary), instance.image}, ledger_).host;
     const auto has_capacity = [&](const FreeCapacity& other) {
       return other.host->id != primary && pool_rank(instance, *other.host) &&
-             cannot_take_with_image(other, instance).empty();
+             cannot_take_with_image(
+                 capacity_for_replica(ledger_, other, instance, *index_.host(primary)), instance)
+                 .empty();
     };
-    if (host) ledger_.reserve_for_promotion(host->id, instance);
+    if (host) ledger_.reserve_for_promotion(host->id, instance, index_.host(primary));
     if (!host && std::ranges::any_of(ledger_.all(), has_capacity)) return;
   }
   if (!host && !is_new) return;
@@ -166,7 +169,12 @@ Reason LossSimulation::promote(const Instance& instance,
                                std::map<HostId, FreeCapacity>& capacities) {
   const HostView* host = replica_hosts_.at(&instance);
   if (!host) return {ReasonCode::insufficient_capacity, "no host has capacity for its replica"};
-  if (host->state == HostState::lost) return {};  // No capacity helps if both copies are lost.
+  if (host->state == HostState::lost) {
+    const RecordedReplica* other =
+        find_surviving_replica(ledger_.records().of(instance).replication);
+    if (!other) return {ReasonCode::replica_missing, "no replica is in another zone"};
+    host = index_.host(other->host);
+  }
   FreeCapacity& capacity =
       capacities.try_emplace(host->id, for_return(*ledger_.of(host->id))).first->second;
   const Reason why = cannot_take(capacity, instance);
@@ -276,16 +284,29 @@ Reason LossSimulation::first_without_capacity(std::size_t number, bool try_all) 
     if (!first.empty() && !try_all) break;
     lost.pop_back();
   }
+  std::map<std::string, std::vector<HostView*>> zones;
+  for (HostView& host : cluster_.hosts) {
+    if (ledger_.has_zones() && !host.zone.empty() && host.state == HostState::online)
+      zones[host.zone].push_back(&host);
+  }
+  evaluations_ = 0;  // The single hosts of a large cluster have used up the limit.
+  for (const auto& [zone, hosts] : zones) {
+    if ((!first.empty() && !try_all) || evaluations_ > evaluations_max) break;
+    if (hosts.size() < 2) continue;
+    Reason without = lose(hosts, zone);
+    if (first.empty()) first = std::move(without);
+  }
   return first;
 }
 
-Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
+Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::string& zone) {
   std::vector<Placed> moving, unplaced;
   for (HostView* host : hosts) {
     host->state = HostState::lost;
-    const auto& here = placed_.at(host->id);
+    const auto& here = placed_[host->id];
     moving.insert(moving.end(), here.begin(), here.end());
   }
+  ledger_.update_reserves();
   const auto priority = [&](const Placed& placed) {
     return cluster_.desired[placed.resource].resource->priority;
   };
@@ -300,6 +321,8 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
     if (!has_choice(*placed.instance) || !awaited(*placed.instance, ledger_).empty()) continue;
     if (needs_replica_host(*placed.instance)) {
       const Reason why = promote(*placed.instance, for_promotions);
+      // Any two hosts may have both copies of a disk, and no capacity helps then.
+      if (why.code == ReasonCode::replica_missing && zone.empty()) continue;
       if (!why.empty() && unplaced.empty()) reason = why;
       if (!why.empty()) unplaced.push_back(placed);
       if (why.code == ReasonCode::insufficient_capacity) ++shortage_.unprotected;
@@ -316,7 +339,9 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
       if (placement.reason.code == ReasonCode::insufficient_capacity) ++shortage_.unprotected;
     }
   }
-  const Reason lack = unplaced.empty() ? Reason{} : describe_shortage(hosts, unplaced, reason);
+  const std::string loss =
+      zone.empty() ? manifests::join(hosts, " and ", &HostView::name) : "zone " + zone;
+  const Reason lack = unplaced.empty() ? Reason{} : describe_shortage(loss, unplaced, reason);
   if (lack.code == ReasonCode::insufficient_capacity) shortage_.why_unprotected = lack;
   for (const auto& [placed, on] : moved) {
     ledger_.give_back(on, *placed.instance);
@@ -410,6 +435,7 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
   for (HostView& host : cluster_.hosts) {
     if (lost.contains(host.id)) host.state = HostState::lost;
   }
+  ledger_.update_reserves();
   // As in the planner, instances that can use a cloud leave the hosts to the others.
   std::stable_partition(all.begin(), all.end(),
                         [&](const auto& one) { return !overflow_of(one.first); });
@@ -443,14 +469,8 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     effects.push_back(std::move(effect));
   }
   // As in the planner's next pass, an instance with an affinity rule follows its partner.
-  for (const Instance* instance : promoted) {
-    FreeCapacity& capacity = *ledger_.of(replica_hosts_.at(instance)->id);
-    const FreeCapacity before = capacity;
-    ledger_.take(capacity.host->id, *instance);
-    capacity.memory_free_kib = before.memory_free_kib;  // The replica has reserved all three.
-    capacity.cpus_free = before.cpus_free;
-    capacity.disk_taken_bytes = before.disk_taken_bytes;
-  }
+  for (const Instance* instance : promoted)
+    ledger_.take(replica_hosts_.at(instance)->id, *instance);
   for (const auto& [placed, at] : waiting) {
     if (!cluster_.desired[placed.resource].resource->any_role(&RoleSpec::has_rules)) continue;
     effects[at].reason.clear();
@@ -479,13 +499,13 @@ std::string memory_in_words(std::uint64_t kib) {
          " GiB";
 }
 
-Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
+Reason LossSimulation::describe_shortage(const std::string& loss,
                                          const std::vector<Placed>& unplaced,
                                          const Reason& reason) const {
   std::string names;
   std::uint64_t memory = 0;
   int cpus = 0;
-  bool only_capacity = true;  // They lack only capacity.
+  bool only_capacity = reason.code != ReasonCode::replica_missing;  // They lack only capacity.
   for (std::size_t i = 0; i < unplaced.size(); ++i) {
     const Instance& instance = *unplaced[i].instance;
     if (i < named_max) names += (names.empty() ? "" : ", ") + instance.name.value;
@@ -503,8 +523,7 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
   }
   if (unplaced.size() > named_max) names += ", ...";
   std::string text =
-      "insufficient failover capacity for the loss of " +
-      manifests::join(hosts, " and ", &HostView::name) + ": " +
+      "insufficient failover capacity for the loss of " + loss + ": " +
       counted(unplaced.size(), "instance") + " (" + names + ") could not be restarted elsewhere; " +
       (only_capacity ? (unplaced.size() == 1 ? "it needs " : "they need ") +
                            memory_in_words(memory) + " of memory and " + counted(cpus, "CPU")

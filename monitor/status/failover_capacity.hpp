@@ -13,9 +13,10 @@ namespace cierzo {
 // Returns how many hosts the check assumes to be lost at once. With 0 there is no check.
 [[nodiscard]] int losses_to_survive(const ClusterState& cluster);
 
-// Describes the instances that would not fit after the loss of ClusterState::failover_hosts hosts.
-// The result is empty if all fit, if hosts have yet to report, or during a mass failure. Its code
-// is insufficient_capacity, or the placement failure if more than capacity is missing.
+// Describes the instances that would not fit after the loss of ClusterState::failover_hosts hosts,
+// or of one zone. The result is empty if all fit, if hosts have yet to report, or during a mass
+// failure. Its code is insufficient_capacity, or the placement failure if more than capacity is
+// missing.
 //
 // Desired instances that do not run yet count as placed. Instances do not count if they would wait
 // for their host, or if their pool or affinity allows no other host. A replicated instance must fit

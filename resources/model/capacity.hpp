@@ -29,6 +29,7 @@ struct HostCapacity {
   int cpus_free = 0;  // Negative only after the configured capacity was lowered.
   std::uint64_t disk_total_bytes = 0, disk_free_bytes = 0;  // The default class; see ClassCapacity.
   std::vector<ClassCapacity> classes{};  // All storage classes, or none if it has only the default.
+  std::uint64_t vm_overhead_kib = 0;     // Share::vm_overhead_kib
 
   [[nodiscard]] bool has_class(const std::string& name) const {
     return name.empty() || std::ranges::count(classes, name, &ClassCapacity::name) > 0;
@@ -49,16 +50,19 @@ struct HostCapacity {
 // and have no capacity for a failover.
 inline constexpr int vcpus_per_cpu = 8;
 
-// Returns the memory to reserve for the kernel, libvirtd and QEMU's overhead: 512 MiB or 5 %,
+// Returns the memory to reserve for the kernel, libvirtd and the agent: 512 MiB or 3 %,
 // whichever is more. A host with less than 2 GiB reserves 25 %, so that it can still run VMs.
 [[nodiscard]] constexpr std::uint64_t memory_kept_by_default(std::uint64_t physical_kib) {
   constexpr std::uint64_t usual = 512 * 1024;
-  return std::max(std::min(usual, physical_kib / 4), physical_kib / 20);
+  return std::max(std::min(usual, physical_kib / 4), physical_kib * 3 / 100);
 }
 
 struct Share {
   std::uint64_t memory_kib = 0, memory_reserved_kib = 0;
   int cpus = 0;
+  // What QEMU itself takes of the free memory for each VM, and for each replica that it serves. It
+  // prevents no restart and no promotion. A configured total is for the guests alone.
+  std::uint64_t vm_overhead_kib = 0, replica_overhead_kib = 0;
 };
 
 [[nodiscard]] constexpr Share share_of_vms(const Capacity& capacity, std::uint64_t physical_kib,
@@ -74,6 +78,8 @@ struct Share {
       capacity.reserved_memory_kib.value_or(memory_kept_by_default(physical_kib));
   share.memory_reserved_kib = std::min(kept, physical_kib);
   share.memory_kib = physical_kib - share.memory_reserved_kib;
+  share.vm_overhead_kib = 64 * 1024;
+  share.replica_overhead_kib = 16 * 1024;
   return share;
 }
 

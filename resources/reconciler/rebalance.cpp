@@ -129,6 +129,10 @@ class Balance {
     });
   }
 
+  RoleSpread spread_of(const Placed& placed) {
+    return {siblings_[{placed.instance->resource, placed.role()}], ledger_};
+  }
+
   // Returns why the instance's host misses this goal; empty if it does not.
   std::string reason_to_move(const Placed& placed, Aim aim) {
     const FreeCapacity& from = *ledger_.of(placed.on);
@@ -140,10 +144,10 @@ class Balance {
         return rank ? "" : from.host->name + " is not in its pool";
       }
       case Aim::spread: {
-        const int here = siblings_[{placed.instance->resource, placed.role()}][placed.on];
-        return here < 2 ? ""
-                        : from.host->name + " runs " + std::to_string(here) + " " +
-                              placed.role().value + " instances";
+        const auto [in_zone, here] = spread_of(placed).at(*from.host);
+        if (in_zone < 2) return {};
+        return (in_zone > here ? "zone " + from.host->zone : from.host->name) + " runs " +
+               std::to_string(in_zone) + " " + placed.role().value + " instances";
       }
       case Aim::pool:
         return rank.value_or(0) == 0 ? "" : "its pool prefers another host to " + from.host->name;
@@ -155,13 +159,15 @@ class Balance {
     return {};
   }
 
-  bool is_better(const Placed& placed, const FreeCapacity& to, Aim aim) {
+  bool is_better(const Placed& placed, const RoleSpread& spread, const FreeCapacity& to, Aim aim) {
     if (aim == Aim::rule) return true;
-    auto& siblings = siblings_[{placed.instance->resource, placed.role()}];
-    const int here = siblings[placed.on], there = siblings[to.host->id];
-    if (aim == Aim::spread) return here - there >= 2;
-    if (there + 1 > here) return false;
     const FreeCapacity& from = *ledger_.of(placed.on);
+    // These count the other instances of the role.
+    auto here = spread.at(*from.host), there = spread.at(*to.host);
+    here = {here.first - 1, here.second - 1};
+    if (shares_zone(*from.host, *to.host)) there.first = here.first;
+    if (aim == Aim::spread) return there < here;
+    if (there > here) return false;
     const auto rank_here = pool_rank(*placed.instance, *from.host);
     const auto rank_there = pool_rank(*placed.instance, *to.host);
     if (aim == Aim::pool) return rank_there < rank_here;
@@ -177,18 +183,18 @@ class Balance {
   const FreeCapacity* find(const Placed& placed, Aim aim) {
     PlacementRequest request{.instance = placed.instance, .leaves = placed.on};
     if (placed.only_live) request.live_from = placed.live_from;
-    const auto& siblings = siblings_[{placed.instance->resource, placed.role()}];
+    const RoleSpread spread = spread_of(placed);
     const FreeCapacity* best = nullptr;
-    std::tuple<int, std::size_t, double> best_key;
+    std::tuple<std::pair<int, int>, std::size_t, double> best_key;
     for (const FreeCapacity& capacity : ledger_.all()) {
       ++evaluations_;
       const bool allowed = pool_rank(*placed.instance, *capacity.host).has_value() &&
                            !failed_start(placed.tried, capacity.host->id) &&
                            !capacity.host->degraded;
-      if (!allowed || !is_better(placed, capacity, aim) ||
+      if (!allowed || !is_better(placed, spread, capacity, aim) ||
           !refusal(request, ledger_, capacity).empty())
         continue;
-      const std::tuple key{value_or(siblings, capacity.host->id),
+      const std::tuple key{spread.at(*capacity.host),
                            pool_rank(*placed.instance, *capacity.host).value_or(0),
                            fullness(capacity)};
       if (best && !(key < best_key)) continue;

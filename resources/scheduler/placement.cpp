@@ -138,12 +138,28 @@ bool displaces_standby(const FreeCapacity& capacity, const Instance& instance) {
          capacity.memory_free_kib < capacity.memory_for_standbys_kib + instance.memory_kib;
 }
 
-// The sort key of an eligible host. The smallest is the best.
-using Preference = std::tuple<bool, bool, bool, int, bool, bool, int, std::size_t, std::uint64_t,
-                              int, std::string_view>;
+// Returns the host's capacity, with the part of its reserve that this request may use.
+FreeCapacity capacity_for(const PlacementRequest& request, const CapacityLedger& ledger,
+                          const FreeCapacity& capacity) {
+  const HostId id = capacity.host->id;
+  if (request.may_use_own_reserve &&
+      replica_on(ledger.records().of(*request.instance).replication, id))
+    return capacity.holding(ledger.reserve(id).due(request.live_from));
+  return request.is_displaced ? capacity.holding(ledger.reserve(id).due()) : capacity;
+}
 
-Preference preference(const PlacementRequest& request, const FreeCapacity& capacity,
-                      std::size_t rank) {
+// Rules out a full host cheaply.
+bool may_fit(const PlacementRequest& request, const FreeCapacity& capacity) {
+  return fits(capacity, *request.instance, request.beside_kept) ||
+         ((request.is_displaced || request.may_use_own_reserve) && capacity.held.memory_kib > 0);
+}
+
+// The sort key of an eligible host. The smallest is the best.
+using Preference = std::tuple<bool, bool, bool, int, bool, bool, bool, bool, std::pair<int, int>,
+                              std::size_t, std::uint64_t, int, std::string_view>;
+
+Preference preference(const PlacementRequest& request, const RoleSpread& spread,
+                      const FreeCapacity& capacity, std::size_t rank) {
   const HostId id = capacity.host->id;
   const Failure* failure = failed_start(*request.tried, id);
   // Finding the instance's network parses addresses, and most hosts have no fault at all.
@@ -155,8 +171,10 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
           request.avoid == id,
           failure && needs_other_host(*failure) ? failure->count : 0,
           capacity.host->degraded.has_value(),
+          request.is_displaced && request.home != id && !fits(capacity, *request.instance, false),
           displaces_standby(capacity, *request.instance),
-          value_or(*request.siblings, id),
+          request.apart_from && shares_zone(*request.apart_from, *capacity.host),
+          spread.at(*capacity.host),
           rank,
           ~capacity.memory_free_kib,
           -capacity.cpus_free,
@@ -236,17 +254,18 @@ class Refusals {
 };
 
 // Returns the eligible host of the instance's pool that has the smallest key, or nullptr. `key_of`
-// gets a host and its rank in the pool. `is_eligible` costs much more, so it is called only for a
+// gets a host and its Preference. `is_eligible` costs much more, so it is called only for a
 // host that would be the best so far.
 template <class KeyOf, class IsEligible>
-const HostView* best_host(const Instance& instance, const CapacityLedger& ledger, KeyOf key_of,
-                          IsEligible is_eligible) {
+const HostView* best_host(const PlacementRequest& request, const CapacityLedger& ledger,
+                          KeyOf key_of, IsEligible is_eligible) {
   const HostView* best = nullptr;
-  std::invoke_result_t<KeyOf, const FreeCapacity&, std::size_t> best_key;
+  std::invoke_result_t<KeyOf, const FreeCapacity&, const Preference&> best_key;
+  const RoleSpread spread(*request.siblings, ledger);
   for (const FreeCapacity& capacity : ledger.all()) {
-    const auto rank = pool_rank(instance, *capacity.host);
+    const auto rank = pool_rank(*request.instance, *capacity.host);
     if (!rank) continue;
-    const auto key = key_of(capacity, *rank);
+    const auto key = key_of(capacity, preference(request, spread, capacity, *rank));
     if ((best && !(key < best_key)) || !is_eligible(capacity)) continue;
     best = capacity.host;
     best_key = key;
@@ -273,19 +292,37 @@ Reason refusal_of_only(const PlacementRequest& request, const CapacityLedger& le
 
 }  // namespace
 
-void FreeCapacity::take(std::uint64_t memory_kib, int cpus) {
-  memory_free_kib -= std::min(memory_free_kib, memory_kib);
-  memory_returning_kib -= std::min(memory_returning_kib, memory_kib);
-  cpus_free -= cpus;
+Footprint FreeCapacity::hold(Footprint wanted) {
+  memory_free_kib += memory_held_kib;
+  memory_held_kib = std::min(memory_free_kib, wanted.memory_kib);
+  memory_free_kib -= memory_held_kib;
+  cpus_free += held.cpus - wanted.cpus;
+  return std::exchange(held, wanted);
 }
 
-void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
+FreeCapacity FreeCapacity::holding(Footprint wanted) const {
+  FreeCapacity copy = *this;
+  copy.hold(wanted);
+  return copy;
+}
+
+void FreeCapacity::take(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib) {
+  const Footprint reserve = hold({});
+  memory_free_kib -= std::min(memory_free_kib, memory_kib + overhead_kib);
+  memory_returning_kib -= std::min(memory_returning_kib, memory_kib);
+  cpus_free -= cpus;
+  hold(reserve);
+}
+
+void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib) {
+  const Footprint reserve = hold({});
   // A full host may have lent some of its reserved memory, which is repaid first.
   const std::uint64_t own = host->capacity.memory_reserved_kib;
   const std::uint64_t lent = memory_free_kib == 0 ? own - std::min(own, memory_returning_kib) : 0;
-  memory_free_kib += memory_kib - std::min(memory_kib, lent);
+  memory_free_kib += memory_kib + overhead_kib - std::min(memory_kib + overhead_kib, lent);
   memory_returning_kib += memory_kib;
   cpus_free += cpus;
+  hold(reserve);
 }
 
 std::uint64_t FreeCapacity::disk_free_bytes(const std::string& storage_class) const {
@@ -311,9 +348,23 @@ Reason storage_class_problem(const HostView& host, const std::string& storage_cl
 }
 
 FreeCapacity for_return(FreeCapacity capacity) {
+  capacity.hold({});
   capacity.memory_free_kib = capacity.memory_returning_kib;
-  capacity.cpus_free += std::exchange(capacity.cpus_for_promotions, 0);
   return capacity;
+}
+
+RoleSpread::RoleSpread(const std::map<HostId, int>& on_hosts, const CapacityLedger& ledger)
+    : on_hosts_(on_hosts) {
+  if (!ledger.has_zones()) return;
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const HostView& host = *capacity.host;
+    if (!host.zone.empty()) in_zones_[host.zone] += value_or(on_hosts, host.id);
+  }
+}
+
+std::pair<int, int> RoleSpread::at(const HostView& host) const {
+  const int own = value_or(on_hosts_, host.id);
+  return {value_or(in_zones_, host.zone, own), own};
 }
 
 CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& index)
@@ -321,6 +372,9 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
   hosts_.reserve(cluster.hosts.size());
   for (const HostView& host : cluster.hosts) {
     by_id_.emplace(host.id.value, hosts_.size());
+    // A replica would be of little use without memory, even if nobody asks for failover capacity.
+    reserves_.emplace_back(host, std::max(cluster.failover_hosts.value_or(1), 1));
+    has_zones_ = has_zones_ || host.zone != cluster.hosts.front().zone;
     FreeCapacity& capacity = hosts_.emplace_back();
     capacity.host = &host;
     capacity.memory_free_kib = host.capacity.memory_free_kib;
@@ -364,25 +418,24 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
       if (!needs_replica_host(instance) || cluster.stopped.contains(instance.name)) continue;
       const DiskRecord& record = records_.of(instance);
       reserve_unreported_replica(instance, record);
-      // A VM that is to leave its host may need that memory for its live migration.
-      const HostView* primary = index.host(record.host);
-      const bool leaves =
-          (primary && primary->drain != HostDrain::no) ||
-          (primary && primary->moves == DegradedMoves::all) ||
-          (primary && !network_state(*primary, instance).fault.empty()) ||
-          (cluster.move && cluster.move->instance == instance.name) ||
-          cluster.find_request(instance.name, InstanceRequest::Kind::migrate) != nullptr;
       if (record.replication.state == ReplicationState::promoting) {
-        reserve_for_promotion(record.replication.replica, instance);
+        set_reserved(record.replication.replica, instance, nullptr);
         continue;
       }
       for (const HostId host : replica_hosts(instance, index.in_flight(instance.name))) {
-        const std::uint64_t memory_kib = std::min(of(host)->memory_free_kib, instance.memory_kib);
-        if (leaves) leaving_[instance.name].push_back({host, memory_kib});
-        reserve_for_promotion(host, instance);
+        // The host counts a VM itself that has migrated onto the replica.
+        const auto has_arrived = [&](const Observed* seen) {
+          return seen->host == host && seen->presence == Presence::present;
+        };
+        // The replicas of a removed host are promoted as soon as they fit.
+        static const HostView removed;
+        const HostView* primary = index.host(record.host);
+        if (std::ranges::none_of(index.observed(instance.name), has_arrived))
+          set_reserved(host, instance, primary ? primary : &removed);
       }
     }
   }
+  update_reserves();
 }
 
 // The host sets the space aside itself once it has created the replica.
@@ -408,24 +461,37 @@ std::vector<HostId> CapacityLedger::replica_hosts(const Instance& instance,
   return hosts;
 }
 
-bool CapacityLedger::release_for_migration(const Instance& instance) {
-  const auto reserved = leaving_.extract(instance.name);
-  if (!reserved) return false;
-  for (const Reserved& one : reserved.mapped()) {
-    FreeCapacity& capacity = *of(one.host);
-    capacity.memory_free_kib += one.memory_kib;
-    capacity.cpus_free += instance.vcpus;
-    capacity.cpus_for_promotions -= instance.vcpus;
-  }
-  return true;
+bool CapacityLedger::clear_reserved(HostId id, const InstanceName& name) {
+  if (reserved_.empty()) return false;
+  const auto entry = reserved_.extract({id, name});
+  if (entry) reserves_[by_id_.at(id.value)].remove(entry.mapped());
+  return !entry.empty();
 }
 
-void CapacityLedger::reserve_for_promotion(HostId id, const Instance& instance) {
-  FreeCapacity* capacity = of(id);
-  if (!capacity) return;
-  capacity->memory_free_kib -= std::min(capacity->memory_free_kib, instance.memory_kib);
-  capacity->cpus_free -= instance.vcpus;
-  capacity->cpus_for_promotions += instance.vcpus;
+void CapacityLedger::set_reserved(HostId id, const Instance& instance, const HostView* primary) {
+  if (!of(id)) return;
+  clear_reserved(id, instance.name);
+  const std::uint64_t overhead_kib = primary ? of(id)->host->capacity.vm_overhead_kib : 0;
+  const PromotionReserve::Entry entry{
+      primary, {instance.memory_kib + overhead_kib, instance.vcpus}, instance.standby};
+  reserved_[{id, instance.name}] = entry;
+  reserves_[by_id_.at(id.value)].add(entry);
+}
+
+void CapacityLedger::update_reserve(HostId id) {
+  if (!of(id)) return;
+  reserves_[by_id_.at(id.value)].update();
+  of(id)->hold(reserve(id).total());
+}
+
+void CapacityLedger::update_reserves() {
+  for (const FreeCapacity& capacity : hosts_) update_reserve(capacity.host->id);
+}
+
+void CapacityLedger::reserve_for_promotion(HostId id, const Instance& instance,
+                                           const HostView* primary) {
+  set_reserved(id, instance, primary);
+  update_reserve(id);
 }
 
 void CapacityLedger::reserve_for_standby(HostId id, const VmSpec& spec) {
@@ -487,7 +553,8 @@ void CapacityLedger::take_disk_space(HostId id, const std::string& storage_class
 void CapacityLedger::take(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
-  capacity->take(instance.memory_kib, instance.vcpus);
+  if (clear_reserved(id, instance.name)) update_reserve(id);
+  capacity->take(instance.memory_kib, instance.vcpus, capacity->host->capacity.vm_overhead_kib);
   take_disk_space(id, instance.storage_class, disk_needed(instance, id));
   affinity_.put(id, instance);
 }
@@ -495,7 +562,8 @@ void CapacityLedger::take(HostId id, const Instance& instance) {
 void CapacityLedger::give_back(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
-  capacity->give_back(instance.memory_kib, instance.vcpus);
+  capacity->give_back(instance.memory_kib, instance.vcpus,
+                      capacity->host->capacity.vm_overhead_kib);
   if (std::uint64_t* taken = find_value(capacity->disk_taken_bytes, instance.storage_class))
     *taken -= std::min(*taken, disk_needed(instance, id));
   affinity_.remove(id, instance);
@@ -665,7 +733,8 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
   if (why.empty() && is_up) why = space_problem(request, ledger, capacity);
   const bool returns = request.home == host.id && !request.live_from;
   if (why.empty()) {
-    why = cannot_take(returns ? for_return(capacity) : capacity, instance, request.beside_kept);
+    why = cannot_take(returns ? for_return(capacity) : capacity_for(request, ledger, capacity),
+                      instance, request.beside_kept);
   }
   if (why.empty() && request.spares_standbys && displaces_standby(capacity, instance)) {
     why = {ReasonCode::insufficient_capacity, "has too little memory beside the " +
@@ -687,12 +756,10 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
     if (is_of_cluster(name, ledger)) continue;
     refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but not in the cluster"});
   }
-  const auto key_of = [&](const FreeCapacity& capacity, std::size_t rank) {
-    return preference(request, capacity, rank);
-  };
+  const auto key_of = [](const FreeCapacity&, const Preference& usual) { return usual; };
   const auto is_eligible = [&](const FreeCapacity& capacity) {
     if (refusals.only_counts() && request.home != capacity.host->id &&
-        !fits(capacity, instance, request.beside_kept)) {
+        !may_fit(request, capacity)) {
       refusals.add({}, {});
       return false;
     }
@@ -700,7 +767,7 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
     if (!why.empty()) refusals.add(capacity.host->name, why);
     return why.empty();
   };
-  const HostView* best = best_host(instance, ledger, key_of, is_eligible);
+  const HostView* best = best_host(request, ledger, key_of, is_eligible);
   if (!best && request.only) return {.reason = refusal_of_only(request, ledger)};
   if (!best) return {.reason = {refusals.code(), refusals.text()}};
   const Failure* failure = failed_start(*request.tried, best->id);
@@ -717,7 +784,7 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
         images, [&](const std::string& one) { return capacity.host->images.contains(one); });
   };
   if (std::ranges::all_of(ledger.all(), has_all)) return nullptr;
-  const auto key_of = [&](const FreeCapacity& capacity, std::size_t rank) {
+  const auto key_of = [&](const FreeCapacity& capacity, const Preference& usual) {
     const HostView& host = *capacity.host;
     const std::string image = host.copies.empty() ? "" : next_image_to_copy(host, instance);
     const ImageCopy* copy = copy_to(host, image);
@@ -725,17 +792,19 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
       return other.in_progress && other.image != image;
     });
     return std::tuple(host.degraded.has_value(), !copy || !copy->in_progress, busy,
-                      copy ? copy->failure.count : 0, preference(request, capacity, rank));
+                      copy ? copy->failure.count : 0, usual);
   };
-  return best_host(instance, ledger, key_of, [&](const FreeCapacity& capacity) {
+  return best_host(request, ledger, key_of, [&](const FreeCapacity& capacity) {
     const HostView& host = *capacity.host;
-    if (!fits(capacity, instance, request.beside_kept) || (allows && !allows(host))) return false;
+    if (!may_fit(request, capacity) || (allows && !allows(host))) return false;
     const std::string image = next_image_to_copy(host, instance);
     return !image.empty() && unusable_image(host, image).empty() &&
            closed(host, &request).empty() && live_problem(request, host).empty() &&
            uplink_problem(request, host).empty() &&
            ledger.storage_problem(instance, host, request.live_from != nullptr).empty() &&
-           cannot_take_with_image(capacity, instance, request.beside_kept).empty() &&
+           cannot_take_with_image(capacity_for(request, ledger, capacity), instance,
+                                  request.beside_kept)
+               .empty() &&
            !(request.spares_standbys && displaces_standby(capacity, instance)) &&
            space_problem(request, ledger, capacity).empty() &&
            ledger.affinity().against(instance, host.id).empty();
@@ -744,11 +813,11 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
 
 const HostView* place_later(const PlacementRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
-  const auto key_of = [&](const FreeCapacity& capacity, std::size_t rank) {
+  const auto key_of = [&](const FreeCapacity& capacity, const Preference& usual) {
     return std::tuple(!capacity.host->images.contains(instance.image),
-                      !fits(capacity, instance, true), preference(request, capacity, rank));
+                      !fits(capacity, instance, true), usual);
   };
-  return best_host(instance, ledger, key_of, [&](const FreeCapacity& capacity) {
+  return best_host(request, ledger, key_of, [&](const FreeCapacity& capacity) {
     const HostView& host = *capacity.host;
     return closed(host, &request).empty() && could_ever_take(host, instance) &&
            uplink_problem(request, host).empty() &&

@@ -12,6 +12,7 @@
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/action_slots.hpp"
 #include "resources/scheduler/affinity.hpp"
+#include "resources/scheduler/promotion_reserve.hpp"
 #include "resources/storage/records.hpp"
 
 namespace cierzo {
@@ -28,14 +29,22 @@ struct FreeCapacity {
   int cpus_kept = 0;
   std::uint64_t memory_returning_kib = 0;                   // See HostCapacity.
   std::map<std::string, std::uint64_t> disk_taken_bytes{};  // By storage class.
-  int cpus_for_promotions = 0;                              // Already subtracted from cpus_free.
+  // What is held back for promotions. It is already subtracted from the free capacity, but the host
+  // had only `memory_held_kib` of the memory.
+  Footprint held{};
+  std::uint64_t memory_held_kib = 0;
   // The part of the free memory that standbys without a replica use. Only new VMs must leave it.
   std::uint64_t memory_for_standbys_kib = 0;
 
   // It is meaningless if the size of the class is unknown.
   [[nodiscard]] std::uint64_t disk_free_bytes(const std::string& storage_class) const;
-  void take(std::uint64_t memory_kib, int cpus);
-  void give_back(std::uint64_t memory_kib, int cpus);
+  // `overhead_kib` is further memory that a returning VM may ignore.
+  void take(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib = 0);
+  void give_back(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib = 0);
+  // Replaces `held`, and returns its former value.
+  Footprint hold(Footprint wanted);
+  // Returns a copy that holds back only this much.
+  [[nodiscard]] FreeCapacity holding(Footprint wanted) const;
 };
 
 // Returns why the host has no space for `bytes` more; empty if it has, or if its space is unknown.
@@ -53,6 +62,12 @@ class CapacityLedger {
   CapacityLedger(const ClusterState& cluster, const StateIndex& index);
 
   [[nodiscard]] FreeCapacity* of(HostId id);
+  // The host must be one of the cluster's.
+  [[nodiscard]] const PromotionReserve& reserve(HostId id) const {
+    return reserves_[by_id_.at(id.value)];
+  }
+  // True when a host has a zone that does not span the cluster.
+  [[nodiscard]] bool has_zones() const { return has_zones_; }
   [[nodiscard]] const std::vector<FreeCapacity>& all() const { return hosts_; }
   [[nodiscard]] const Affinity& affinity() const { return affinity_; }
   [[nodiscard]] const DiskRecords& records() const { return records_; }
@@ -69,18 +84,18 @@ class CapacityLedger {
   // The thin_data_bytes() that a live migration has yet to copy to the host.
   [[nodiscard]] std::uint64_t data_to_migrate(const Instance& instance, HostId host) const;
   void take_disk_space(HostId id, const std::string& storage_class, std::uint64_t bytes);
+  // Counts a new VM, and ends the reservation of its replica on that host.
   void take(HostId id, const Instance& instance);
-  void give_back(HostId id, const Instance& instance);  // Undoes take().
-  // Keeps the instance's memory and vCPUs free on the host of its replica. A VM that starts on its
-  // own disk may still use them (for_return()), and so does the instance after a promotion.
-  void reserve_for_promotion(HostId id, const Instance& instance);
+  void give_back(HostId id, const Instance& instance);  // Frees the capacity of a VM.
+  // Adds a replica to the host's reserve, or replaces it. Without a primary, its promotion has
+  // begun. A VM that starts on its own disk may still use the reserve (for_return()).
+  void reserve_for_promotion(HostId id, const Instance& instance, const HostView* primary);
+  // Recomputes all reserves. A simulation calls it after it has changed the state of hosts.
+  void update_reserves();
   // The hosts that need that reservation: those of its replicas, except the destination of
   // `command` if that is a live migration.
   [[nodiscard]] std::vector<HostId> replica_hosts(const Instance& instance,
                                                   const InFlight* command) const;
-  // Ends the reservations if the VM is to leave its host, so that it can migrate onto a replica.
-  // Returns whether it did. The caller renews the reservation before it plans another instance.
-  [[nodiscard]] bool release_for_migration(const Instance& instance);
   // Sets the memory of a standby aside, unless its replica has done that.
   void reserve_for_standby(HostId id, const VmSpec& spec);
   // Protects capacity from the instance's dependents, until forget_kept() is called.
@@ -88,11 +103,9 @@ class CapacityLedger {
   void forget_kept();
 
  private:
-  struct Reserved {
-    HostId host;
-    std::uint64_t memory_kib = 0;
-  };
-
+  void set_reserved(HostId id, const Instance& instance, const HostView* primary);
+  bool clear_reserved(HostId id, const InstanceName& name);
+  void update_reserve(HostId id);
   void reserve_for_promotions(const ClusterState& cluster, const StateIndex& index);
   void reserve_unreported_replica(const Instance& instance, const DiskRecord& record);
 
@@ -101,8 +114,21 @@ class CapacityLedger {
   DiskRecords records_;
   std::vector<FreeCapacity> hosts_;
   std::unordered_map<std::uint32_t, std::size_t> by_id_;
-  std::map<InstanceName, std::vector<Reserved>> leaving_;  // For release_for_migration().
-  bool kept_ = false;
+  std::vector<PromotionReserve> reserves_;  // Parallel to hosts_.
+  std::map<std::pair<HostId, InstanceName>, PromotionReserve::Entry> reserved_;
+  bool kept_ = false, has_zones_ = false;
+};
+
+// Counts the instances of one role by zone and by host. `on_hosts` must outlive it, unchanged.
+class RoleSpread {
+ public:
+  RoleSpread(const std::map<HostId, int>& on_hosts, const CapacityLedger& ledger);
+  // Returns the instances in the host's zone, and those on the host itself.
+  [[nodiscard]] std::pair<int, int> at(const HostView& host) const;
+
+ private:
+  const std::map<HostId, int>& on_hosts_;
+  std::map<std::string_view, int> in_zones_;
 };
 
 // The placement constraints and preferences of one instance.
@@ -119,6 +145,10 @@ struct PlacementRequest {
   std::optional<HostId> only{};                         // No other is eligible.
   bool needs_isos = true;                               // See iso_problem().
   bool spares_standbys = false;                         // It must not use their memory.
+  // Its host has failed or is drained, so it may use what is reserved for a further failure.
+  bool is_displaced = false;
+  bool may_use_own_reserve = false;      // It may migrate into what its replica has reserved.
+  const HostView* apart_from = nullptr;  // The zone of this host is avoided.
 };
 
 struct Placement {
@@ -128,9 +158,9 @@ struct Placement {
 };
 
 // Chooses an eligible host. Hosts with repeated start failures come last, and before them degraded
-// hosts and those on which the VM would displace a standby. The next criteria are the fewest
-// instances of the role, which limits the impact of a host's loss, then the pool's order, the most
-// free memory, the most free vCPUs, and the name.
+// hosts and those on which the VM would displace a standby or use the reserve. The next criteria
+// are the fewest instances of the role in the zone and on the host, which limits the impact of a
+// loss, then the pool's order, the most free memory, the most free vCPUs, and the name.
 [[nodiscard]] Placement place(const PlacementRequest& request, const CapacityLedger& ledger);
 
 // Returns why a host of the pool is not eligible, including affinity; empty if it is.

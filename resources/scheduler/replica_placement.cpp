@@ -23,8 +23,11 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
                             const FreeCapacity& capacity) {
   const HostView& host = *capacity.host;
   const Instance& instance = *request.instance;
-  if (Reason why = cannot_take_with_image(capacity, instance); !why.empty()) return why.text;
   const bool is_reusable = request.reusable.contains(host.id);
+  // A restart must not cost a disk its second copy because a failover has used up the reserve.
+  if (Reason why = cannot_take_with_image(capacity, instance);
+      !why.empty() && !(is_reusable && request.is_urgent && could_ever_take(host, instance)))
+    return why.text;
   if (host.drain != HostDrain::no && !(is_reusable && request.is_urgent && !host.shutdown_at))
     return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
@@ -80,11 +83,17 @@ std::optional<bool> is_same_image(const HostView& a, const HostView& b, const st
   return digest_of(*here) == digest_of(*there);
 }
 
+FreeCapacity capacity_for_replica(const CapacityLedger& ledger, const FreeCapacity& capacity,
+                                  const Instance& instance, const HostView& primary) {
+  const PromotionReserve& reserve = ledger.reserve(capacity.host->id);
+  return instance.standby ? capacity : capacity.holding(reserve.due() + reserve.loss_of(primary));
+}
+
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
   ReplicaPlacement best;
-  std::tuple<bool, bool, bool, bool, bool, bool, bool, bool, std::size_t, std::size_t,
-             std::uint64_t>
+  std::tuple<bool, bool, bool, bool, bool, bool, bool, bool, bool, bool, std::uint64_t, std::size_t,
+             std::size_t, std::uint64_t>
       best_key;
   std::size_t refusals = 0;
   for (const FreeCapacity& capacity : ledger.all()) {
@@ -92,18 +101,24 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
     const auto rank = pool_rank(instance, host);
     if (!rank || host.id == request.primary->id || request.taken.contains(host.id)) continue;
     if (request.only.value_or(host.id) != host.id) continue;
-    if (const std::string why = replica_refusal(request, ledger, capacity); !why.empty()) {
+    const FreeCapacity usable = capacity_for_replica(ledger, capacity, instance, *request.primary);
+    if (const std::string why = replica_refusal(request, ledger, usable); !why.empty()) {
       if (++refusals > replica_refusals_max) continue;
       best.problem += (best.problem.empty() ? "" : "; ") + host.name + " " + why;
       continue;
     }
     const bool lacks_space = lacks_replica_space(request, capacity, 0);
     const bool is_last_resort = host.degraded && !request.tolerated.contains(host.id);
-    const std::tuple key(
-        host.misses_commands || stalls_transfers(host), request.avoid == host.id, is_last_resort,
-        !request.reusable.contains(host.id), host.drain != HostDrain::no, lacks_space,
-        !ledger.affinity().against(instance, host.id).empty(), !host.images.contains(request.image),
-        host.replicas.size(), *rank, ~capacity.memory_free_kib);
+    const bool lacks_capacity =
+        usable.memory_free_kib < instance.memory_kib || usable.cpus_free < instance.vcpus;
+    const bool is_beside_copy = shares_zone(host, *request.primary) ||
+                                (!host.zone.empty() && request.zones.contains(host.zone));
+    const std::tuple key(host.misses_commands || stalls_transfers(host), request.avoid == host.id,
+                         is_last_resort, !request.reusable.contains(host.id), lacks_capacity,
+                         host.drain != HostDrain::no, is_beside_copy, lacks_space,
+                         !ledger.affinity().against(instance, host.id).empty(),
+                         !host.images.contains(request.image), usable.held.memory_kib,
+                         host.replicas.size(), *rank, ~capacity.memory_free_kib);
     if (best.host && key >= best_key) continue;
     best.host = &host;
     best.lacks_space = lacks_space;

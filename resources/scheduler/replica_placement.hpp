@@ -28,10 +28,12 @@ struct ReplicaRequest {
   std::set<HostId> taken{};       // They have a replica already.
   // The hosts with a copy that the replica may use up. They are preferred, and need less space.
   std::set<HostId> reusable{};
-  // The disk has too few current copies, so such a host is eligible even if it is drained.
+  // The disk has too few current copies, so such a host is eligible even if it is drained, or
+  // has no capacity for the VM now.
   bool is_urgent = false;
   // A degraded host is eligible only then. It comes last, unless it is one of these.
   std::set<HostId> tolerated{};
+  std::set<std::string> zones{};  // Those of the replicas that stay.
 };
 
 struct ReplicaPlacement {
@@ -42,9 +44,17 @@ struct ReplicaPlacement {
   std::string problem{};  // Why no host is eligible.
 };
 
+// Returns what the host has free for a further replica of this primary. That includes the capacity
+// that only other failures need.
+[[nodiscard]] FreeCapacity capacity_for_replica(const CapacityLedger& ledger,
+                                                const FreeCapacity& capacity,
+                                                const Instance& instance, const HostView& primary);
+
 // A host is eligible if the VM could be restarted there, and it has the same image and enough disk
-// space. The preferred host has a reusable copy, the space and the image, satisfies the affinity
-// rules, and has the fewest replicas. Then come the order of the pool and the most free memory.
+// space. The preferred host has a reusable copy, is in a zone without a copy, has the space and the
+// image, and satisfies the affinity rules. It would get the least load from the primary's loss,
+// which keeps the reserves small. Then come the fewest replicas, the order of the pool and the most
+// free memory.
 [[nodiscard]] ReplicaPlacement place_replica(const ReplicaRequest& request,
                                              const CapacityLedger& ledger);
 

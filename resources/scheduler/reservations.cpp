@@ -101,7 +101,8 @@ const Instance* Reservations::claimant_before(const Type& type, const Instance& 
 }
 
 void Reservations::grant(const Claim& claim) {
-  const FreeCapacity& capacity = *ledger_.of(claim.on);
+  FreeCapacity capacity = *ledger_.of(claim.on);
+  if (claim.is_displaced) capacity.hold(ledger_.reserve(claim.on).due());
   const FreeCapacity free = claim.returns ? for_return(capacity) : capacity;
   if (!cannot_take_with_image(free, *claim.instance).empty()) return;
   ledger_.take(claim.on, *claim.instance);

@@ -30,7 +30,8 @@ class Reservations {
   struct Claim {
     HostId on;
     const Instance* instance = nullptr;
-    bool returns = false;  // The host is the instance's home.
+    bool returns = false;       // The host is the instance's home.
+    bool is_displaced = false;  // See PlacementRequest.
   };
 
   // Both arguments must outlive this object, and all instances must be the cluster state's.

@@ -88,7 +88,8 @@ class SeatSimulation {
                            " does not fit: " + replica.problem + replica_memory_advice;
       }
       if (!replica.host) return;
-      ledger_.reserve_for_promotion(replica.host->id, instance);
+      ledger_.reserve_for_promotion(replica.host->id, instance, &primary);
+      request.zones.insert(replica.host->zone);
       request.taken.insert(replica.host->id);
     }
   }

@@ -30,6 +30,7 @@ std::uint64_t disk_caches_kib(const HostPoll& poll, LibvirtReplication& replicat
 void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connection,
                       const std::vector<DomainRow>& rows, std::uint64_t caches_kib) {
   HostCapacity& reported = poll.host.capacity;
+  std::uint64_t overhead_kib = caches_kib;
   {
     // The host's size is queried once per connection to libvirtd.
     const std::lock_guard lock(mutex_);
@@ -42,6 +43,11 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     reported.memory_total_kib = share.memory_kib;
     reported.memory_reserved_kib = share.memory_reserved_kib;
     reported.cpus_total = share.cpus;
+    reported.vm_overhead_kib = share.vm_overhead_kib;
+    overhead_kib += rows.size() * share.vm_overhead_kib;
+    for (const Replica& one : poll.host.replicas) {
+      if (one.port != 0) overhead_kib += share.replica_overhead_kib;
+    }
   }
   std::uint64_t standbys_kib = 0;  // The leader sets this memory aside.
   for (const auto& row : rows) {   // Foreign domains use capacity too.
@@ -54,8 +60,8 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
   }
   const std::uint64_t host_memory = reported.memory_total_kib + reported.memory_reserved_kib;
   reported.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
-  // The caches count against new VMs, but prevent no restart and no promotion.
-  poll.memory_used_kib += caches_kib;
+  // QEMU's own memory counts against new VMs, but prevents no restart and no promotion.
+  poll.memory_used_kib += overhead_kib;
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
   const auto available = memory_available_kib() + standbys_kib;

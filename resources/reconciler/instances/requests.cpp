@@ -79,7 +79,6 @@ RequestProblem check_migration(Context& ctx, const Subject& s) {
   Redundancy redundancy(ctx, images);
   LiveMigration migrations(ctx, images, redundancy);
   reserve_homes(ctx, std::nullopt);
-  (void)ctx.ledger().release_for_migration(s.instance);
   Decision decision = Decision::pass();
   std::optional<std::string> obstacle = try_migration(ctx, migrations, s, decision);
   if (!obstacle) return {};

@@ -195,7 +195,12 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
   if (ctx.cluster.losing_quorum) return "is about to lose quorum";
   if (is_full_for(host, s.instance)) return "has no free disk space";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
-  const Reason why = cannot_take(for_return(*ctx.ledger().of(host.id)), s.instance);
+  // After a larger failure than the reserve covers, only as many replicas are promoted as can run.
+  FreeCapacity capacity = for_return(*ctx.ledger().of(host.id));
+  if (const DiskRecord& record = ctx.record(s);
+      host.id != record.host && host.id != record.next_host)
+    capacity.hold(ctx.ledger().reserve(host.id).promoting());
+  const Reason why = cannot_take(capacity, s.instance);
   return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
 }
 

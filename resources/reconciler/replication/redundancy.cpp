@@ -273,7 +273,8 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
         std::ranges::any_of(ctx_.plan.actions, starts_it)) {
       continue;
     }
-    const PlacementRequest request{&s.instance, &no_siblings, &s.copies.tried};
+    PlacementRequest request{&s.instance, &no_siblings, &s.copies.tried};
+    request.is_displaced = true;
     const HostView* host = cierzo::place(request, ctx_.ledger()).host;
     if (!host && may_copy_image(s.instance) && images_.has_source(s.instance.image))
       host = place_copy(request, ctx_.ledger());
@@ -290,7 +291,11 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
   request.only = current_.destination;
   request.is_urgent = lacks_current_copies(record, s.instance);
-  for (const RecordedReplica& replica : record.replicas) request.taken.insert(replica.host);
+  for (const RecordedReplica& replica : record.replicas) {
+    request.taken.insert(replica.host);
+    const HostView* host = ctx_.index.host(replica.host);
+    if (host && replica.in_sync && !must_move(ctx_, s, replica)) request.zones.insert(host->zone);
+  }
   std::set<HostId> with_bitmap;
   const auto note_copy = [&](HostId host) {
     const ReusableCopy copy = find_reusable_copy(ctx_, s, host);
@@ -464,7 +469,6 @@ Decision Redundancy::detach(const Subject& s) {
 
 Decision Redundancy::maintain(const Subject& s) {
   current_ = {};
-  current_.is_unreserved = ctx_.ledger().release_for_migration(s.instance);
   const DiskRecords& records = ctx_.ledger().records();
   if (!storage_traits(s.instance.disk).replicated && (!s.vm || s.vm->primary.links.empty()) &&
       records.of(s.instance).replication.state == ReplicationState::none &&
@@ -630,7 +634,7 @@ Decision Redundancy::rebuild(const Subject& s) {
   if (const Decision decision = prepare_host(s, there); decision || !current_.pending.empty())
     return decision;
   add_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host.id);
-  if (!current_.is_unreserved) ctx_.ledger().reserve_for_promotion(host.id, s.instance);
+  ctx_.ledger().reserve_for_promotion(host.id, s.instance, &primary);
   ctx_.ledger().take_disk_space(host.id, s.instance.storage_class, replica_bytes(s));
   return sync_.advance(s);
 }
@@ -682,21 +686,13 @@ void Redundancy::finish(const Subject& s) {
   if (record.host != HostId{})
     ctx_.plan.redundancy.push_back(describe_redundancy(ctx_, s, pending));
   // Instances that are planned later must leave capacity for this one's replicas.
-  if (current_.is_unreserved) {
-    const auto& actions = ctx_.plan.actions;
-    const bool has_acted = !actions.empty() && actions.back().instance == s.name;
-    const InFlight planned{has_acted ? actions.back() : Action{}, {}};
-    const InFlight* command = ctx_.index.in_flight(s.name);
-    for (const HostId host : ctx_.ledger().replica_hosts(s.instance, command ? command : &planned))
-      ctx_.ledger().reserve_for_promotion(host, s.instance);
-    if (replication.state == ReplicationState::promoting)
-      ctx_.ledger().reserve_for_promotion(replication.replica, s.instance);
-  }
+  if (replication.state == ReplicationState::promoting && s.ensure == Ensure::running)
+    ctx_.ledger().reserve_for_promotion(replication.replica, s.instance, nullptr);
   const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;
   if (!lacks_replica || !ctx_.index.host(primary)) return;
   if (ctx_.index.host(primary)->state == HostState::lost) return;
   if (const HostView* host = place(s, primary).host) {
-    ctx_.ledger().reserve_for_promotion(host->id, s.instance);
+    ctx_.ledger().reserve_for_promotion(host->id, s.instance, ctx_.index.host(primary));
   }
 }
 

@@ -49,7 +49,6 @@ class Redundancy {
   // What the steps of the current instance tell each other.
   struct Current {
     Reason pending{};                     // What its next replica waits for.
-    bool is_unreserved = false;           // The hosts of its replicas have no capacity reserved.
     bool has_dropped = false;             // This plan has dropped a replica.
     std::optional<HostId> destination{};  // Of its live migration.
   };

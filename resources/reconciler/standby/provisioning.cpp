@@ -81,6 +81,7 @@ Placement place_standby(Context& ctx, const Subject& s) {
                            &ctx.reservations.siblings(s.resource, s.instance.roles.front()),
                            &s.copies.tried};
   request.leaves = s.vm->host;
+  request.apart_from = ctx.index.host(s.vm->host);
   request.spares_standbys = true;
   Placement best = place(request, ctx.ledger());
   if (best.host && find_standby_failure(ctx, s, best.host->id)) {
@@ -156,13 +157,14 @@ class StandbyProvisioning {
            std::ranges::any_of(ctx_.plan.actions, brings_vm);
   }
 
-  // A slow standby is better than none, so it leaves a degraded host only if another host can boot
-  // one now. This reserves that memory. The standby of a replicated disk follows its replica.
-  bool reserve_healthy_host(const Subject& s) {
+  // Any standby is better than none, so it leaves its host only if another one can boot one now,
+  // outside the zone of `apart_from`. This reserves that memory. The standby of a replicated disk
+  // follows its replica.
+  bool reserve_better_host(const Subject& s, const HostView* apart_from = nullptr) {
     if (needs_replica_host(s.instance) || !why_postponed(s).empty()) return false;
     const HostView* next = place_standby(ctx_, s).host;
-    if (!next || find_standby_failure(ctx_, s, next->id) ||
-        !next_image_to_copy(*next, s.instance).empty())
+    if (!next || (apart_from && shares_zone(*next, *apart_from)) ||
+        find_standby_failure(ctx_, s, next->id) || !next_image_to_copy(*next, s.instance).empty())
       return false;
     ctx_.ledger().reserve_for_standby(next->id, s.instance.spec);
     return true;
@@ -180,8 +182,13 @@ class StandbyProvisioning {
         continue;
       }
       std::string why = kept ? "the instance has another one" : why_unusable(ctx_, s, one);
-      if (why.empty() && host.moves == DegradedMoves::all && reserve_healthy_host(s))
+      if (why.empty() && host.moves == DegradedMoves::all && reserve_better_host(s))
         why = "host " + host.name + " is degraded";
+      const HostView* home = s.vm ? ctx_.index.host(s.vm->host) : nullptr;
+      // A drain is about to use the standby.
+      if (why.empty() && home && home->drain == HostDrain::no && shares_zone(*home, host) &&
+          reserve_better_host(s, home))
+        why = "the instance is in zone " + host.zone + " too";
       std::uint64_t& used = memory_used_kib_[host.id];
       if (why.empty() && used + s.instance.memory_kib > memory_beside_vms(ctx_, host))
         why = "another VM needs its memory";

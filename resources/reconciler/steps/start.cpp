@@ -84,6 +84,18 @@ const HostView* find_booting_host(const Context& ctx, const Subject& s) {
   return nullptr;
 }
 
+// True when the instance needs another host because its own has failed or is drained.
+bool is_displaced(const Context& ctx, const Subject& s) {
+  const HostView* from = ctx.index.host(s.vm ? s.vm->host : home_of(s.copies).value_or(HostId{}));
+  if (from && from->drain != HostDrain::no) return true;
+  if (s.vm || has_local_data(s.instance)) return false;
+  return s.copies.lost ||
+         std::ranges::any_of(ctx.index.observed(s.name), [&](const Observed* seen) {
+           const HostView* host = ctx.index.host(seen->host);
+           return host && !StateIndex::answers(*host);
+         });
+}
+
 // Returns the host that the instance will restart on and fits on, unless it is already reserved.
 std::optional<HostId> find_home_to_reserve(Context& ctx, const Subject& s) {
   const std::optional<HostId> home = home_of(s.copies);
@@ -114,7 +126,8 @@ void reserve_for_later(Context& ctx, const Subject& s) {
     host = place_later(request, ctx.ledger());
     if (!host) return;
   }
-  ctx.reservations.claim({host->id, &s.instance, host->id == home_of(s.copies)}, true);
+  ctx.reservations.claim(
+      {host->id, &s.instance, host->id == home_of(s.copies), is_displaced(ctx, s)}, true);
 }
 
 // A stateful instance never falls back by itself, not even after the promotion of its replica.
@@ -349,7 +362,7 @@ Decision await_host(Context& ctx, const Subject& s) {
     PlacementRequest request = placement_request(ctx, s);
     request.beside_kept = true;
     if (const HostView* host = place(request, ctx.ledger()).host) {
-      ctx.reservations.claim({host->id, &s.instance, false}, false);
+      ctx.reservations.claim({host->id, &s.instance, false, request.is_displaced}, false);
     }
   }
   return ctx.wait(s.name, ReasonCode::host_unreachable, s.copies.unknown);
@@ -368,6 +381,7 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   request.siblings = &ctx.reservations.siblings(s.resource, s.instance.roles.front());
   request.tried = &s.copies.tried;
   request.home = home_of(s.copies);
+  request.is_displaced = is_displaced(ctx, s);
   // The catalog names the host of a start before it is sent. Choosing again would cost a write.
   const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
   if (stored && stored->next_host != HostId{} && !failed_start(s.copies.tried, stored->next_host))

@@ -15,7 +15,7 @@ TEST(Capacity, a_host_reserves_memory) {
   EXPECT_EQ(for_vms({}, 1 * gib), 768 * 1024) << "a small host must run a VM, too";
   EXPECT_EQ(for_vms({}, 2 * gib), 1536 * 1024);
   EXPECT_EQ(for_vms({}, 8 * gib), 7680 * 1024);
-  EXPECT_EQ(for_vms({}, 200 * gib), 190 * gib);
+  EXPECT_EQ(for_vms({}, 200 * gib), 194 * gib);
 }
 
 TEST(Capacity, the_configuration_overrides_the_defaults) {

@@ -253,9 +253,13 @@ TEST_P(Contract, vms_use_capacity) {
   // A returning VM may use the host's reserved memory. On a real host, other programs use some.
   const std::uint64_t host_memory =
       after.host.capacity.memory_total_kib + after.host.capacity.memory_reserved_kib;
-  const std::uint64_t left = host_memory - std::min(host_memory, after.memory_used_kib);
+  const std::uint64_t guests = 2 * start_of(1, 1).instance.memory_kib;
+  const std::uint64_t left = before.host.capacity.memory_returning_kib;
   if (GetParam() != HostKind::qemu) {
-    EXPECT_EQ(after.host.capacity.memory_returning_kib, left);
+    EXPECT_GE(left, host_memory - std::min(host_memory, before.memory_used_kib));
+    EXPECT_EQ(after.host.capacity.memory_returning_kib, left - std::min(left, guests));
+    EXPECT_EQ(after.memory_used_kib,
+              before.memory_used_kib + guests + 2 * after.host.capacity.vm_overhead_kib);
   }
 }
 

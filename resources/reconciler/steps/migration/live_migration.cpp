@@ -93,6 +93,7 @@ Decision await_arrival(Context& ctx, const Subject& s) {
 // Prefers a host that has a replica, because any other needs a full copy first. It takes a second
 // failed migration to make that worthwhile.
 void prefer_replica(Context& ctx, const Subject& s, PlacementRequest& request) {
+  request.may_use_own_reserve = true;
   if (s.vm->leave.failure.count < 2) request.avoid.reset();
   for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
     const FreeCapacity* capacity = ctx.ledger().of(replica.host);
