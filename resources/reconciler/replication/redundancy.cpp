@@ -60,6 +60,11 @@ bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& repl
                   replica_leaves_degraded_host(ctx, s, *host));
 }
 
+bool is_relocating_to(const Context& ctx, const Subject& s, HostId host) {
+  const HostView* from = find_misplaced_replica(ctx, s);
+  return from && is_better_for_replica(ctx, s, *from, *ctx.index.host(host));
+}
+
 // True when a disk that lacks a copy is better off with a full sync to another host. A large disk
 // would lack the copy for too long, so it catches up on a degraded host first, and moves later.
 bool is_poor_sync_target(const Subject& s, const HostView& host) {
@@ -168,6 +173,13 @@ const ReplicaLink* find_unrecorded_link(const ReplicationRecord& record, const O
     if (!find_by(record.replicas, &RecordedReplica::generation, link.generation)) return &link;
   }
   return nullptr;
+}
+
+bool is_ready_for_sync(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.record(s);
+  return s.vm->primary.is_settled() && !find_unrecorded_link(record.replication, *s.vm) &&
+         record.host == s.vm->host && record.next_host == HostId{} && record.restore.empty() &&
+         !record.abandoned && !(s.copies.disks.empty() && is_finishing_takeover(ctx, s));
 }
 
 // A process that the guard has stopped takes no commands. It is resumed first, which is safe
@@ -285,7 +297,8 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
   return taken;
 }
 
-ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
+// `relocates` is the host of a misplaced replica that the new one is to replace.
+ReplicaPlacement Redundancy::place(const Subject& s, HostId primary, const HostView* relocates) {
   const ReplicationRecord& record = ctx_.record(s).replication;
   const std::string image = s.vm ? s.vm->spec.image : s.instance.image;
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
@@ -294,7 +307,13 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   for (const RecordedReplica& replica : record.replicas) {
     request.taken.insert(replica.host);
     const HostView* host = ctx_.index.host(replica.host);
-    if (host && replica.in_sync && !must_move(ctx_, s, replica)) request.zones.insert(host->zone);
+    if (host && host != relocates && replica.in_sync && !must_move(ctx_, s, replica))
+      request.zones.insert(host->zone);
+  }
+  for (const HostView& host : ctx_.cluster.hosts) {
+    if (relocates &&
+        (is_poor_sync_target(s, host) || !is_better_for_replica(ctx_, s, *relocates, host)))
+      request.taken.insert(host.id);
   }
   std::set<HostId> with_bitmap;
   const auto note_copy = [&](HostId host) {
@@ -385,7 +404,8 @@ void Redundancy::drop_surplus(const Subject& s) {
   if (ctx_.index.in_flight<MigrateVm>(s.name)) return;  // A detach would end the migration.
   if (const RecordedReplica* syncing = syncing_replica(record)) {
     const HostId host = syncing->host;
-    const bool is_unneeded = !is_leaving(ctx_, s) && missing_replicas(s) < 0;
+    const bool is_unneeded =
+        !is_leaving(ctx_, s) && missing_replicas(s) < 0 && !is_relocating_to(ctx_, s, host);
     if (has_better_host(s, *syncing) || is_unneeded || has_faster_host(s, *syncing)) drop(s, host);
     return;
   }
@@ -396,7 +416,8 @@ void Redundancy::drop_surplus(const Subject& s) {
         old != record.replicas.end()) {
       drop(s, old->host);
     } else if (!is_leaving(ctx_, s)) {
-      drop(s, record.replicas.back().host);
+      const HostView* misplaced = find_misplaced_replica(ctx_, s);
+      drop(s, misplaced ? misplaced->id : record.replicas.back().host);
     }
   }
   if (!record.former.empty() && missing_replicas(s) <= 0)
@@ -507,6 +528,11 @@ bool Redundancy::restores_replica_first(const Subject& s) {
 
 std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) {
   current_.destination = to.id;
+  // The migration would wait for that sync, which may take hours.
+  if (const RecordedReplica* syncing = syncing_replica(ctx_.record(s).replication);
+      syncing && syncing->host != to.id && replica_on(ctx_.record(s).replication, to.id) &&
+      missing_replicas(s) < 0 && is_relocating_to(ctx_, s, syncing->host))
+    drop(s, syncing->host);
   if (replica_on(ctx_.record(s).replication, to.id)) return {};
   const ReplicaPlacement there = place(s, s.vm->host);
   if (!there.host) current_.destination.reset();
@@ -604,24 +630,42 @@ Decision Redundancy::rebuild(const Subject& s) {
                              ? !replica_on(record.replication, *current_.destination)
                              : missing_replicas(s) > 0;
   if (state == ReplicationState::none || state == ReplicationState::promoting ||
-      !wants_replica(s) || syncing_replica(record.replication) || !is_needed) {
+      !wants_replica(s) || syncing_replica(record.replication)) {
     return Decision::pass();
   }
+  if (!is_needed) return relocate(s);
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
   if (!primary.supports(Capability::replication)) {
     return pause(ReasonCode::replica_missing, primary.name + " cannot replicate disks: " +
                                                   primary.problem_with(Capability::replication));
   }
-  const bool is_recorded = record.host == vm.host && record.next_host == HostId{};
-  if (!vm.primary.is_settled() || find_unrecorded_link(record.replication, vm) || !is_recorded ||
-      current_.has_dropped || !record.restore.empty() || record.abandoned ||
-      (s.copies.disks.empty() && is_finishing_takeover(ctx_, s))) {
+  if (current_.has_dropped || !is_ready_for_sync(ctx_, s)) {
     return pause(ReasonCode::replica_sync, "preparing a replica");
   }
   const ReplicaPlacement there = place(s, vm.host);
   if (Reason why = why_not_placed(s, there); !there.host || !why.empty())
     return why.code == ReasonCode::none ? Decision::pass() : pause(why.code, std::move(why.text));
+  return begin_sync(s, there);
+}
+
+Decision Redundancy::relocate(const Subject& s) {
+  const HostView* from = find_misplaced_replica(ctx_, s);
+  if (!from || current_.has_dropped || is_leaving(ctx_, s) || !is_ready_for_sync(ctx_, s) ||
+      std::ssize(ctx_.record(s).replication.replicas) >= s.instance.replication.copies ||
+      !relocations_.may_begin(ctx_, s))
+    return Decision::pass();
+  const ReplicaPlacement there = place(s, s.vm->host, from);
+  if (!there.host) return Decision::pass();
+  const Decision decision = begin_sync(s, there);
+  // The disk has all its copies, so an obstacle is no problem of the instance.
+  if (!syncing_replica(ctx_.record(s).replication)) current_.pending = {};
+  return decision;
+}
+
+Decision Redundancy::begin_sync(const Subject& s, const ReplicaPlacement& there) {
+  const DiskRecord& record = ctx_.record(s);
+  const Observed& vm = *s.vm;
   const HostView& host = *there.host;
   // The first failure is retried at once, because it is usually the end of the replica's host.
   const Failure* failure = find_repeated_failure(ctx_, s, host.id);
@@ -634,7 +678,8 @@ Decision Redundancy::rebuild(const Subject& s) {
   if (const Decision decision = prepare_host(s, there); decision || !current_.pending.empty())
     return decision;
   add_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host.id);
-  ctx_.ledger().reserve_for_promotion(host.id, s.instance, &primary);
+  ctx_.ledger().reserve_for_promotion(host.id, s.instance, ctx_.index.host(vm.host));
+  relocations_.note_sync(ctx_, vm.host);
   ctx_.ledger().take_disk_space(host.id, s.instance.storage_class, replica_bytes(s));
   return sync_.advance(s);
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/replication/relocation.hpp"
 #include "resources/reconciler/replication/sync.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 #include "resources/scheduler/replica_placement.hpp"
@@ -35,7 +36,7 @@ class Redundancy {
   // Makes rebuild() provide a replica on the destination of a live migration, and no other.
   // Returns why that host cannot keep one; empty if it can, or has one.
   [[nodiscard]] std::string prepare_migration(const Subject& s, const HostView& to);
-  // Begins a sync for a running VM that lacks a replica.
+  // Begins a sync for a running VM that lacks a replica, or has a misplaced one.
   Decision rebuild(const Subject& s);
   // True when the instance's older disk on that host may yet become its replica.
   [[nodiscard]] bool needs_disk_on(const Subject& s, HostId host) const;
@@ -60,7 +61,9 @@ class Redundancy {
   [[nodiscard]] bool has_better_host(const Subject& s, const RecordedReplica& syncing);
   [[nodiscard]] int missing_replicas(const Subject& s) const;
   std::vector<std::pair<HostId, const Instance*>> reserve_failovers(int priority);
-  ReplicaPlacement place(const Subject& s, HostId primary);
+  ReplicaPlacement place(const Subject& s, HostId primary, const HostView* relocates = nullptr);
+  Decision relocate(const Subject& s);
+  Decision begin_sync(const Subject& s, const ReplicaPlacement& there);
   [[nodiscard]] Reason why_not_placed(const Subject& s, const ReplicaPlacement& there);
   Decision detach(const Subject& s);
   Decision prepare_host(const Subject& s, const ReplicaPlacement& there);
@@ -69,6 +72,7 @@ class Redundancy {
   Context& ctx_;
   ImageDistribution& images_;
   Current current_;
+  RelocationTurns relocations_;
   ReplicaSync sync_{ctx_, current_.pending};
   std::optional<std::vector<Subject>> failovers_;  // Found when the first replica is placed.
 };
