@@ -13,6 +13,31 @@ namespace {
 constexpr int sent_by_host_max = 2;          // Images at once. A host receives one at a time.
 constexpr std::size_t hosts_with_image = 2;  // The image then survives the loss of a host.
 
+// True when a VM of another resource runs or starts on the host from the instance's image.
+bool has_other_user(const Context& ctx, const Instance& instance, HostId host) {
+  const auto starts = [&](const Action& action) {
+    const auto* start = std::get_if<StartVm>(&action.work);
+    return start && action.on == host && start->instance.image == instance.image &&
+           start->instance.resource != instance.resource;
+  };
+  const auto runs = [&](const Observed& seen) {
+    return seen.host == host && seen.presence == Presence::present &&
+           seen.spec.image == instance.image && seen.resource != instance.resource;
+  };
+  return std::ranges::any_of(ctx.plan.actions, starts) ||
+         std::ranges::any_of(ctx.cluster.in_flight, starts, &InFlight::action) ||
+         std::ranges::any_of(ctx.cluster.observed, runs);
+}
+
+// True when the resources of one image pile up on `chosen` only because `to` lacks it. The first
+// one does not wait, because the image of a single VM may be a large import. The VMs that already
+// wait for `to` do not count, or half of all would start on `chosen`.
+bool piles_up(Context& ctx, const Instance& instance, const HostView& chosen, const HostView& to) {
+  return pool_rank(instance, to) <= pool_rank(instance, chosen) &&
+         to.capacity.memory_free_kib > ctx.ledger().of(chosen.id)->holding({}).memory_free_kib &&
+         has_other_user(ctx, instance, chosen.id);
+}
+
 }  // namespace
 
 bool has_transfer_failed(const Context& ctx, const Subject& s, const std::string& image,
@@ -155,11 +180,16 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
 
 Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementRequest& request,
                                               const HostView& chosen) {
-  if (!has_local_data(s.instance) || !s.copies.disks.empty() || request.towards == chosen.id)
+  const bool is_new_single_vm = request.spares_standbys && s.desired.instances.size() == 1;
+  if (!(has_local_data(s.instance) || is_new_single_vm) || !s.copies.disks.empty() ||
+      request.towards == chosen.id)
     return Decision::pass();
   const HostView* to = place_copy(request, ctx_.ledger());
-  if (!to || to->degraded ||
-      value_or(*request.siblings, to->id) >= value_or(*request.siblings, chosen.id))
+  if (!to || to->degraded) return Decision::pass();
+  const RoleSpread siblings(*request.siblings, ctx_.ledger());
+  const bool spreads_role = siblings.at(*to) < siblings.at(chosen);
+  if (!spreads_role &&
+      (siblings.at(*to) > siblings.at(chosen) || !piles_up(ctx_, s.instance, chosen, *to)))
     return Decision::pass();
   const std::string image = next_image_to_copy(*to, s.instance);
   if (has_transfer_failed(ctx_, s, image, *to)) return Decision::pass();
@@ -168,7 +198,9 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
   const Decision decision =
       delay ? ctx_.wait(s.name, ReasonCode::image_transfer, delay->why)
             : transfer(s, image, *to,
-                       "needed to spread the role of " + s.name.value + " over the hosts");
+                       "needed to spread " +
+                           (spreads_role ? "the role of " + s.name.value : "its VMs") +
+                           " over the hosts");
   if (is_receiving(to->id, image)) ctx_.ledger().take(to->id, s.instance);
   return decision;
 }

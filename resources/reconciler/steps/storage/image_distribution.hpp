@@ -3,6 +3,7 @@
 //
 //   no host that has the image can take an instance -> to a host that could
 //   a new local disk would unbalance a role         -> to a host with fewer of its instances
+//   new single VMs would pile up on its holders     -> to a host with more free memory
 //   a running instance is updated to another image  -> to the host where it runs
 //   the host of a disk or of a replica lacks it     -> to that host
 //   only one host has a running instance's image    -> to a second host, to survive a host loss
@@ -56,7 +57,9 @@ class ImageDistribution {
   Decision fetch_for_start(const Subject& s, const PlacementRequest& request,
                            const Reason& unplaced);
   // Makes an instance without a disk wait for its image on a host that has fewer siblings than
-  // `chosen`, if its data will bind it to its first host. Passes once that transfer has failed.
+  // `chosen`, if its data will bind it to its first host. Such an instance or a new single VM also
+  // waits for an emptier host, if another resource uses the image on `chosen`. Passes once that
+  // transfer has failed.
   Decision fetch_for_balance(const Subject& s, const PlacementRequest& request,
                              const HostView& chosen);
   // Sends the image to the host of the instance's disk or replica, if the VM needs nothing else to
