@@ -194,6 +194,14 @@ def test_a_vm_that_apparmor_confines_writes_to_its_replica(host):
     assert_written(host, f"{REPLICA}/disk.qcow2", 1)
 
 
+def test_the_agent_is_protected_from_memory_pressure_but_not_its_children(host):
+    agent = host.type("systemctl show --property=MainPID --value agentd")
+    assert host.type(f"cat /proc/{agent}/oom_score_adj") == "-900"
+    assert int(host.type(f"grep VmLck /proc/{agent}/status").split()[1]) > 0
+    assert host.type("cat /sys/fs/cgroup/system.slice/agentd.service/memory.swap.max") == "0"
+    assert int(host.type(f"cat /proc/{host.type(SERVER_PID)}/oom_score_adj")) >= 0
+
+
 def test_the_replica_survives_a_restart_of_both_agents(host):
     before = host.type(QEMU_PID), host.type(SERVER_PID)
     host.type("systemctl restart agentd2 && systemctl restart agentd")

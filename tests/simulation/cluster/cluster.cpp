@@ -67,6 +67,7 @@ class RandomRunner {
   }
 
   void inject_faults() {
+    if (random_run_.zones > 0) operator_.assign_zones(random_run_.cluster.hosts, random_run_.zones);
     const Time began = cluster_.now();
     for (const PlannedFault& fault : random_run_.faults) cluster_.plan_fault(fault);
     for (const Change& change : random_run_.changes) {
@@ -482,6 +483,7 @@ RandomRun cluster_of(std::uint64_t seed) {
   if (can_replicate && settings.chance(0.5)) draw_replication(settings, random_run);
   if (can_replicate && settings.chance(0.3)) draw_links(settings, random_run);
   if (random_run.cluster.replicates && settings.chance(0.5)) draw_standbys(settings, random_run);
+  if (random_run.cluster.replicates && settings.chance(0.3)) random_run.zones = 2;
   return random_run;
 }
 
@@ -501,6 +503,7 @@ std::string to_string(const RandomRun& random_run) {
       text += " with " + std::to_string(replicated_instances_of(resource).size()) + " replicated";
     }
   }
+  if (random_run.zones > 0) text += ", with zones";
   if (random_run.cluster.migrates) text += ", with live migration";
   if (random_run.cluster.links > 1)
     text += ", with " + std::to_string(random_run.cluster.links) + " links";

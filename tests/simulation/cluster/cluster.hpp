@@ -52,6 +52,7 @@ struct RandomRun {
   std::vector<Declared> resources;   // The initial resources.
   std::vector<PlannedFault> faults;  // Timed from when all resources run.
   std::vector<Change> changes;
+  unsigned zones = 0;  // They are named just before the faults, which so hit moving replicas.
 };
 
 // Derives the whole run from the seed.

@@ -9,6 +9,7 @@
 #include "tests/simulation/cluster/cluster.hpp"
 #include "tests/simulation/cluster/crowd.hpp"
 #include "tests/simulation/cluster/directed.hpp"
+#include "tests/simulation/cluster/full_cluster.hpp"
 #include "tests/simulation/cluster/recovery.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
 #include "tests/simulation/cluster/storage/storage_run.hpp"
@@ -33,6 +34,7 @@ constexpr const char* usage =
     "  --clouds 1         Run small clusters that overflow to a faulty cloud\n"
     "  --storage 1        Run small clusters whose local and RBD disks are changed\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
+    "  --full 1           Fill clusters, and lose each host or zone in turn\n"
     "  --crowd INSTANCES  Run a scale test with this many instances, ten per host\n";
 
 constexpr const char* mass_failure_rule = "19";
@@ -123,15 +125,21 @@ int run_scale_test(const Arguments& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const Arguments arguments = parse_arguments(
-      argc, argv, usage, 500,
-      {"--clouds", "--crowd", "--hit-leaders", "--recoveries", "--storage", "--mutations"},
-      [](const std::string& rule) {
-        return rule == mass_failure_rule || rule == arrival_rule ||
-               guard::mutation_named(rule).has_value();
-      });
+  const Arguments arguments = parse_arguments(argc, argv, usage, 500,
+                                              {"--clouds", "--crowd", "--full", "--hit-leaders",
+                                               "--recoveries", "--storage", "--mutations"},
+                                              [](const std::string& rule) {
+                                                return rule == mass_failure_rule ||
+                                                       rule == arrival_rule ||
+                                                       guard::mutation_named(rule).has_value();
+                                              });
   log::start(log::Level::error);  // The trace has the agents' events, with virtual times.
   if (arguments.numbers.contains("--crowd")) return run_scale_test(arguments);
+  if (arguments.numbers.contains("--full")) {
+    const auto failures = run_full_clusters(arguments.first, arguments.single);
+    for (const std::string& failure : failures) std::printf("FAILED %s\n", failure.c_str());
+    return failures.empty() ? 0 : 2;
+  }
   if (arguments.numbers.contains("--mutations")) return show_cluster_mutations() ? 0 : 2;
   const bool leaders = arguments.numbers.contains("--hit-leaders");
   const bool recoveries = arguments.numbers.contains("--recoveries");

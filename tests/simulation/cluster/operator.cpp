@@ -72,6 +72,16 @@ bool Operator::change(const api::HostChange& change, Duration limit) {
   return false;
 }
 
+void Operator::assign_zones(unsigned hosts, unsigned zones) {
+  for (unsigned id = 1; id <= hosts; ++id) {
+    api::HostChange wanted;
+    wanted.set_action("set");
+    wanted.set_name(node_name(HostId{id}));
+    wanted.set_zone("rack" + std::to_string(id % zones));
+    (void)change(wanted, change_limit);
+  }
+}
+
 void Operator::set_vote(HostId host, bool votes) {
   api::HostChange wanted;
   wanted.set_action("set");

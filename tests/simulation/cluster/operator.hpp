@@ -26,6 +26,8 @@ class Operator {
   // yet.
   void confirm_lost();
 
+  // Deals the first hosts out to that many zones.
+  void assign_zones(unsigned hosts, unsigned zones);
   void set_vote(HostId host, bool votes);
   void add(HostId spare);          // Boots the host first, which must be harmless.
   void make_witness(HostId host);  // Refused if the host may have VMs.

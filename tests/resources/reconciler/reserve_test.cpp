@@ -1,0 +1,193 @@
+// The reserve for promotions, zones, and the moves that restore both. Each VM has 1 GiB.
+#include <gtest/gtest.h>
+
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/reconciler/rebalance.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "tests/resources/read.hpp"
+#include "tests/resources/reconciler/fake_cluster.hpp"
+
+namespace cierzo::test::reserve_test {
+namespace {
+
+using Counts = std::vector<int>;
+
+class Reserve : public testing::Test {
+ protected:
+  // Each letter is the zone of one host, and '-' is none.
+  void add_hosts(const std::string& zones, std::uint64_t gib) {
+    for (const char zone : zones) {
+      HostView& host = fake.add_host("node" + std::to_string(++hosts), gib * 1024, 64);
+      if (zone != '-') host.zone = zone;
+      host.capabilities = {{Capability::replication, ""}, {Capability::live_migration, ""}};
+      host.contents["vm.qcow2"] = {{{ImagePart::disk, 1 << 20, "same"}}, {}, 0644, {}};
+    }
+  }
+  void declare(int count, const std::string& role, const std::string& pool = {}) {
+    const std::string number = std::to_string(++resources), net = "10.0." + number + ".";
+    const Read read = read_manifest("generic: {r" + number + ": {ensure: running, " +
+                                        (pool.empty() ? "" : "pool: [" + pool + "], ") +
+                                        "vm: {image: vm.qcow2, ips: " + net + "1-" + net +
+                                        std::to_string(count) + ", " + role + "}}}",
+                                    "r.yaml");
+    ASSERT_TRUE(read.resource) << testing::PrintToString(read.messages);
+    fake.declare(std::make_shared<Resource>(*read.resource),
+                 std::make_shared<Type>(*read.own_type));
+  }
+  // Returns the number of running VMs on each host afterward.
+  Counts converge() {
+    starts = 0;
+    bool is_done = false;
+    for (int round = 0; round < 200 && !is_done; ++round) {
+      const Plan made = plan(fake.cluster());
+      for (const Action& action : made.actions) {
+        fake.perform(action);
+        starts += std::holds_alternative<StartVm>(action.work);
+      }
+      fake.store(made);
+      is_done = made.actions.empty() && made.disk_records.empty();
+    }
+    EXPECT_TRUE(is_done);
+    Counts vms(hosts);
+    for (const Observed& seen : fake.cluster().observed)
+      vms[seen.host.value - 1] += seen.presence == Presence::present;
+    return vms;
+  }
+  Counts replicas() const {
+    Counts found(hosts);
+    for (const auto& [name, record] : fake.disk_records) {
+      for (const RecordedReplica& one : record.replication.replicas)
+        found[one.host.value - 1] += one.in_sync;
+    }
+    return found;
+  }
+  std::string warning() const { return missing_failover_capacity(fake.cluster()).text; }
+  void fill_three_hosts() {
+    add_hosts("---", 6);
+    declare(12, replicated);
+    ASSERT_EQ(converge(), (Counts{4, 4, 4}));
+    ASSERT_EQ(replicas(), (Counts{4, 4, 4}));
+  }
+
+  const std::string replicated = "stateful: true, disk: replicated", stateless = "stateful: false";
+  FakeCluster fake;
+  std::size_t hosts = 0;
+  int resources = 0, starts = 0;
+};
+
+TEST_F(Reserve, covers_the_worst_hosts_or_zone_and_every_standby) {
+  add_hosts("aaabb-", 1);
+  const std::vector<HostView> all = fake.cluster().hosts;
+  const auto reserve_for = [&](int losses) {
+    PromotionReserve reserve(all[0], losses);
+    const Footprint sizes[] = {{5, 1}, {6, 1}, {3, 1}, {4, 1}, {1, 9}};
+    for (std::size_t i = 0; i < 5; ++i) reserve.add({&all[i + 1], sizes[i]});
+    reserve.add({&all[5], {100, 0}, true});
+    reserve.update();
+    return reserve;
+  };
+  EXPECT_EQ(reserve_for(1).total().memory_kib, 107U) << "zone b, and not its own zone";
+  EXPECT_EQ(reserve_for(1).total().cpus, 9);
+  EXPECT_EQ(reserve_for(2).total().memory_kib, 111U);
+  EXPECT_EQ(reserve_for(2).loss_of(all[2]).memory_kib, 11U);
+  EXPECT_EQ(reserve_for(2).loss_of(all[5]).memory_kib, 7U);
+}
+
+TEST_F(Reserve, is_kept_from_new_vms_and_suffices_for_a_failover) {
+  fill_three_hosts();
+  EXPECT_EQ(warning(), "");
+  declare(1, stateless);
+  EXPECT_EQ(converge(), (Counts{4, 4, 4}));
+  fake.forget("r2");
+  fake.host("node1").state = HostState::lost;
+  EXPECT_EQ(converge(), (Counts{0, 6, 6}));
+}
+
+TEST_F(Reserve, lets_a_full_cluster_drain_a_host_without_a_restart) {
+  fill_three_hosts();
+  fake.host("node1").set_drain({HostDrain::all, true});
+  EXPECT_EQ(converge(), (Counts{0, 6, 6}));
+  EXPECT_EQ(starts, 0);
+}
+
+TEST_F(Reserve, yields_to_a_vm_that_is_down) {
+  add_hosts("---", 1);
+  declare(1, replicated, "node1, node2");
+  declare(1, stateless);
+  ASSERT_EQ(converge(), (Counts{1, 0, 1}));
+  EXPECT_EQ(assume_lost(fake.cluster(), {HostId{3}}).at(0).to, "node2");
+  fake.host("node3").state = HostState::lost;
+  EXPECT_EQ(converge(), (Counts{1, 1, 0}));
+  EXPECT_NE(warning(), "");
+  add_hosts("-", 1);
+  EXPECT_EQ(converge(), (Counts{1, 1, 0, 0}));
+  EXPECT_EQ(replicas(), (Counts{0, 1, 0, 0})) << "the pool has no better host";
+}
+
+TEST_F(Reserve, is_restored_by_moving_no_more_replicas_than_needed) {
+  fill_three_hosts();
+  fake.host("node1").capacity.memory_free_kib -= 1 << 20;
+  converge();
+  EXPECT_EQ(replicas(), (Counts{4, 4, 4}));
+  EXPECT_NE(warning(), "");
+  add_hosts("-", 6);
+  converge();
+  EXPECT_EQ(replicas(), (Counts{2, 4, 4, 2}));
+  EXPECT_EQ(warning(), "");
+}
+
+TEST_F(Reserve, promotes_only_what_can_run_after_a_larger_failure) {
+  add_hosts("-----", 1);
+  declare(1, replicated, "node1, node3");
+  declare(1, replicated, "node2, node3");
+  converge();
+  ASSERT_EQ(replicas(), (Counts{0, 0, 2, 0, 0}));
+  fake.host("node1").state = fake.host("node2").state = HostState::lost;
+  EXPECT_EQ(converge(), (Counts{0, 0, 1, 0, 0}));
+  EXPECT_EQ(replicas(), (Counts{0, 0, 1, 0, 0})) << "the other VM can return to its own host";
+}
+
+TEST_F(Reserve, counts_the_memory_of_qemu) {
+  add_hosts("-", 2);
+  fake.host("node1").capacity.vm_overhead_kib = 64 * 1024;
+  declare(2, stateless);
+  EXPECT_EQ(plan(fake.cluster()).actions.size(), 1U);
+}
+
+using Spreading = Reserve;
+
+TEST_F(Spreading, puts_a_role_and_its_replicas_into_other_zones) {
+  add_hosts("aabb", 8);
+  declare(2, replicated);
+  const Counts vms = converge();
+  EXPECT_EQ(vms[0] + vms[1], 1);
+  for (const LossEffect& effect : assume_lost(fake.cluster(), {HostId{1}, HostId{2}}))
+    EXPECT_NE(effect.kind, LossEffect::Kind::unavailable) << effect.reason;
+}
+
+TEST_F(Spreading, follows_zones_that_are_named_later) {
+  add_hosts("---", 8);
+  declare(2, stateless, "node1, node2, node3");
+  declare(1, replicated, "node1, node2, node3");
+  ASSERT_EQ(converge(), (Counts{2, 1, 0}));
+  ASSERT_EQ(replicas(), (Counts{0, 1, 0}));
+  fake.host("node1").zone = fake.host("node2").zone = "a";
+  EXPECT_NE(warning().find("the loss of zone a"), std::string::npos) << warning();
+  EXPECT_EQ(converge(), (Counts{2, 1, 0}));
+  EXPECT_EQ(replicas(), (Counts{0, 0, 1}));
+  EXPECT_EQ(warning(), "");
+  EXPECT_EQ(rebalance(fake.cluster()).at(0).reason, "zone a runs 2 vm instances, node3 runs 0");
+}
+
+TEST_F(Spreading, does_not_put_all_single_vms_on_the_host_of_a_new_image) {
+  add_hosts("---", 8);
+  for (const char* name : {"node2", "node3"}) {
+    fake.host(name).images.clear();
+    fake.host(name).contents.clear();
+  }
+  for (int i = 0; i < 6; ++i) declare(1, i % 2 == 0 ? stateless : "stateful: true, disk: local");
+  EXPECT_EQ(converge(), (Counts{2, 2, 2}));
+}
+
+}  // namespace
+}  // namespace cierzo::test::reserve_test
