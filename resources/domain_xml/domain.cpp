@@ -12,6 +12,7 @@
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/devices/padding.hpp"
+#include "resources/domain_xml/devices/platform.hpp"
 #include "resources/domain_xml/devices/tuning.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/interfaces.hpp"
@@ -46,16 +47,6 @@ std::string uuid_of(const DomainInput& input) {
       sha256_of({"cierzo instance", input.instance.name.value, input.identity}));
 }
 
-// A type that cannot be mapped stays, so that libvirt's error names it.
-void set_machine_type(xml_node domain, const MachineTypes& types) {
-  const xml_node type = domain.child("os").child("type");
-  const auto supported = types.find(type.attribute("arch").value());
-  if (supported == types.end()) return;
-  const std::string chosen =
-      choose_machine_type(type.attribute("machine").value(), supported->second);
-  if (!chosen.empty()) set_attribute(type, "machine", chosen);
-}
-
 // Only the leader starts VMs (rule 13). A VM that powers off or crashes must disappear, or a stop
 // would never finish.
 void set_lifecycle(xml_node domain) {
@@ -73,7 +64,6 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   if (changed) remove_all(domain.child("devices"), "emulator");
   if (virtualization != "kvm") remove_kvm_features(domain);
   if (virtualization == "kvm") remove_all(domain.child("features"), "tcg");
-  add_child(domain, "cpu", {{"mode", virtualization == "kvm" ? "host-passthrough" : "maximum"}});
 }
 
 // Points a disk at a file. Its guest-visible and driver settings stay, and the settings of the
@@ -517,8 +507,9 @@ std::string domain_xml(const DomainInput& input) {
   set_text(domain, "uuid", uuid);
   set_size(domain, input.instance);
   set_lifecycle(domain);
-  set_machine_type(domain, input.machine_types);
+  set_machine_type(domain, input.instance, input.machine_types);
   set_virtualization(domain, input.virtualization);
+  set_cpu_model(domain, input.instance);
   allow_growth(domain, input.instance);
   use_one_socket(domain, input.instance);
   set_memory_padding(domain, input.instance.memory_kib, input.qemu_version);

@@ -258,6 +258,7 @@ std::vector<Requirement> find_requirements(const Instance& instance) {
   set_size(document.document_element(), instance);
   set_firmware(document.document_element(), instance);
   set_display(child(document.document_element(), "devices"), instance.display);
+  if (!instance.cpu_model.empty()) remove_all(document.document_element(), "cpu");
   RequirementList list(instance);
   list.add_domain(document.document_element());
   return list.sorted();

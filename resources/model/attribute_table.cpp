@@ -120,6 +120,23 @@ ValueError parse_vm_ncpu(VmSettings& to, const std::string& text) {
   return {};
 }
 
+ValueError parse_cpu_model(VmSettings& to, const std::string& text) {
+  if (text == "host-model" || text == "host-passthrough" || text.size() > 64 ||
+      (!text.empty() && !manifests::is_alnum_or(text, "-_.")))
+    return "must be common, host, or a CPU model such as Skylake-Server";
+  to.cpu_model = text;
+  return {};
+}
+
+ValueError parse_machine_version(VmSettings& to, const std::string& text) {
+  const bool is_version = text.size() <= 8 && manifests::consists_of(text, "0123456789.") &&
+                          std::ranges::count(text, '.') == 1 && text.front() != '.' &&
+                          text.back() != '.';
+  if (!text.empty() && !is_version) return "must be a version of QEMU in quotes, such as '10.0'";
+  to.machine_version = text;
+  return {};
+}
+
 std::string print_memory_max(const VmSettings& from) {
   return from.memory_max_kib == 0 ? "" : print_memory(from.memory_max_kib);
 }
@@ -500,6 +517,16 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
                                                {"uefi", Firmware::uefi},
                                                {"uefi-secure", Firmware::uefi_secure}}),
        .restart_key = "firmware"},
+      {.name = "cpu_model", .summary = "`common`, `host`, or a model such as `Skylake-Server`",
+       .default_note = "the template's, else `common`",
+       .vm = {[](const VmSettings& vm) { return vm.cpu_model; }, parse_cpu_model,
+              copy_of(&VmSettings::cpu_model)},
+       .if_empty = "default", .restart_key = "cpu_model"},
+      {.name = "machine_version", .summary = "Version of the machine type, such as `'10.0'`",
+       .default_note = "the template's, else pinned at creation",
+       .vm = {[](const VmSettings& vm) { return vm.machine_version; }, parse_machine_version,
+              copy_of(&VmSettings::machine_version)},
+       .if_empty = "default", .restart_key = "machine_version"},
       {.name = "tpm", .summary = "`true` adds an emulated TPM 2.0",
        .vm = choice_of(&VmSettings::tpm, {{"false", false}, {"true", true}}),
        .restart_key = "tpm"},

@@ -41,6 +41,7 @@ struct HostPlatform {
   NameList usable_models{};                       // Those of which the host has every feature.
   NameList machine_types{};                       // For x86_64.
   std::string qemu_version{}, libvirt_version{};  // Such as "7.2.22".
+  [[nodiscard]] bool is_probed() const { return !machine_types.empty(); }
   auto operator<=>(const HostPlatform&) const = default;
 };
 
@@ -74,5 +75,8 @@ struct PlatformRecord {
 // The values of `cpu_model` that name no model.
 inline constexpr const char* common_cpu_model = "common";
 inline constexpr const char* host_cpu_model = "host";
+[[nodiscard]] inline bool names_cpu_model(const std::string& value) {
+  return !value.empty() && value != common_cpu_model && value != host_cpu_model;
+}
 
 }  // namespace cierzo

@@ -129,11 +129,16 @@ std::string hypervisor_socket(const std::string& uri) {
   return access(own.c_str(), F_OK) == 0 ? own : "/run/libvirt/libvirt-sock";
 }
 
-std::string detect_virtualization() {
-  const UniqueFd device(open("/dev/kvm", O_RDWR | O_CLOEXEC));
+std::string find_kvm_problem() {
   const std::set<std::string> flags = host_processor().flags;
-  return device && (flags.contains("vmx") || flags.contains("svm")) ? "kvm" : "qemu";
+  if (!flags.contains("vmx") && !flags.contains("svm"))
+    return "its CPU offers no virtualization; enable VT-x or AMD-V in its firmware";
+  if (UniqueFd(open("/dev/kvm", O_RDWR | O_CLOEXEC))) return {};
+  return "/dev/kvm cannot be opened; enable VT-x or AMD-V in its firmware, load kvm_intel or "
+         "kvm_amd, and restart agentd";
 }
+
+std::string detect_virtualization() { return find_kvm_problem().empty() ? "kvm" : "qemu"; }
 
 std::uint64_t process_io_bytes(std::int64_t pid) {
   std::string key;

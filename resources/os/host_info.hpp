@@ -50,6 +50,9 @@ struct Processor {
 // connects. With modular daemons it is the socket of virtqemud.
 [[nodiscard]] std::string hypervisor_socket(const std::string& uri);
 
+// Returns why this host cannot use KVM and what to do, or an empty string.
+[[nodiscard]] std::string find_kvm_problem();
+
 // Resolves `auto` for this host to "kvm" or "qemu".
 [[nodiscard]] std::string detect_virtualization();
 

@@ -20,6 +20,7 @@
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/resize/growth.hpp"
+#include "resources/providers/libvirt/templates/platform.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/external_disks.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
@@ -89,9 +90,7 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
                                Firewall& firewall, Standbys& standbys)
     : config_(config),
       test_driver_(config.uri.starts_with("test:") || config.uri.starts_with("test+")),
-      virtualization_(test_driver_                      ? "test"
-                      : config.virtualization == "auto" ? detect_virtualization()
-                                                        : config.virtualization),
+      detected_(detect_platform(test_driver_ ? "test" : config.virtualization)),
       hypervisor_(hypervisor),
       storage_(storage),
       images_(images),
@@ -106,7 +105,7 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       keepers_(config, storage) {
   if (test_driver_) return;
   keepers_.remove_leftovers();
-  qemu_probe_.emplace();
+  qemu_probe_.emplace(detected_);
 }
 
 // ---- Poll
@@ -193,7 +192,10 @@ HostPoll LibvirtCompute::poll() {
     poll.images = images_.list();
     add_blank_image(poll.images);
     memory_.fill(poll, hypervisor_.link, connection, rows, disk_caches_kib(poll, replication_));
-    if (qemu_probe_) (void)guarded([&] { qemu_probe_->refresh(hypervisor_.link, poll.repairs); });
+    if (!qemu_probe_) return;
+    (void)guarded([&] { qemu_probe_->refresh(hypervisor_.link, poll.repairs); });
+    poll.host.platform = qemu_probe_->platform();
+    poll.host.vm_platforms = group_by_platform(rows);
   });
   if (poll.outcome.ok()) return poll;
   firewall_.restore();  // The VMs run on without libvirtd.
@@ -250,9 +252,13 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   find_qcow2_sizes(input);
   find_direct_files(input);
   find_attachments(config_.networks, input);
-  if (!test_driver_ && !start.instance.domain_template.empty()) {
-    input.machine_types = machine_types(hypervisor_.link.get());
+  if (qemu_probe_ && start.instance.domain_template.empty()) {  // It saves a failover a slow call.
+    const HostPlatform platform = qemu_probe_->platform();
+    for (const std::string_view type : names_in(platform.machine_types))
+      input.machine_types["x86_64"].emplace(type);
   }
+  if (!test_driver_ && input.machine_types.empty())
+    input.machine_types = machine_types(hypervisor_.link.get());
   hypervisor_.pending.forget(start.instance.name.value);  // The last VM may have had this UUID.
   if (start.instance.network == NetworkBy::cloud_init) {
     const auto& name = start.instance.name;

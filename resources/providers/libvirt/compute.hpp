@@ -98,7 +98,8 @@ class LibvirtCompute : public ComputeDriver {
 
   const LibvirtConfig& config_;
   const bool test_driver_;  // libvirt's test driver, which simulates its host and domains.
-  const std::string virtualization_;
+  const HostPlatform detected_;
+  const std::string virtualization_ = detected_.virtualization;
   Hypervisor& hypervisor_;
   StorageDrivers& storage_;
   const ImageStore& images_;

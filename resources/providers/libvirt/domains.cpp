@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "manifests/ascii.hpp"
+#include "resources/providers/libvirt/templates/platform.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -123,6 +124,7 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
 
   const std::lock_guard lock(mutex_);
   std::map<ProcessName, Known> seen;
+  const ModelFeatures features_of = model_features(connection);
   std::vector<DomainRow> rows;
   for (int i = 0; i < count; ++i) {
     const virDomainPtr domain = records[i]->dom;
@@ -156,6 +158,12 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
     int state = VIR_DOMAIN_NOSTATE, reason = 0;
     virTypedParamsGetInt(records[i]->params, records[i]->nparams, "state.state", &state);
     virTypedParamsGetInt(records[i]->params, records[i]->nparams, "state.reason", &reason);
+    // libvirt records the actual CPU only at the end of a start.
+    if (DomainRow& kept = known->second.row;
+        kept.metadata && !kept.platform && !is_coming(state, reason)) {
+      if (const Text xml{virDomainGetXMLDesc(domain, 0)})
+        kept.platform = read_vm_platform(xml.get(), features_of);
+    }
     DomainRow& row = rows.emplace_back(known->second.row);
     row.run = run_state_of(state);
     row.coming = is_coming(state, reason);

@@ -29,8 +29,9 @@ struct DomainRow {
   int vcpus = 0;
   bool coming = false;  // An incoming migration is incomplete.
   bool disk_fails = false;
-  std::vector<BridgePort> plugs;  // Only for our domains.
-  bool bypasses_filter = false;   // See has_unfiltered_interface().
+  std::vector<BridgePort> plugs;         // Only for our domains.
+  bool bypasses_filter = false;          // See has_unfiltered_interface().
+  std::optional<VmPlatform> platform{};  // Only for our domains, once QEMU has started.
 };
 
 [[nodiscard]] inline bool is_standby(const std::optional<VmMetadata>& metadata) {

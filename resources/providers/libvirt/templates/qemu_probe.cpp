@@ -13,6 +13,7 @@
 
 #include "resources/os/pid_file.hpp"
 #include "resources/providers/libvirt/event_loop.hpp"
+#include "resources/providers/libvirt/templates/platform.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -36,6 +37,9 @@ std::vector<std::int64_t> identify_installation(const Link& link) {
 constexpr const char* probe_root = "/var/lib/libvirt/qemu";
 // A whole probe takes about a second. Only idle time counts, so that a slow host can finish it.
 constexpr int probe_idle_seconds_max = 10;
+// New VMs wait for the first probe, but only so long after the agent's start.
+constexpr auto first_probe_awaited_for = std::chrono::seconds(20);
+constexpr auto failed_probe_retry = std::chrono::minutes(1);
 
 struct ProbeSample {
   std::string pid_file;
@@ -67,8 +71,9 @@ bool kill_probe(const ProbeSample& probe) {
 
 }  // namespace
 
-QemuProbe::QemuProbe()
-    : watchdog_([this](const std::stop_token& stop) { kill_hung_probes(stop); }) {}
+QemuProbe::QemuProbe(HostPlatform detected)
+    : detected_(std::move(detected)),
+      watchdog_([this](const std::stop_token& stop) { kill_hung_probes(stop); }) {}
 
 QemuProbe::~QemuProbe() {
   if (running_.valid()) running_.wait_for(std::chrono::seconds(1));
@@ -103,17 +108,34 @@ void QemuProbe::refresh(const Link& link, std::vector<std::string>& repairs) {
   }
   if (running_.valid() && running_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
     return;
+  const auto now = std::chrono::steady_clock::now();
+  if (running_.valid()) {
+    retry_at_ = now + failed_probe_retry;
+    if (HostPlatform found = running_.get(); found.is_probed()) {
+      platform_ = std::move(found);
+      retry_at_ = std::chrono::steady_clock::time_point::max();
+    }
+  }
   std::vector<std::int64_t> installed = identify_installation(link);
-  if (installed == probed_) return;
-  // The result is not needed. If QEMU is broken, the start of a VM reports that.
-  std::packaged_task<void()> probe([loop = event_loop(), connection = link.get()]() mutable {
-    const Text capabilities(virConnectGetCapabilities(connection.get()));
-    connection.reset();  // The event loop must outlive it.
-    loop.reset();
-  });
+  if (installed == probed_ && now < retry_at_) return;
+  // If QEMU is broken, the start of a VM reports that.
+  std::packaged_task<HostPlatform()> probe(
+      [detected = detected_, loop = event_loop(), connection = link.get()]() mutable {
+        HostPlatform found = probe_platform(connection, detected);
+        connection.reset();  // The event loop must outlive it.
+        loop.reset();
+        return found;
+      });
   running_ = probe.get_future();
   std::thread(std::move(probe)).detach();
   probed_ = std::move(installed);
+}
+
+HostPlatform QemuProbe::platform() {
+  const std::lock_guard lock(mutex_);
+  platform_.is_probing = !platform_.is_probed() && running_.valid() &&
+                         std::chrono::steady_clock::now() < created_ + first_probe_awaited_for;
+  return platform_;
 }
 
 }  // namespace cierzo::libvirt

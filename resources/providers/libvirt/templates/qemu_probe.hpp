@@ -8,6 +8,7 @@
 // missing until it has probed again.
 #pragma once
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <future>
 #include <mutex>
@@ -15,13 +16,14 @@
 #include <thread>
 #include <vector>
 
+#include "resources/model/platform.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 
 namespace cierzo::libvirt {
 
 class QemuProbe {
  public:
-  QemuProbe();
+  explicit QemuProbe(HostPlatform detected);  // From detect_platform().
   QemuProbe(const QemuProbe&) = delete;
   QemuProbe& operator=(const QemuProbe&) = delete;
   // Waits about a second for a probe in progress, and then abandons it.
@@ -32,12 +34,19 @@ class QemuProbe {
   // libvirtd is down.
   void refresh(const Link& link, std::vector<std::string>& repairs);
 
+  // Returns the result of the last successful probe that refresh() has seen.
+  [[nodiscard]] HostPlatform platform();
+
  private:
   void kill_hung_probes(const std::stop_token& stop);
 
   std::mutex mutex_;
   std::vector<std::int64_t> probed_;  // Identifies what was installed at the last probe.
-  std::future<void> running_;
+  const HostPlatform detected_;
+  HostPlatform platform_ = detected_;
+  const std::chrono::steady_clock::time_point created_ = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point retry_at_ = std::chrono::steady_clock::time_point::max();
+  std::future<HostPlatform> running_;
   std::atomic<bool> has_killed_ = false;  // Since the last refresh.
   // The poll cannot do this work, because its own calls to libvirt may wait for the probe.
   std::jthread watchdog_;
