@@ -104,6 +104,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
         add(api::HostReason::low_space,
             shortage.is_full ? "VMs that need space there are paused" : text);
       }
+      if (!report->platform.kvm_problem.empty() && leader->lacks_kvm(facts.id)) {
+        add(api::HostReason::no_kvm,
+            "it lacks KVM, and gets no VMs: " + report->platform.kvm_problem +
+                ". To emulate instead, set `virtualization: qemu` in its agentd.yaml");
+      }
       if (!report->safe_mode.empty()) {
         add(api::HostReason::safe_mode,
             report->safe_mode +

@@ -19,6 +19,7 @@
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
 //   quorum-grace           BootRecord (agent/leader/controllers/failover_delay.cpp)
+//   platforms              PlatformRecord (agent/leader/controllers/platforms.cpp)
 //   settled/NAME           the resource was applied or deleted after a recovery (rule 22)
 #pragma once
 #include <map>

@@ -128,6 +128,11 @@ class Leader {
   [[nodiscard]] std::int64_t wall_seconds() const;
   [[nodiscard]] bool knows_time() const;
   [[nodiscard]] const ClusterClock& clock() const { return clock_; }
+  // Returns HostView::lacks_kvm, as of the last plan.
+  [[nodiscard]] bool lacks_kvm(HostId host) const {
+    const HostView* view = find_by(cluster_.hosts, &HostView::id, host);
+    return view != nullptr && view->lacks_kvm;
+  }
   // Returns the state of mass-failure protection. (rule 19)
   [[nodiscard]] MassFailure mass_failure() const;
   // Returns the remaining maintenance time of the host, or of the cluster for HostId{}. Zero means

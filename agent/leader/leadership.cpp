@@ -39,6 +39,7 @@ void Leadership::begin(Term term, std::function<void()> started) {
   leader_->add(make_quorum_grace_controller(context_, *leader_, quorum_.was_lost(began_)), always);
   leader_->add(make_failover_delay_controller(context_), always);
   leader_->add(make_degraded_hosts_controller(context_));
+  leader_->add(make_platform_controller(context_.catalog));
   leader_->add(make_voter_promotion_controller(context_, next_promotion_));
   leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
   // A failover into a cloud has no command, so its record must precede that of its launch.

@@ -8,10 +8,17 @@
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/backoff.hpp"
+#include "resources/scheduler/platforms.hpp"
 #include "resources/storage/damage.hpp"
 
 namespace cierzo::reconciler {
 namespace {
+
+Instance* find_booted_instance(ActionSpec& work) {
+  if (auto* start = std::get_if<StartVm>(&work)) return &start->instance;
+  auto* standby = std::get_if<StartStandby>(&work);
+  return standby ? &standby->instance : nullptr;
+}
 
 int lowest_priority_of(const ClusterState& cluster) {
   int lowest = std::numeric_limits<int>::max();
@@ -27,10 +34,8 @@ std::string describe_failure(const std::string& what, const Failure& failure, Du
 
 // Makes an isolated VM that is about to be created block the seats of the other labs too.
 void block_other_labs(const ClusterState& cluster, ActionSpec& work) {
-  auto* start = std::get_if<StartVm>(&work);
   auto* migrate = std::get_if<MigrateVm>(&work);
-  Instance* instance = start ? &start->instance : migrate ? &migrate->instance : nullptr;
-  if (auto* boot = std::get_if<StartStandby>(&work)) instance = &boot->instance;
+  Instance* instance = migrate ? &migrate->instance : find_booted_instance(work);
   if (!instance || instance->isolation.allowed.empty()) return;
   for (const DesiredResource* declared : cluster.declared()) {
     const DesiredResource& other = *declared;
@@ -137,6 +142,8 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   }
   if (const auto* start = std::get_if<StartVm>(&work)) reservations.note_start(on, start->instance);
   block_other_labs(cluster, work);
+  if (Instance* booted = find_booted_instance(work))
+    booted->common_cpu = choose_common_cpu(*booted, *index.host(on), cluster.hosts);
   if (const std::string warning = damage_warning(cluster, instance, work); !warning.empty())
     reason += "; warning: " + warning;
   plan.actions.push_back(

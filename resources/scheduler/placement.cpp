@@ -8,6 +8,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
+#include "resources/scheduler/platforms.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -191,7 +192,8 @@ std::string live_problem(const PlacementRequest& request, const HostView& host) 
   }
   if (needs_replica_host(*request.instance) && !host.supports(Capability::replication))
     return "cannot keep the replica that the VM would migrate onto";
-  if (host.supports(Capability::live_migration)) return {};
+  if (host.supports(Capability::live_migration))
+    return live_platform_problem(host, request.instance->name, *request.live_from);
   const std::string why = host.problem_with(Capability::live_migration);
   return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
@@ -618,6 +620,7 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
 }
 
 Reason requirement_problem(const HostView& host, const Instance& instance) {
+  if (Reason lack = ineligible(platform_problem(host, instance)); !lack.empty()) return lack;
   for (const Requirement& requirement : instance.requirements) {
     if (Reason lack = requirement_problem(host, instance, requirement); !lack.empty()) return lack;
   }

@@ -198,7 +198,7 @@ struct Placement {
                                             bool beside_kept = false);
 
 // Returns the first of the instance's requirements that the host is known to lack; empty if there
-// is none.
+// is none. They include KVM, its CPU model and its machine type.
 [[nodiscard]] Reason requirement_problem(const HostView& host, const Instance& instance);
 
 // The same for one of them.

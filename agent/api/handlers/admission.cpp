@@ -26,6 +26,7 @@
 #include "resources/scheduler/check_routes.hpp"
 #include "resources/scheduler/disk_defaults.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/scheduler/platforms.hpp"
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "resources/storage/conflicts.hpp"
@@ -235,6 +236,17 @@ void check_routes(const DesiredResource* before, const DesiredResource& after, c
   }
 }
 
+// As for clouds, an import or a rollback only gets a warning.
+void report_platforms(const DesiredResource* before, const DesiredResource& after,
+                      const Places& places, bool is_restored, const std::vector<HostView>& hosts,
+                      Declared& made) {
+  for (const PlatformFinding& one : check_platforms(before, after, hosts)) {
+    (one.is_error && !is_restored ? made.errors : made.warnings)
+        .push_back(place_of_setting(places, *one.instance, one.attribute) +
+                   path_of(*after.resource) + one.instance->roles.front().value + ": " + one.text);
+  }
+}
+
 // Warns of pool entries that name no host. The host may be added later, but a typo would otherwise
 // show only when the other hosts are full.
 void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
@@ -351,7 +363,7 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
   std::map<std::pair<RoleName, std::string>, std::set<std::string>> affected;  // Host names.
   for (const Instance& instance : desired.instances) {
     for (const HostView& host : hosts) {
-      if (instance.requirements.empty() || !pool_rank(instance, host)) continue;
+      if (!pool_rank(instance, host)) continue;
       const auto add = [&](const std::string& text) {
         affected[{instance.roles.front(), text}].insert(host.name);
       };
@@ -547,6 +559,10 @@ Declared declared(const Declarations& request, const Desired& desired,
     merged.revision = stored ? stored->revision : 0;
     merged.leases = stored ? stored->leases : Leases{};
     merged.grants = stored ? stored->grants : Grants{};
+    // A restored resource brings its version.
+    merged.pinned_machine_version =
+        stored ? stored->pinned_machine_version
+               : choose_machine_version(resource.pinned_machine_version, cluster.hosts);
     const Places places = value_or(request.places, resource.name.value);
     const std::string title = title_place(places);
     add_errors_at(title, restore_hidden_secrets(merged, stored), made.errors);
@@ -631,6 +647,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     check_names(before, resource, *places, requested->revision != 0, cluster.hosts, made);
     check_clouds(changed, *places, requested->revision != 0, cluster.cloud, made);
     check_routes(before, resource, *places, requested->revision != 0, cluster.hosts, made);
+    report_platforms(before, resource, *places, requested->revision != 0, cluster.hosts, made);
     all[changed.name] = {&changed, places};
   }
   // A deleted resource keeps its addresses while its VMs may still run. On a host whose agent is

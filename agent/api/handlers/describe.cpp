@@ -17,6 +17,7 @@
 #include "resources/model/resource.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/plan.hpp"
+#include "resources/scheduler/platforms.hpp"
 
 namespace cierzo {
 namespace {
@@ -155,6 +156,9 @@ class Describer {
           .append(storage_traits(role.overrides.values.disk).name);
     }
     fact("", "disks", disks);
+    fact("", "CPU model", it.cpu_model);
+    fact("", "machine version",
+         it.machine_version.empty() ? it.pinned_machine_version : it.machine_version);
     if (it.on_isolation == OnIsolation::ignore) fact("", "on isolation", "keeps running");
     for (const auto& [name, value] : print_attributes(it, false)) {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));
@@ -182,6 +186,11 @@ class Describer {
       if (row && shown.insert(row->name()).second) *view_.add_hosts() = *row;
     }
     for (const HostView& on : cluster_.hosts) {
+      for (const auto& [vm, names] : on.vm_platforms) {
+        if (!names.contains(it.name)) continue;
+        fact("on " + on.name, "CPU model", vm.has_host_cpu ? host_cpu_model : vm.cpu_model);
+        fact("on " + on.name, "machine type", vm.machine_type);
+      }
       for (const Replica& replica : on.replicas) {
         if (replica.instance != it.name) continue;
         fact("on " + on.name, "replica", describe_replica(cluster_, on, replica));
@@ -266,6 +275,20 @@ class Describer {
     }
   }
 
+  void add_platform_facts(const HostView& it) {
+    const HostPlatform& platform = it.platform;
+    fact("", "virtualization",
+         std::string(platform.virtualization == "kvm" ? "KVM" : "emulation") + ", QEMU " +
+             platform.qemu_version + ", libvirt " + platform.libvirt_version);
+    fact("", "CPU model", platform.cpu.model);
+    fact("", "usable models", platform.usable_models);
+    api::HostCompatibility& compatibility = *view_.mutable_compatibility();
+    for (const std::string& text : describe_unmigratable_vms(cluster_, it)) {
+      compatibility.add_obstacles(text);
+      fact("", "live migration", text);
+    }
+  }
+
   api::DescribeView host(const HostView& it) {
     view_.set_kind("host");
     if (const api::HostRow* row = find_row(it.name)) host_row(*row);
@@ -276,6 +299,7 @@ class Describer {
     fact("", it.disk_health.stalled ? "disk" : "hypervisor",
          it.hypervisor_answers ? "responding" : "not responding: " + it.hypervisor_error);
     fact("", "guard", it.guard_error.empty() ? "running" : it.guard_error);
+    if (it.platform.is_probed()) add_platform_facts(it);
     fact("", "networks", manifests::join(it.networks, ", "));
     std::vector<std::string> images;
     for (const auto& [name, digest] : it.images) {

@@ -115,6 +115,24 @@ void wait_until_online(Context& context, const api::SetupView& view) {
                 "see: agentctl hosts; journalctl -u agentd"};
 }
 
+// The host has joined whatever the result is, so this only adds warnings.
+void warn_of_unmigratable_vms(Context& context, api::SetupView& view) {
+  Waiting waiting(context, online_timeout);
+  do {
+    const auto answer =
+        waiting.ask<api::DescribeView>("GET", "/v1/describe/" + encode_path_segment(view.name()));
+    const auto* host = std::get_if<api::DescribeView>(&answer);
+    if (host == nullptr || !host->has_compatibility()) continue;
+    for (const std::string& text : host->compatibility().obstacles())
+      view.add_warnings(text + "; see docs/guides/mixed-cpus.md");
+    return;
+  } while (waiting.again());
+  view.add_warnings(view.name() +
+                    " has not reported its CPU yet; for the running VMs that it cannot take, run: "
+                    "agentctl describe " +
+                    view.name());
+}
+
 // Explains how many hosts will vote.
 std::string describe_voters(std::size_t hosts) {
   const std::size_t wanted = recommended_voters(hosts);
@@ -179,6 +197,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   if (view.started()) wait_until_online(context, view);
+  if (view.started()) warn_of_unmigratable_vms(context, view);
   finish_setup(context, view);
   context.err << describe_voters(static_cast<std::size_t>(cluster.members_size()));
   return exit_done;

@@ -107,6 +107,8 @@ struct ControllerContext {
 // Sends problems and failovers to the notification targets, and keeps Leader::deliveries() current.
 [[nodiscard]] std::unique_ptr<Controller> make_notification_controller(
     const ControllerContext& context, Leader& leader);
+// Remembers the platforms of the hosts, and pins the machine versions of resources.
+[[nodiscard]] std::unique_ptr<Controller> make_platform_controller(CatalogWriter& catalog);
 // Fills in ClusterState::overdue.
 [[nodiscard]] std::unique_ptr<Controller> make_overdue_controller();
 // Stops the labs whose `expires` has passed by the cluster's time.

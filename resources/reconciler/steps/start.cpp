@@ -11,6 +11,7 @@
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
+#include "resources/scheduler/platforms.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -263,6 +264,10 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   // An instance that may have been in service is worth more than another one's standby.
   request.spares_standbys =
       !s.copies.lost && s.copies.tried.empty() && ctx.record(s).host == HostId{};
+  if (const HostView* host =
+          request.spares_standbys ? find_probing_host(s.instance, ctx.cluster.hosts) : nullptr)
+    return ctx.wait(s.name, ReasonCode::waiting_for_report,
+                    host->name + " has not yet reported its CPU");
   if (may_go_without_isos(ctx, images, s))
     request.needs_isos = place(request, ctx.ledger()).host != nullptr;
   const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);

@@ -137,6 +137,7 @@ TEST(Codec, every_field_of_the_other_records_is_stored) {
   expect_round_trip<ClusterShutdownRecord>();
   expect_round_trip<MaintenanceRecord>();
   expect_round_trip<DegradedRecord>();
+  expect_round_trip<PlatformRecord>();
   expect_round_trip<BootRecord>();
   expect_round_trip<RoleOutputs>();
   expect_round_trip<Cloud>();
