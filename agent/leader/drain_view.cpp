@@ -294,6 +294,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
     auto& row = add_evacuation(view, one.instance.value, evacuation_of(one.state), one.reason);
     row.set_loses_disk(one.loses_disk);
     row.set_live(one.live);
+    row.set_restart(one.restart);
   }
   for (const Observed& seen : cluster.observed) {
     const bool there = seen.presence != Presence::absent || seen.overlay;

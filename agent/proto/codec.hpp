@@ -86,7 +86,7 @@ struct ClusterShutdownRecord {
 };
 
 // The drain mode of a host.
-[[nodiscard]] std::string encode_drain(DrainOrder drain);
+[[nodiscard]] std::string encode_drain(const DrainOrder& drain);
 [[nodiscard]] std::optional<DrainOrder> decode_drain(std::string_view bytes, std::string& error);
 
 // The maintenance of a host or of the whole cluster.

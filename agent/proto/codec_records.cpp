@@ -12,6 +12,8 @@ struct TypeRecord {
 struct DrainRecord {
   bool keep_disks = false;
   bool for_reboot = false;
+  bool limits_restarts = false;
+  std::set<InstanceName> restarts{};
 };
 
 static_assert(has_same_order(ReplicationState::promoting, wire::ReplicationState_MAX));
@@ -24,6 +26,8 @@ void describe(Table<TypeRecord>& table) { table.add("files", &TypeRecord::files,
 void describe(Table<DrainRecord>& table) {
   table.add("keep_disks", &DrainRecord::keep_disks);
   table.add("for_reboot", &DrainRecord::for_reboot);
+  table.add("limits_restarts", &DrainRecord::limits_restarts);
+  table.add("restarts", &DrainRecord::restarts);
 }
 
 void describe(Table<PlatformRecord::Group>& table) {
@@ -298,15 +302,16 @@ std::optional<TypeFiles> decode_type_files(std::string_view bytes, std::string& 
   return record ? std::optional(std::move(record->files)) : std::nullopt;
 }
 
-std::string encode_drain(DrainOrder drain) {
-  return codec::encode_as<wire::DrainRecord>(
-      codec::DrainRecord{drain.vms == HostDrain::keep_disks, drain.for_reboot});
+std::string encode_drain(const DrainOrder& drain) {
+  return codec::encode_as<wire::DrainRecord>(codec::DrainRecord{
+      drain.vms == HostDrain::keep_disks, drain.for_reboot, drain.restarts.has_value(),
+      drain.restarts.value_or(std::set<InstanceName>{})});
 }
 std::optional<DrainOrder> decode_drain(std::string_view bytes, std::string& error) {
   const auto record = codec::decode_as<wire::DrainRecord, codec::DrainRecord>(bytes, error);
   if (!record) return std::nullopt;
-  return DrainOrder{record->keep_disks ? HostDrain::keep_disks : HostDrain::all,
-                    record->for_reboot};
+  return DrainOrder{record->keep_disks ? HostDrain::keep_disks : HostDrain::all, record->for_reboot,
+                    record->limits_restarts ? std::optional(record->restarts) : std::nullopt};
 }
 
 }  // namespace cierzo

@@ -124,6 +124,8 @@ enum class HostDrain { no, keep_disks, all };
 struct DrainOrder {
   HostDrain vms = HostDrain::no;
   bool for_reboot = false;  // The host keeps its replicas. It is false without a drain.
+  // The only running VMs that it may restart, which its user was told of. None allows all.
+  std::optional<std::set<InstanceName>> restarts{};
   bool operator==(const DrainOrder&) const = default;
 };
 
@@ -183,12 +185,18 @@ struct HostView : HostFacts, HostInventory {
   bool drained_for_reboot = false;  // DrainOrder::for_reboot
   bool may_be_rebooting = false;    // From its orderly shutdown until shortly after its return.
   bool lacks_kvm = false;           // It has a `kvm_problem`, and another host has KVM.
+  std::optional<std::set<InstanceName>> drain_restarts{};  // DrainOrder::restarts
 
-  void set_drain(DrainOrder order) {
+  void set_drain(const DrainOrder& order) {
+    drain_restarts = order.restarts;
     drain = order.vms;
     drained_for_reboot = order.for_reboot;
   }
 };
+
+[[nodiscard]] inline bool drain_forbids_restart(const HostView& host, const InstanceName& name) {
+  return host.drain_restarts && !host.shutdown_at && !host.drain_restarts->contains(name);
+}
 
 // True when the host is so degraded that a sync or a live migration would never end.
 [[nodiscard]] inline bool stalls_transfers(const HostView& host) {

@@ -46,6 +46,7 @@ struct Leaving {
   bool has_turn = false;  // Its live migration begins once the VM is guarded. (rule 35.5)
   // No replica's host can take the VM, so a full copy replaces its replicated disk on this host.
   bool replaces_copy = false;
+  std::string restart{};  // Why the move restarts the running VM; empty if it is not known to.
 };
 
 // The redundancy of an instance with `disk: replicated`, once it has a disk.

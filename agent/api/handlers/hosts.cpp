@@ -93,6 +93,15 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   DrainOrder order;
   if (!request.undo())
     order = {request.keep_disks() ? HostDrain::keep_disks : HostDrain::all, request.for_reboot()};
+  if (!request.undo() && request.limit_restarts()) {
+    order.restarts.emplace();
+    const std::set<std::string> named(request.restarts().begin(), request.restarts().end());
+    for (const DesiredResource& desired : cluster.desired) {  // This bounds the record.
+      for (const Instance& one : desired.instances) {
+        if (named.contains(one.name.value)) order.restarts->insert(one.name);
+      }
+    }
+  }
   there->set_drain(order);
   const bool is_same = order == before && !ends_shutdown && changes.empty();
   std::optional<std::string> mark;

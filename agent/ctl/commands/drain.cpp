@@ -1,7 +1,6 @@
 // agentctl drain HOST and agentctl undrain HOST: evacuate a host before it is switched off, and
-// return it to service. If a VM would lose its disk, drain asks first, and without a terminal it
-// needs --yes. If all VMs can be live-migrated it does not ask, and then no VM may lose its disk
-// even if its migration fails.
+// return it to service. If a VM would restart or lose its disk, drain asks first, and without a
+// terminal it needs --yes. Without --yes no other VM restarts, even if its migration fails.
 #include <algorithm>
 #include <map>
 
@@ -14,6 +13,7 @@ namespace {
 struct DrainOptions : WaitOptions {
   std::string host;
   bool for_reboot = false, keep_disks = false, dry_run = false, yes = false;
+  std::optional<std::vector<std::string>> restarts;  // The confirmed ones. None allows all.
 };
 
 // How long to wait for free capacity when none of the remaining VMs can be evacuated.
@@ -30,6 +30,8 @@ std::string body_of(const DrainOptions& options, bool dry_run) {
   request.set_keep_disks(options.keep_disks);
   request.set_for_reboot(options.for_reboot);
   request.set_dry_run(dry_run);
+  request.set_limit_restarts(options.restarts.has_value());
+  if (options.restarts) api::append(*request.mutable_restarts(), *options.restarts);
   return api::to_request_json(request);
 }
 
@@ -156,6 +158,18 @@ bool is_listed_as_degraded(const Context& context, const std::string& host) {
          });
 }
 
+// Warns of the VMs that the drain restarts, and returns their names.
+std::vector<std::string> announce_restarts(Context& context, const api::DrainView& preview) {
+  std::vector<std::string> names;
+  for (const api::EvacuationRow& row : preview.instances()) {
+    if (!row.restart().empty())
+      context.err << "warning: the drain restarts " << row.instance() << ", because "
+                  << row.restart() << "\n";
+    if (!row.restart().empty() || will_lose_disk(row)) names.push_back(row.instance());
+  }
+  return names;
+}
+
 int run_drain(Context& context, const DrainOptions& given) {
   DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
@@ -168,11 +182,22 @@ int run_drain(Context& context, const DrainOptions& given) {
     context.err << "note: each replica that moves is copied in full; if " << options.host
                 << " only reboots, add --for-reboot\n";
   }
+  const std::vector<std::string> restarts = announce_restarts(context, preview);
   if (options.dry_run) {
     return print_answer(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
   }
   context.err << show_drained_copies(preview);
   const auto& rows = preview.instances();
+  if (!options.yes) {
+    options.restarts = restarts;
+  } else if (preview.unreported() || std::ranges::any_of(rows, is_in_progress)) {
+    context.err << "note: with --yes, a VM may be restarted if its live migration fails\n";
+  }
+  if (!options.yes && !restarts.empty() && std::ranges::none_of(rows, will_lose_disk)) {
+    require_terminal(context, " because VMs would restart",
+                     drain_words(options) + " --keep-disks --yes");
+    require_confirmation(context, "Restart these VMs?");
+  }
   if (!options.yes && std::ranges::any_of(rows, will_lose_disk)) {
     if (!context.interactive) throw needs_yes(context, options, preview);
     context.err << show_drain(preview)
@@ -224,9 +249,10 @@ const Registration drain_subcommand({.name = "drain",
 VMs are live-migrated together with their local disks. The host takes no new VMs
 until `agentctl undrain`.
 
-A VM that cannot be live-migrated is restarted on another host. A stateless VM
-with a local disk then gets an empty disk, and its old disk is retained; this
-needs confirmation. A stateful VM with a local disk stays, and the drain fails.
+A VM that cannot be live-migrated is restarted on another host, after you have
+confirmed that. --yes also covers the VMs whose migrations fail later. A
+stateless VM with a local disk then gets an empty disk, and its old disk is
+retained. A stateful VM with a local disk stays, and the drain fails.
 Snapshots that only this host has are left behind, which needs confirmation too.
 
 Replicas move to other hosts too, and the drain waits until the disks are in

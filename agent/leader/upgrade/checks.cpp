@@ -100,6 +100,7 @@ api::DrainView check_drain(const ClusterState& cluster, const Plan& planned, con
     } else {
       found.waits.push_back(with_reason(name, row.reason()));
       if (!leaves || row.live()) continue;
+      found.restarts.insert(InstanceName{name});
       found.warnings.push_back(name + " cannot be live-migrated from " + host.name +
                                ", and restarts" + (row.loses_disk() ? " on an empty disk" : ""));
     }

@@ -44,7 +44,8 @@ struct Findings {
   std::vector<std::string> obstacles{};  // These need an administrator, if they last.
   std::vector<std::string> waits{};      // These end by themselves, however long that takes.
   std::vector<std::string> warnings{};
-  std::uint32_t vms = 0;  // The number of VMs that have yet to leave the host.
+  std::uint32_t vms = 0;              // The number of VMs that have yet to leave the host.
+  std::set<InstanceName> restarts{};  // Those of whose restart `warnings` tells.
 
   void add(const Findings& more);
 };

@@ -84,8 +84,10 @@ class Round {
     found.add(check_health(facts_, state_));
     if (!await_settled(found, state_.options().sync_seconds())) return;
     for (const std::string& warning : found.warnings) warn(warning);
-    if (runs_vms() && (!host_.is_drained || host_.is_drained_by_upgrade))
+    if (runs_vms() && (!host_.is_drained || host_.is_drained_by_upgrade)) {
       decision_.drain = drain_of(state_);
+      decision_.drain->restarts = found.restarts;
+    }
     enter(Upgrade::DRAIN).set_was_drained(host_.is_drained);
     renew_tolerated_faults();
   }

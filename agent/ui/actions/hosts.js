@@ -13,7 +13,8 @@ export const host_actions = {
     preview: (values) => post("v1/hosts/drain", {host, ...values, dry_run: true}),
     show: show_drain,
     name: (view) => (view.unreported || view.snapshots_left_behind.length > 0 || view.instances.some((row) => row.loses_disk)) && host,
-    run: (values) => post("v1/hosts/drain", {host, ...values}),
+    run: (values, {instances}) => post("v1/hosts/drain", {host, ...values, limit_restarts: true,
+      restarts: instances.filter((row) => row.restart || (row.loses_disk && row.state !== "blocked")).map((row) => row.instance)}),
   })},
 
   undrain: {label: "Undrain", dialog: (host) => ({

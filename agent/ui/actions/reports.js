@@ -22,7 +22,8 @@ export function show_answer({message, changes = [], actions = [], blocked = [], 
     summary && note(summary), bullets(abridge(steps))];
 }
 
-const how_it_moves = (row) => (row.loses_disk ? "restarts on an empty disk" : row.live ? "is live-migrated" : "moves to another host");
+const how_it_moves = (row) => (row.loses_disk ? "restarts on an empty disk" : row.live ? "is live-migrated"
+  : row.restart ? "restarts on another host" : "moves to another host");
 
 export function show_drain({host, instances, unreported, single_copy, full_copy, snapshots_left_behind, snapshots_weakened}) {
   const phrases = {blocked: "cannot be evacuated", disk_only: "only its disk is here", replica_only: "its replica stays here",

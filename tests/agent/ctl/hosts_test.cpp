@@ -147,6 +147,25 @@ TEST_F(Ctl, DrainWaitsForASyncAndNamesTheDisksWithoutRedundancy) {
   EXPECT_NE(err_.find("disks are still syncing after 1 s"), std::string::npos) << err_;
 }
 
+TEST_F(Ctl, DrainRestartsNoVmWithoutConfirmation) {
+  const auto answer = [&](const std::string& more) {
+    script("POST /v1/hosts/drain", {{200, api::to_json(draining({message<api::EvacuationRow>(
+                                              "instance: 'db' state: waiting " + more)}))}});
+  };
+  const auto last = [&] {
+    return std::get<api::DrainRequest>(api::from_json<api::DrainRequest>(last_request().body));
+  };
+  answer("restart: 'its CPU differs'");
+  EXPECT_EQ(run({"drain", "node2", "--no-wait"}), exit_failed);
+  EXPECT_TRUE(last().dry_run());
+  EXPECT_EQ(run({"drain", "node2", "--no-wait", "--yes"}), exit_done);
+  EXPECT_NE(err_.find("restarts db, because its CPU differs"), std::string::npos) << err_;
+  EXPECT_FALSE(last().limit_restarts());
+  answer("live: true");
+  EXPECT_EQ(run({"drain", "node2", "--no-wait"}), exit_done);
+  EXPECT_TRUE(last().limit_restarts() && last().restarts().empty());
+}
+
 TEST_F(Ctl, DrainReportsATimeout) {
   const ApiResponse first{
       200, api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"

@@ -144,8 +144,9 @@ TEST(Codec, every_field_of_the_other_records_is_stored) {
   expect_round_trip<CloudIdentity>();
   expect_round_trip<CloudLaunch>();
   std::string error;
-  for (const DrainOrder drain :
-       {DrainOrder{HostDrain::keep_disks}, DrainOrder{HostDrain::all, true}})
+  for (const DrainOrder& drain : {DrainOrder{HostDrain::keep_disks},
+                                  DrainOrder{HostDrain::all, true, std::set<InstanceName>{}},
+                                  DrainOrder{HostDrain::all, false, std::set{InstanceName{"db"}}}})
     EXPECT_EQ(decode_drain(encode_drain(drain), error), drain);
 }
 

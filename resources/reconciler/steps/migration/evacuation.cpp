@@ -180,29 +180,41 @@ Decision Evacuation::evacuate(const Subject& s) {
   Leaving leaving{s.name, vm.host, Leaving::State::blocked,
                   !storage_traits(vm.disk).survives_host_loss, why_disk_binds(ctx_, s, vm)};
   Decision decision = Decision::pass();
-  if (ctx_.index.host(vm.host)->drain != HostDrain::no && can_restart_on_replica(ctx_, s)) {
+  const HostView& home = *ctx_.index.host(vm.host);
+  const std::string why_not_live =
+      "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle);
+  const bool has_replica_ready = home.drain != HostDrain::no && can_restart_on_replica(ctx_, s);
+  // A restart that has begun is finished.
+  if (drain_forbids_restart(home, s.name) && !is_taken_down(vm) &&
+      (has_replica_ready ||
+       (leaving.reason.empty() && place(placement_request(ctx_, s), ctx_.ledger()).host))) {
+    leaving.loses_disk = false;
+    leaving.reason = why_not_live + ". To restart it on another host, run: agentctl drain " +
+                     home.name + (home.drained_for_reboot ? " --for-reboot" : "");
+    if (live.lacks_capacity) leaving.code = ReasonCode::insufficient_capacity;
+  } else if (has_replica_ready) {
     // The replica is promoted once the VM has stopped.
     leaving.state = Leaving::State::waiting;
     leaving.loses_disk = false;
     leaving.reason = is_taken_down(vm) ? "" : await_turn(s);
     if (leaving.reason.empty()) moving_ = &s.name;
-  } else if (ctx_.index.host(vm.host)->drain != HostDrain::no &&
+  } else if (home.drain != HostDrain::no &&
              ctx_.record(s).replication.state == ReplicationState::syncing) {
     leaving.state = Leaving::State::waiting;
     leaving.loses_disk = false;
     leaving.reason = "waiting for the sync of its replica";
   } else if (!leaving.reason.empty()) {
-    if (!live.obstacle.empty())
-      leaving.reason += ", and live migration is not possible: " + live.obstacle;
+    if (!live.obstacle.empty()) leaving.reason += ", and " + why_not_live;
     if (live.lacks_capacity) leaving.code = ReasonCode::insufficient_capacity;
   } else if (!ctx_.reservations.has_destination(s.name)) {
     decision = prepare_restart(s, leaving);
   }
   if (leaving.reason.empty()) {
     leaving.state = Leaving::State::in_progress;
-    if (!live.obstacle.empty()) leaving.reason = "live migration is not possible: " + live.obstacle;
+    if (!live.obstacle.empty()) leaving.reason = why_not_live;
     decision = take_down(ctx_, s, why);  // The disk stays until the next VM serves.
   }
+  if (leaving.state != Leaving::State::blocked) leaving.restart = why_not_live;
   ctx_.plan.leaving.push_back(std::move(leaving));
   return decision;
 }

@@ -45,6 +45,7 @@ std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   // A VM that has no other way to leave is retried forever, with a growing backoff.
   const Failure& failure = vm.leave.failure;
   if (failure.count >= migrations_max && !find_migration_request(ctx, s) &&
+      !drain_forbids_restart(home, s.name) &&
       (why_disk_binds(ctx, s, vm).empty() || can_restart_on_replica(ctx, s))) {
     return "it failed " + counted(failure.count, "time") + ": " + brief(failure.error);
   }
