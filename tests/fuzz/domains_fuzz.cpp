@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <string>
 
+#include "resources/domain_xml/devices/platform.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/domain_xml/migration.hpp"
@@ -55,6 +56,7 @@ void check_move(const std::string& xml) {
   static const std::string ordinary = ordinary_domain();
   try {
     (void)uses_host_passthrough(xml);
+    (void)read_vm_platform(xml, [](const std::string&) { return NameList(); });
     (void)disk_target(xml, "/disks/a-server-1.qcow2");
     (void)migrated_disk_id(xml);
     (void)qemu_user(xml);

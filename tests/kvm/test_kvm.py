@@ -74,7 +74,7 @@ def pause_and_resume(cluster, vm, seconds):
 
 def test_the_agent_finds_kvm_and_starts_a_guest_with_it(vm):
     assert_runs_under_kvm(vm)
-    assert "host-passthrough" in vm.primary().virsh("dumpxml", vm.name)
+    assert "<cpu mode='custom'" in vm.primary().virsh("dumpxml", vm.name)
     vm.wait_until_in_sync()
 
 

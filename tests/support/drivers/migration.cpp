@@ -165,6 +165,7 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
   }
   Vm coming;
   coming.metadata = vm.metadata;
+  coming.platform = vm.platform;
   coming.memory_kib = vm.memory_kib;
   coming.vcpus = vm.vcpus;
   coming.process.pid = host_.next_process_++;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/domain_xml/devices/platform.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/error.hpp"
 #include "tests/support/ceph/fake_ceph.hpp"
@@ -201,6 +202,10 @@ HostPoll FakeProvider::poll() {
   }
   for (const InstanceName& name : names_taken_) poll.host.foreign_vms.push_back(name.value);
   if (config_.reach) poll.host.capabilities[Capability::live_migration] = "";
+  poll.host.platform = platform_;
+  for (const auto& [name, vm] : vms_) {
+    if (platform_.is_probed()) poll.host.vm_platforms.push_back({vm.platform, {name}});
+  }
   poll.images = images_.list();
   poll.host.capacity.memory_total_kib = config_.memory_total_kib;
   poll.host.capacity.cpus_total = config_.cpus_total;
@@ -275,6 +280,9 @@ Outcome FakeProvider::create(const StartVm& start) {
   vm.memory_kib = instance.memory_kib;
   vm.vcpus = instance.vcpus;
   vm.process.pid = next_process_++;
+  vm.platform = {platform_.virtualization, versioned_machine_type("q35", instance),
+                 instance.cpu_model == host_cpu_model, instance.common_cpu.model,
+                 instance.common_cpu.features};
   vm.pool_client = open_disks(start);
   vms_[instance.name] = std::move(vm);
   queue_event(What::started, instance.name);
@@ -884,6 +892,11 @@ void FakeProvider::add_foreign_vm(std::uint64_t memory_kib, int vcpus) {
   const Call call(*this);
   foreign_memory_kib_ += memory_kib;
   foreign_vcpus_ += vcpus;
+}
+
+void FakeProvider::set_platform(HostPlatform platform) {
+  const Call call(*this);
+  platform_ = std::move(platform);
 }
 
 void FakeProvider::set_name_taken(const InstanceName& name, bool is) {

@@ -165,6 +165,7 @@ class FakeProvider : public ComputeDriver,
   void set_clock_error(std::int64_t seconds);  // For the dates of retained disks.
   void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a foreign VM.
+  void set_platform(HostPlatform platform);                // By default it is unknown.
 
   // The faults of a guest, crash() and pause() also strike a standby.
   void crash(const InstanceName& name);         // Kills the VM's process.
@@ -284,6 +285,7 @@ class FakeProvider : public ComputeDriver,
         return link.second.holds_writes && link.second.waiting_since;
       });
     }
+    VmPlatform platform{};
   };
   struct StandbyVm {
     Standby listed;
@@ -352,6 +354,7 @@ class FakeProvider : public ComputeDriver,
   std::map<InstanceName, Faults> faults_;
   std::map<ScriptKey, ScriptResult> scripts_;
   std::set<InstanceName> names_taken_;
+  HostPlatform platform_;
   std::map<ConsoleName, std::string> consoles_;  // The open ones, with their unread echo.
   std::uint64_t foreign_memory_kib_ = 0;
   int foreign_vcpus_ = 0;

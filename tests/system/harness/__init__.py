@@ -21,6 +21,7 @@ inside an enclosure, an outer set of namespaces that the kernel removes however 
     replication     an instance with a replicated disk, and faults of its storage
     thesis          the environment that the thesis' manifests expect
     virtualization  detects whether KVM works on the test machine
+    machines        hosts that are VMs with their own kernel and CPU
     nesting         provides KVM in an outer VM if the test machine has none
     waiting         polls a condition with a timeout
 

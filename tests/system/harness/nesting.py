@@ -50,14 +50,17 @@ def has_nested_kvm():
                              pathlib.Path("/sys/module").glob("kvm_*/parameters/nested"))
 
 
-def outer_vm_options(kernel_options):
-    """Returns QEMU's options for a VM with serial console that can run KVM guests."""
+def outer_vm_options(kernel_options, features=""):
+    """Returns QEMU's options for a VM with serial console that can run KVM guests.
+
+    `features` changes its CPU: ",+aes,-avx".
+    """
     kernel_options += " console=ttyS0 quiet panic=-1 mitigations=off"
     if has_nested_kvm():
-        processor = ["-accel", "kvm", "-cpu", "host", "-smp", "2"]
+        processor = ["-accel", "kvm", "-cpu", f"host{features}", "-smp", "2"]
     else:
         # QEMU emulates a basic CPU several times faster than one with all features.
-        processor = ["-accel", "tcg", "-cpu", "qemu64,+svm,+npt", "-smp", "1"]
+        processor = ["-accel", "tcg", "-cpu", f"qemu64,+svm,+npt{features}", "-smp", "1"]
         # These options disable features that are slow under emulation. The TSC rate is passed
         # explicitly: calibration fails on a busy test machine, and other clock sources are slow.
         cpus = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8")
@@ -68,7 +71,7 @@ def outer_vm_options(kernel_options):
             "-device", "virtio-rng-pci", "-append", kernel_options]
 
 
-def prepare_outer_vm(shared, layer):
+def prepare_outer_vm(shared, layer, features=""):
     """Formats the file `layer` for a VM's changes, and returns the VM's command line.
 
     The directory `shared` has `kernel` and `command`; see tests/kvm/init.
@@ -76,7 +79,7 @@ def prepare_outer_vm(shared, layer):
     subprocess.run(["truncate", "--size=8G", layer], check=True)
     subprocess.run(["/sbin/mkfs.ext4", "-q", "-O", "^has_journal", layer], check=True)
     share = "local,security_model=passthrough,multidevs=remap"
-    return ["qemu-system-x86_64", *outer_vm_options(f'shared="{shared}"'), "-no-reboot",
+    return ["qemu-system-x86_64", *outer_vm_options(f'shared="{shared}"', features), "-no-reboot",
             "-kernel", shared / "kernel/vmlinuz", "-initrd", shared / "kernel/initrd.img",
             "-virtfs", f"{share},mount_tag=machine,path=/,readonly=on",
             "-virtfs", f"{share},mount_tag=shared,path={shared}",
