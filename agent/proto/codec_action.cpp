@@ -126,6 +126,7 @@ void describe(Table<StartVm>& table) {
   table.add("instance", &StartVm::instance, required);
   table.add("incarnation", &StartVm::incarnation, required);
   table.add("new_disk", &StartVm::new_disk);
+  table.add("last_rewind", &StartVm::last_rewind);
   table.add("existing_disk", &StartVm::existing_disk);
   table.add("replica", &StartVm::replica);
   table.add("unsaved_variables", &StartVm::unsaved_variables);

@@ -139,6 +139,7 @@ void describe(Table<DiskRecord>& table) {
   table.add("replication", &DiskRecord::replication);
   table.add("reset", &DiskRecord::reset);
   table.add("volumes", &DiskRecord::volumes);
+  table.add("last_rewind", &DiskRecord::last_rewind);
   table.add("may_be_lost", &DiskRecord::may_be_lost);
 }
 

@@ -9,6 +9,7 @@ static_assert(has_same_order(Addressing::unmanaged, wire::Addressing_MAX));
 static_assert(has_same_order(NetworkBy::image, wire::NetworkBy_MAX));
 static_assert(has_same_order(ScsiDisks::all, wire::ScsiDisks_MAX));
 static_assert(has_same_order(Firmware::uefi_secure, wire::Firmware_MAX));
+static_assert(has_same_order(GuestOs::windows, wire::GuestOs_MAX));
 static_assert(has_same_order(Display::vnc, wire::Display_MAX));
 static_assert(has_same_order(Ensure::absent, wire::Ensure_MAX));
 static_assert(has_same_order(Update::manual, wire::Update_MAX));
@@ -81,6 +82,7 @@ void describe(Table<VmSettings>& table) {
   table.add("tpm", &VmSettings::tpm);
   table.add("standby", &VmSettings::standby);
   table.add("display", &VmSettings::display);
+  table.add("os", &VmSettings::os);
   table.add("cdroms", &VmSettings::cdroms);
   table.add("failover_delay", &VmSettings::failover_delay, duration);
   table.add("storage_class", &VmSettings::storage_class);

@@ -14,6 +14,7 @@
 #include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/devices/platform.hpp"
 #include "resources/domain_xml/devices/tuning.hpp"
+#include "resources/domain_xml/devices/windows.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
@@ -516,6 +517,7 @@ std::string domain_xml(const DomainInput& input) {
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_firmware(domain, input.instance);
   set_working_files(domain, input.nvram_path);
+  adapt_to_windows(domain, input);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
   use_direct_io(domain, input.instance.disk);

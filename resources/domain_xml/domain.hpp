@@ -44,6 +44,7 @@ struct DomainInput {
   std::vector<BackingFile> backing{};  // The files below `disk_path`, nearest first.
   MachineTypes machine_types{};        // If empty, the template's machine type stays.
   std::vector<std::string> cdroms{};   // The paths of VmSettings::cdroms; "" is an empty drive.
+  std::string last_rewind{};           // As in DiskRecord.
   std::string firmware_monitor{};      // See add_firmware_disk().
   unsigned long qemu_version = 0;      // As libvirt reports it: 7002022 is 7.2.22. 0 is unknown.
   bool is_block_device = false;        // Of `disk_path`.

@@ -34,6 +34,7 @@ struct StartVm {
   // The host's standby that takes over in place of a boot, or zero. If that standby cannot, the
   // host boots the VM as usual. (rule 29)
   Incarnation standby{};
+  std::string last_rewind{};  // As in DiskRecord.
 };
 
 // Shuts down the VM with this incarnation by ACPI, destroys it after `grace` (0: at once), and

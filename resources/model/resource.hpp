@@ -40,6 +40,7 @@ enum class ScsiDisks { none, volumes, all };
 // With `bios`, the domain template decides. `uefi_secure` enforces Secure Boot.
 enum class Firmware { bios, uefi, uefi_secure };
 enum class Display { none, vnc };
+enum class GuestOs { other, windows };
 
 // The image of an empty root disk. Every host has it.
 inline constexpr const char* blank_image = "blank";
@@ -176,6 +177,7 @@ struct VmSettings {
   std::string cpu_model{};        // Empty means the template's CPU, or else `common_cpu_model`.
   std::string machine_version{};  // Such as "7.2". Empty means the template's, or the pinned one.
   IoLimits limits{};
+  GuestOs os = GuestOs::other;
   bool operator==(const VmSettings&) const = default;
 };
 

@@ -260,6 +260,7 @@ DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& 
   begin_promotion(cluster, index, record, *replica);
   if (!in_sync) {
     begin_timeline(record.replication);
+    note_rewind(record, *found.instance, "promotion-" + to_string(record.incarnation));
     record.volumes.clear();  // The replica may be older than some of them.
   }
   return store_record(record,

@@ -94,6 +94,10 @@ bool is_blank(const DiskRecord& record) {
          record.replication.state == ReplicationState::none;
 }
 
+void note_rewind(DiskRecord& record, const Instance& instance, const std::string& event) {
+  if (instance.os == GuestOs::windows) record.last_rewind = event;
+}
+
 bool has_local_data(const Instance& instance) {
   return instance.stateful && !storage_traits(instance.disk).survives_host_loss;
 }
@@ -145,6 +149,9 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   if (replaced && !is_disk_available(index_, record)) begin_timeline(replication);
   apply_reports(instance, is_stored, record);
   const std::string restore = record.restore;
+  // The same disk may be restored again after a VM has run.
+  if (!restore.empty())
+    note_rewind(record, instance, restore + "-" + to_string(record.incarnation));
   const HostView* restorer = index_.host(record.restore_host);
   end_finished_steps(record);
   // No report dates a disk in the pool, so the next start would replace the restored one. A host

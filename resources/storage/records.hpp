@@ -57,6 +57,10 @@ class DiskRecords {
 // True when the record says nothing but the name of its instance.
 [[nodiscard]] bool is_blank(const DiskRecord& record);
 
+// Notes that the instance's data goes back in time, which changes its VM generation ID. `event`
+// must differ from all earlier ones, and be the same in each plan that repeats the step.
+void note_rewind(DiskRecord& record, const Instance& instance, const std::string& event);
+
 // True when the VM's guest has filled and mounted all volumes that the instance declares.
 [[nodiscard]] bool has_mounted_volumes(const Observed& vm, const Instance& instance);
 

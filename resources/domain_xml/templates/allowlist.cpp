@@ -21,7 +21,7 @@ using pugi::xml_node;
 // listed device. https://libvirt.org/formatdomain.html describes the elements.
 // clang-format off
 const std::map<std::string, std::string_view, std::less<>> allowlist = {
-    {"name", ""}, {"uuid", ""}, {"description", ""}, {"metadata", "**"},
+    {"name", ""}, {"uuid", ""}, {"genid", ""}, {"description", ""}, {"metadata", "**"},
     {"memory", "unit"}, {"currentMemory", "unit"}, {"maxMemory", "unit slots"},
     {"vcpu", "placement current"},
     {"cpu", "**"}, {"features", "**"}, {"clock", "**"}, {"pm", "**"}, {"iothreads", ""},

@@ -138,6 +138,8 @@ struct DiskRecord {
   // The instance is surplus, and its disk has not been seen since `host` was last offline. A
   // missing disk then counts as lost, and not as purged or expired.
   bool may_be_lost = false;
+  // Identifies the last restore, rollback or forced promotion. Only with `os: windows`.
+  std::string last_rewind{};
   bool operator==(const DiskRecord&) const = default;
 };
 

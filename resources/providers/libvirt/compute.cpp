@@ -270,6 +270,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   }
   ssh_.prepare(start.instance, disk_id);
   input.identity = identity_of(start.instance, disk_id);
+  input.last_rewind = start.last_rewind;
   input.nvram_path = disk.nvram_path;
   input.virtualization = virtualization_;
   if (virtualization_ == "qemu") {

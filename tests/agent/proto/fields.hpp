@@ -45,9 +45,9 @@ auto all(T& x) {
   using Plain = std::remove_const_t<T>;
   constexpr int n = count_initializers<Plain>();
   if constexpr (std::is_same_v<Plain, StartVm>) {  // `replaces` is not sent.
-    static_assert(n == 8);
+    static_assert(n == 9);
     return std::tie(x.instance, x.incarnation, x.new_disk, x.existing_disk, x.replica,
-                    x.unsaved_variables, x.standby);
+                    x.unsaved_variables, x.standby, x.last_rewind);
   } else if constexpr (std::is_same_v<Plain, RunScript>) {  // `repairs` is not sent.
     static_assert(n == 8);
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);

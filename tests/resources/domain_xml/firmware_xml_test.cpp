@@ -1,4 +1,4 @@
-// The devices that `firmware`, `tpm`, `display` and `cdrom` give a VM.
+// The devices that `firmware`, `tpm`, `os`, `display` and `cdrom` give a VM.
 #include <gtest/gtest.h>
 
 #include "resources/domain_xml/backup.hpp"
@@ -35,6 +35,37 @@ class FirmwareXml : public ::testing::Test {
   DomainInput input_;
   Instance& vm_ = input_.instance;
 };
+
+TEST_F(FirmwareXml, windows_gets_its_clock_and_enlightenments_unless_the_template_has_them) {
+  EXPECT_FALSE(has("<genid") || has("<clock"));
+  vm_.os = GuestOs::windows;
+  EXPECT_TRUE(has("localtime"));
+  EXPECT_FALSE(has("hyperv"));  // Only KVM has them.
+  input_.virtualization = "kvm";
+  EXPECT_TRUE(has("<stimer") && has("hypervclock"));
+  vm_.domain_template =
+      "<domain><os><type arch='x86_64' machine='pc'>hvm</type></os><clock offset='utc'/>"
+      "<features><hyperv/></features><devices/></domain>";
+  EXPECT_TRUE(has("<genid"));
+  EXPECT_FALSE(has("localtime") || has("<stimer"));
+}
+
+TEST_F(FirmwareXml, the_generation_id_changes_only_if_the_data_may_have_gone_back) {
+  vm_.os = GuestOs::windows;
+  vm_.stateful = true;
+  const auto id = [&] { return xml().substr(xml().find("<genid>"), 43); };
+  const auto changes_id = [&](const auto& change) {
+    const std::string before = id();
+    change();
+    return id() != before;
+  };
+  const auto restart = [&] { ++input_.incarnation.sequence; };
+  EXPECT_FALSE(changes_id(restart));
+  EXPECT_TRUE(changes_id([&] { input_.last_rewind = "1a2b"; }));
+  EXPECT_TRUE(changes_id([&] { vm_.name.value = "clone-vm-1"; }));
+  vm_.stateful = false;
+  EXPECT_TRUE(changes_id(restart));
+}
 
 TEST_F(FirmwareXml, the_attributes_need_no_template) {
   EXPECT_FALSE(has_firmware_state(vm_));

@@ -77,6 +77,7 @@ void add_features(DomainInput& input, const std::function<bool()>& toss) {
   if (toss()) vm.firmware = toss() ? Firmware::uefi : Firmware::uefi_secure;
   if (toss()) vm.scsi_disks = toss() ? ScsiDisks::all : ScsiDisks::volumes;
   if (toss()) vm.display = Display::vnc;
+  if (toss()) vm.os = GuestOs::windows;
   if (toss()) vm.memory_max_kib = 4 * vm.memory_kib;
   if (toss()) vm.vcpus_max = 4;
   vm.tpm = toss();

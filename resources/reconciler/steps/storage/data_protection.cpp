@@ -182,6 +182,7 @@ Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std:
   if (is_start) {
     std::string conflict = records.find_other_writer(s.instance, host);
     if (!conflict.empty()) return ctx.block(s.name, ReasonCode::disk_conflict, std::move(conflict));
+    std::get<StartVm>(work).last_rewind = records.of(s.instance).last_rewind;
     if (const Decision decision = add_unsaved_variables(ctx, s, on, std::get<StartVm>(work)))
       return decision;
   }
