@@ -14,6 +14,7 @@
 #include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/devices/platform.hpp"
 #include "resources/domain_xml/devices/tuning.hpp"
+#include "resources/domain_xml/devices/vmware_scsi.hpp"
 #include "resources/domain_xml/devices/windows.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/interfaces.hpp"
@@ -61,7 +62,12 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   if (!changed && domain.child("cpu")) return;
   // KVM and TCG differ in their CPU models and emulators (/usr/bin/kvm requires KVM). libvirt
   // chooses the right emulator if none is named.
-  remove_all(domain, "cpu");
+  xml_node cpu = domain.child("cpu");
+  cpu.remove_attributes();
+  const auto is_of_model = [](xml_node node) {
+    return std::string_view(node.name()) != "topology";
+  };
+  while (const xml_node node = cpu.find_child(is_of_model)) cpu.remove_child(node);
   if (changed) remove_all(domain.child("devices"), "emulator");
   if (virtualization != "kvm") remove_kvm_features(domain);
   if (virtualization == "kvm") remove_all(domain.child("features"), "tcg");
@@ -528,6 +534,7 @@ std::string domain_xml(const DomainInput& input) {
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
   add_cdroms(domain, input.cdroms);
   if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
+  complete_vmware_disks(devices);
   set_display(devices, input.instance.display);
   tune_disks(domain, input);
   attach_firmware_volume(domain, input);

@@ -39,6 +39,7 @@ const std::map<std::string, std::string_view, std::less<>> allowlist = {
     {"devices/disk/driver", "name=qemu type=raw|qcow2 cache io discard detect_zeroes queues "
                             "error_policy iothread"},
     {"devices/disk/source", "file startupPolicy"}, {"devices/disk/target", "*"},
+    {"devices/disk/wwn", ""},
     {"devices/disk/readonly", ""}, {"devices/disk/serial", ""}, {"devices/disk/iotune", "**"},
     {"devices/controller", "type index model ports"}, {"devices/controller/model", "name"},
     {"devices/controller/target", "chassis chassisNr port hotplug"},
