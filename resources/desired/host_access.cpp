@@ -34,10 +34,13 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
   const std::string& image = instance.image;
   const bool is_written = !storage_traits(instance.disk).managed;
   const std::string path = image.starts_with('/') ? image : allowed.images + "/" + image;
-  if (is_imported_image(image)) {
-    found.emplace(import_key_prefix + "image " + image,
-                  "the image " + image + ", which has the data of an imported VM");
-  }
+  const auto add_if_imported = [&](const std::string& name) {
+    if (!is_imported_image(name)) return;
+    found.emplace(import_key_prefix + "image " + name,
+                  "the image " + name + ", which has the data of an imported VM");
+  };
+  add_if_imported(image);
+  std::ranges::for_each(instance.cdroms, add_if_imported);
   // It replaces the recorded format, and a guest may have written any header to a raw disk.
   if (is_written && !instance.disk_format.empty()) {
     const std::string text = "disk_format: " + instance.disk_format + " for " + image;

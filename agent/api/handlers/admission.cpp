@@ -12,6 +12,7 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/desired/interfaces.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
@@ -326,6 +327,7 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
   std::set<std::string> checked;
   for (const Instance& instance : desired.instances) {
     for (const std::string& iso : instance.cdroms) {
+      if (is_new && !desired.resource->imported_from.empty() && is_imported_image(iso)) continue;
       const auto has_it = [&](const HostView& host) { return host.images.contains(iso); };
       if (!checked.insert(iso).second || std::ranges::any_of(hosts, has_it)) continue;
       warnings.push_back(

@@ -42,6 +42,7 @@ struct Adoption {
   std::string name{}, image{}, template_file{};
   ImportedInterfaces interfaces{};
   Volumes volumes{};
+  std::map<std::string, std::string> cdroms{};  // The files in an OVA, by their image names.
 };
 
 std::string adoption_manifest(const api::LocalHostView& host, const Original& original,
@@ -56,10 +57,16 @@ std::string adoption_manifest(const api::LocalHostView& host, const Original& or
       {"network", {std::string(adoption.interfaces.is_readdressed ? "agent" : "image")}}};
   if (!original.has_agent) attributes.push_back({"channel", {std::string("none")}});
   // The template of a domain has its firmware, because the variables fit only that one.
-  if (original.archive && !original.variables_file.empty())
-    attributes.push_back({"firmware", {std::string("uefi")}});
+  if (original.archive && !original.variables_file.empty()) {
+    const bool is_secure = original.archive->appliance().has_secure_boot;
+    attributes.push_back({"firmware", {std::string(is_secure ? "uefi-secure" : "uefi")}});
+  }
   if (original.archive && original.has_tpm) attributes.push_back({"tpm", {true}});
   if (original.has_display) attributes.push_back({"display", {std::string("vnc")}});
+  if (original.is_windows) attributes.push_back({"os", {std::string("windows")}});
+  manifests::Array cdroms;
+  for (const auto& [image, file] : adoption.cdroms) cdroms.push_back({image});
+  if (!cdroms.empty()) attributes.push_back({"cdrom", {std::move(cdroms)}});
   Hash role;
   const std::vector<cierzo::Interface>& interfaces = adoption.interfaces.declared;
   if (const cierzo::Interface& first = interfaces.front();
@@ -81,7 +88,11 @@ std::string adoption_manifest(const api::LocalHostView& host, const Original& or
 }
 
 void describe_adoption(const Original& original, const Adoption& adoption, api::ImportView& view) {
-  view.add_effects("copy " + original.disks.front().path + " to the image " + adoption.image);
+  const std::string& boot = original.disks.front().path;
+  view.add_effects((boot.empty() ? "create the blank image " : "copy " + boot + " to the image ") +
+                   adoption.image);
+  for (const auto& [image, file] : adoption.cdroms)
+    view.add_effects("copy " + file + " to the image " + image);
   for (std::size_t i = 1; i < original.disks.size(); ++i) {
     const OriginalDisk& disk = original.disks[i];
     view.add_effects(disk.path.empty() ? "create the blank volume " + disk.target
@@ -174,6 +185,21 @@ Volumes measure_volumes(const Original& original, const ImageImporter& importer,
   return volumes;
 }
 
+void adopt_cdroms(Original& original, const ImageImporter& importer, std::string& subject,
+                  Adoption& adoption) {
+  const std::vector<std::string>& files = original.archive->appliance().cdroms;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    subject = files[i];
+    if (original.archive->unpack_iso(files[i], importer)) {
+      adoption.cdroms[adoption.name + std::string(imported_image_mark) + cdrom_suffix(i)] =
+          files[i];
+    } else {
+      original.warnings.push_back("its CD " + files[i] +
+                                  " is missing or is no ISO image, and is not imported");
+    }
+  }
+}
+
 Original find_source(const api::LocalHostView& host, const std::string& source,
                      const ImageImporter& importer) {
   if (manifests::to_lowercase(source).ends_with(".ovf")) {
@@ -209,7 +235,7 @@ api::ImportView adopt_source(Context& context, const ImportOptions& options,
                                  space.check();
                                  printer.print(subject + ": " + step, done);
                                });
-  const Original original = find_source(host, options.source, importer);
+  Original original = find_source(host, options.source, importer);
   Adoption adoption;
   adoption.source =
       original.archive ? std::filesystem::canonical(options.source).string() : original.uuid;
@@ -227,6 +253,7 @@ api::ImportView adopt_source(Context& context, const ImportOptions& options,
                   "choose another name with --name"};
   is_slow = original.archive != nullptr;
   adoption.volumes = measure_volumes(original, importer, subject);
+  if (original.archive) adopt_cdroms(original, importer, subject, adoption);
   write_template(template_of_original(original.xml, adoption.interfaces.declared),
                  adoption.template_file);
 

@@ -87,10 +87,13 @@ Original open_appliance(const std::string& path, const ImageImporter& importer) 
   const Appliance& appliance = archive->appliance();
   Original original{read_original(appliance.xml), appliance.xml};
   original.archive = archive;
+  original.is_windows = appliance.is_windows;
   original.warnings = appliance.warnings;
   for (OriginalDisk& disk : original.disks) disk.path = appliance.disks.at(disk.target).file;
   return original;
 }
+
+std::string cdrom_suffix(std::size_t index) { return "-cd" + std::to_string(index + 1) + ".iso"; }
 
 void observe_original(const api::LocalHostView& host, Original& original) {
   for (OriginalInterface& one : original.interfaces) {

@@ -27,6 +27,8 @@ struct Original : OriginalDomain {
                                                     const std::string& domain);
 // Reads the settings of an OVA.
 [[nodiscard]] Original open_appliance(const std::string& path, const ImageImporter& importer);
+// Returns the end of the image name by which `apply` recognizes one of Appliance::cdroms.
+[[nodiscard]] std::string cdrom_suffix(std::size_t index);
 
 // Adds the bridges of a domain's interfaces. If it runs, this also adds their addresses, and finds
 // out whether its guest agent is connected.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 
 #include "agent/ctl/images/space_guard.hpp"
 #include "agent/ctl/images/step_printer.hpp"
@@ -170,6 +171,33 @@ StagedFile convert_original(const Original& original, const OriginalDisk& disk,
   return importer.flatten(path, format, disk.backing);
 }
 
+// The boot disk of an appliance that starts from its CD may be blank.
+StagedFile convert_boot_disk(const Original& original, const images::ImageDirectory& directory) {
+  const OriginalDisk& disk = original.disks.front();
+  if (!original.archive || !disk.path.empty())
+    return convert_original(original, disk, directory.importer());
+  const StagedFile zeros(directory.host().images());
+  std::filesystem::resize_file(zeros.path(),
+                               original.archive->appliance().disks.at(disk.target).bytes);
+  return directory.importer().flatten(zeros.path(), "raw");
+}
+
+// Adds the CDs of an appliance that the manifest still names to the image directory.
+void copy_cdroms(const OvaArchive& archive, const Resource& resource,
+                 const images::ImageDirectory& directory, std::string& subject) {
+  const std::vector<std::string>& files = archive.appliance().cdroms;
+  const VmSettings vm = imported_settings(resource);
+  for (const std::string& image : vm.cdroms) {
+    for (std::size_t i = 0; i < files.size(); ++i) {
+      if (!is_imported_image(image) || !image.ends_with(cdrom_suffix(i))) continue;
+      subject = files[i];
+      const auto iso = archive.unpack_iso(files[i], directory.importer());
+      if (!iso) refuse(files[i] + " is no ISO image; remove " + image + " from `cdrom`");
+      (void)directory.add(image, iso->sha256, *iso);
+    }
+  }
+}
+
 // Returns the volume with the UEFI variables and the TPM state of a domain, if it has either.
 std::optional<StagedFile> convert_firmware(const Original& original, const std::string& directory,
                                            StepPrinter& printer) {
@@ -323,9 +351,8 @@ void PendingImports::copy(const Import& import, const InstanceName& instance) {
       volumes.emplace(firmware_volume, std::move(*firmware));
     std::optional<HashedFile> boot_disk;
     if (!has_image) {
-      subject = original.disks.front().path;
-      boot_disk =
-          importer.with_checksum(convert_original(original, original.disks.front(), importer));
+      subject = original.disks.front().path.empty() ? image : original.disks.front().path;
+      boot_disk = importer.with_checksum(convert_boot_disk(original, directory));
       directory.check_name(image, origin, *boot_disk);
     }
     const Volumes declared = imported_settings(resource).volumes;
@@ -334,6 +361,7 @@ void PendingImports::copy(const Import& import, const InstanceName& instance) {
       volumes.emplace(name, convert_original(original, *disk, {disks.staging_directory(), observer},
                                              declared.at(name).bytes));
     }
+    if (original.archive) copy_cdroms(*original.archive, resource, directory, subject);
     // The lock does not reach a block device, for which libvirt gives each VM its own device node.
     if (!original.archive) require_retired(find_original(host_, original.uuid).value_or(original));
     if (write_marks(original) != marks)

@@ -119,6 +119,29 @@ void read_original_firmware(xml_node domain, OriginalDomain& original) {
       "the copy has its TPM, but a new UUID. Have the recovery key of an encrypted disk at hand");
 }
 
+// See remove_original_settings() and set_size().
+void warn_of_removed_settings(xml_node domain, OriginalDomain& original) {
+  const xml_node tuning = domain.child("cputune"), devices = domain.child("devices");
+  const xml_node serial = devices.child("serial"), vcpu = domain.child("vcpu");
+  const auto warn_if = [&](bool has_it, const std::string& what) {
+    if (has_it) original.warnings.push_back("the copy does not keep " + what);
+  };
+  warn_if(tuning.child("vcpupin") || tuning.child("emulatorpin") || tuning.child("iothreadpin") ||
+              tuning.child("vcpusched") || vcpu.attribute("cpuset"),
+          "its CPU pinning and scheduling");
+  warn_if(domain.child("numatune") || domain.child("cpu").child("numa"), "its NUMA layout");
+  warn_if(domain.child("memtune"), "its memory limits");
+  warn_if(domain.child("maxMemory"), "its memory slots and modules; see `vm_mem_max`");
+  warn_if(vcpu.text().as_int() > original.vcpus,
+          "its spare vCPUs and its topology; see `vm_ncpu_max`");
+  warn_if(serial.next_sibling("serial") || has_value(serial, "type", "dev") ||
+              has_value(serial, "type", "tcp"),
+          "its serial ports, and gets one serial console");
+  warn_if(devices.find_child_by_attribute("graphics", "type", "spice"),
+          "SPICE and its devices, and gets VNC");
+  warn_if(domain.child("genid") && !original.is_windows, "its generation ID; see `os: windows`");
+}
+
 // The devices that only work with a SPICE or OpenGL display go with it.
 void remove_displays(xml_node devices) {
   remove_all(devices, "graphics");
@@ -160,6 +183,12 @@ OriginalDomain read_original(const std::string& xml) {
   original.has_agent = agent && !has_value(agent, "state", "disconnected");
   original.has_display = devices.child("graphics");
   read_original_firmware(domain, original);
+  const auto names_windows = [](xml_node node) {  // As virt-install records it.
+    return value_of(node, "id").starts_with("http://microsoft.com/win");
+  };
+  original.is_windows =
+      domain.child("features").child("hyperv") || domain.child("metadata").find_node(names_windows);
+  warn_of_removed_settings(domain, original);
   if (devices.child("hostdev") || devices.child("filesystem")) {
     original.warnings.push_back(
         "the copy uses the same host devices and directories as the original. Set "

@@ -38,6 +38,7 @@ struct OriginalDomain {
   std::string variables_file{};  // Of its UEFI firmware; empty if it has none. It need not exist.
   bool has_tpm = false;          // An emulated one.
   bool has_display = false;
+  bool is_windows = false;
   // Sentences on why the domain cannot be imported, and on what its copy will lack.
   std::vector<std::string> obstacles{}, warnings{};
 };

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <pugixml.hpp>
 #include <set>
+#include <sstream>
 #include <string_view>
 #include <tuple>
 
@@ -26,14 +27,22 @@ enum OvfDevice {
   ovf_cpu = 3,
   ovf_memory = 4,
   ovf_ide = 5,
+  ovf_scsi = 6,
   ovf_ethernet = 10,
   ovf_floppy = 14,
   ovf_cd = 15,
   ovf_dvd = 16,
   ovf_disk = 17,
+  ovf_other_storage = 20,
+  ovf_serial = 21,
+  ovf_parallel = 22,
+  ovf_usb = 23,
+  ovf_graphics = 24,
   ovf_logical_disk = 31,
+  ovf_sound = 35,
 };
 constexpr std::size_t appliance_disks_max = 17;  // The root disk and 16 volumes.
+constexpr std::size_t appliance_cdroms_max = 3;  // As for `cdrom`.
 constexpr int vmware_targets_max = 7;            // Guests take the ID 7 for the controller's own.
 
 struct OvfError {
@@ -104,28 +113,51 @@ std::uint64_t ovf_bytes(xml_node at, const std::string& quantity, std::string un
   return count * factor;
 }
 
+// vCloud Director puts even a single VM into a collection.
+xml_node find_only_system(xml_node envelope) {
+  std::vector<xml_node> parents{envelope}, systems;
+  for (std::size_t i = 0; i < parents.size(); ++i) {
+    std::ranges::copy(ovf_children(parents[i], "VirtualSystem"), std::back_inserter(systems));
+    std::ranges::copy(ovf_children(parents[i], "VirtualSystemCollection"),
+                      std::back_inserter(parents));
+  }
+  if (systems.size() > 1) reject_ovf(envelope, "it describes several VMs; export one VM at a time");
+  return systems.empty() ? xml_node() : systems.front();
+}
+
+// A subtype may list alternatives. Returns libvirt's name of the first that `models` has, or "".
+std::string first_ovf_model(std::string subtype, const std::map<std::string, std::string>& models) {
+  std::ranges::replace(subtype, ',', ' ');
+  std::istringstream words(subtype);
+  for (std::string word; words >> word;) {
+    if (word.find("virtio") != word.npos) word = "virtio";
+    if (models.contains(word)) return models.at(word);
+  }
+  return {};
+}
+
 class OvfReader {
  public:
   explicit OvfReader(xml_node envelope)
       : envelope_(envelope),
-        system_(ovf_child(envelope, "VirtualSystem")),
+        system_(find_only_system(envelope)),
         hardware_(ovf_child(system_, "VirtualHardwareSection")),
         virtualbox_(ovf_child(ovf_child(system_, "Machine"), "Hardware")),
         domain_(made_.append_child("domain")) {}
 
   Appliance read() {
-    if (ovf_child(envelope_, "VirtualSystemCollection") ||
-        ovf_children(envelope_, "VirtualSystem").size() > 1) {
-      reject_ovf(envelope_, "it describes several VMs; export one VM at a time");
-    }
     if (!hardware_) reject_ovf(envelope_, "it has no VirtualSystem with a VirtualHardwareSection");
     collect_items();
     const std::string name = ovf_text(system_, "Name");
     set_text(domain_, "name", plain_ovf_name(name.empty() ? ovf_attribute(system_, "id") : name));
     read_sizes();
     read_firmware();
+    read_guest_os();
     read_disks();
+    read_media();
     read_interfaces();
+    warn_of_other_devices();
+    warn_of_other_settings();
     add_child(devices(), "graphics", {{"type", "vnc"}});
     add_child(devices().append_child("video"), "model", {{"type", "vga"}});
     add_child(devices(), "memballoon", {{"model", "none"}});
@@ -150,14 +182,22 @@ class OvfReader {
                   [&](xml_node item) { return std::ranges::count(types, type_of(item)) == 0; });
     return found;
   }
-  bool has_vmware_setting(const std::string& key, const char* value) const {
-    return ovf_attribute(find_ovf(hardware_, "Config", "key", key), "value") == value;
+  static bool is_disconnected(xml_node item) {
+    return !ovf_child(item, "AutomaticAllocation").text().as_bool(true);
+  }
+  // Returns the value in lowercase, or "".
+  std::string vmware_setting(const std::string& key) const {
+    const xml_node usual = find_ovf(hardware_, "Config", "key", key);
+    return manifests::to_lowercase(
+        ovf_attribute(usual ? usual : find_ovf(hardware_, "ExtraConfig", "key", key), "value"));
   }
 
   std::vector<xml_node> properties() const {
     std::vector<xml_node> found;
-    for (const xml_node section : ovf_children(system_, "ProductSection"))
-      std::ranges::copy(ovf_children(section, "Property"), std::back_inserter(found));
+    for (xml_node owner = system_; owner; owner = owner.parent()) {
+      for (const xml_node section : ovf_children(owner, "ProductSection"))
+        std::ranges::copy(ovf_children(section, "Property"), std::back_inserter(found));
+    }
     return found;
   }
   // Replaces "${KEY}" by the default value of that property.
@@ -197,10 +237,38 @@ class OvfReader {
     const int count = manifests::parse_number<int>(text).value_or(0);
     if (count < 1 || count > 512) reject_ovf(cpus.back(), "expected from 1 to 512 CPUs");
     set_text(domain_, "vcpu", std::to_string(count));
+    if (!cpus.empty()) read_topology(cpus.back(), count);
+  }
+
+  void read_topology(xml_node item, int cpus) {
+    std::string text = ovf_text(item, "CoresPerSocket");
+    if (text.empty()) text = vmware_setting("cpuid.coresPerSocket");
+    if (text.empty()) return;
+    const int cores = manifests::parse_number<int>(text).value_or(0);
+    if (cores < 1 || cpus % cores != 0)
+      return warn("its CoresPerSocket does not divide its CPUs, so the VM gets one socket");
+    add_child(child(domain_, "cpu"), "topology",
+              {{"sockets", std::to_string(cpus / cores)},
+               {"cores", std::to_string(cores)},
+               {"threads", "1"}});
+  }
+
+  void read_guest_os() {
+    const xml_node os = ovf_child(system_, "OperatingSystemSection");
+    for (const std::string& name :
+         {ovf_attribute(os, "osType"), ovf_text(os, "OSType"), ovf_text(os, "Description")}) {
+      const std::string lower = manifests::to_lowercase(name);
+      for (const char* start :
+           {"windows", "winxp", "winnet", "winvista", "winlonghorn", "microsoft windows"})
+        appliance_.is_windows = appliance_.is_windows || lower.starts_with(start);
+    }
+    if (const xml_node rtc = ovf_child(virtualbox_, "RTC"))
+      add_child(domain_, "clock",
+                {{"offset", has_value(rtc, "localOrUTC", "UTC") ? "utc" : "localtime"}});
   }
 
   void read_firmware() {
-    is_uefi_ = has_vmware_setting("firmware", "efi") ||
+    is_uefi_ = vmware_setting("firmware") == "efi" ||
                ovf_attribute(ovf_child(virtualbox_, "Firmware"), "type").starts_with("EFI");
     const xml_node os = domain_.append_child("os");
     set_text(os, "type", "hvm");
@@ -209,16 +277,19 @@ class OvfReader {
     for (const char* name : {"acpi", "apic"}) child(domain_, "features").append_child(name);
     if (is_uefi_) {
       set_attribute(os, "firmware", "efi");
+      appliance_.has_secure_boot = vmware_setting("bootOptions.efiSecureBootEnabled") == "true" ||
+                                   vmware_setting("uefi.secureBoot.enabled") == "true";
+      if (virtualbox_) warn("if it had Secure Boot in VirtualBox, set `firmware: uefi-secure`");
       warn(
           "an OVA has no UEFI variables that QEMU can use, so the guest needs the boot loader "
           "EFI/BOOT/BOOTX64.EFI");
     }
     const auto is_tpm = [](xml_node item) { return subtype_of(item) == "vmware.vtpm"; };
     if (std::ranges::any_of(items_, is_tpm) ||
-        ovf_attribute(ovf_child(virtualbox_, "TrustedPlatformModule"), "type") == "v2_0") {
+        ovf_attribute(ovf_child(virtualbox_, "TrustedPlatformModule"), "type").starts_with('v')) {
       add_child(devices().append_child("tpm"), "backend",
                 {{"type", "emulator"}, {"version", "2.0"}});
-      warn("an OVA does not have the content of its TPM, so the guest gets a new one");
+      warn("an OVA does not have the content of its TPM, so the guest gets a new TPM 2.0");
     }
   }
 
@@ -227,6 +298,7 @@ class OvfReader {
     const std::string id = resource.substr(resource.rfind('/') + 1);
     const bool is_file = resource.find("/file/") != resource.npos;
     const xml_node disk = find_ovf(ovf_child(envelope_, "DiskSection"), "Disk", "diskId", id);
+    attached_.insert(id);
     if (!disk && !is_file) reject_ovf(item, "its HostResource is not in the DiskSection");
     if (!ovf_attribute(disk, "parentRef").empty())
       reject_ovf(disk, "the disk is a snapshot of another one; export the VM without snapshots");
@@ -254,10 +326,12 @@ class OvfReader {
 
   // Returns libvirt's model of a SCSI controller that QEMU emulates and the firmware boots from.
   std::string find_scsi_model(xml_node controller) const {
-    const std::string subtype = subtype_of(controller);
-    if (subtype.find("virtio") != subtype.npos) return "virtio-scsi";
-    if (is_uefi_) return {};
-    return subtype == "virtualscsi" ? "vmpvscsi" : subtype == "lsilogicsas" ? "lsisas1068" : "";
+    std::map<std::string, std::string> models = {{"virtio", "virtio-scsi"}};
+    if (!is_uefi_) {
+      models["virtualscsi"] = "vmpvscsi";
+      models["lsilogicsas"] = "lsisas1068";
+    }
+    return first_ovf_model(subtype_of(controller), models);
   }
 
   // Sets the target and the address. SATA replaces all other controllers, because every system has
@@ -323,25 +397,46 @@ class OvfReader {
     std::ranges::stable_sort(disks, {}, [&](xml_node item) { return places.at(item); });
     for (const xml_node item : disks) {
       const ApplianceDisk source = read_disk_source(item);
-      if (item == boot && source.file.empty()) reject_ovf(item, "the boot disk is blank");
+      if (item == boot && source.file.empty()) blank_boot_disk_ = item;
       const xml_node disk = add_child(devices(), "disk", {{"type", "file"}, {"device", "disk"}});
       const auto controller = controller_of(item);
       const xml_node parent = controller == items_.end() ? xml_node() : *controller;
       appliance_.disks[connect_disk(disk, parent)] = source;
       if (item == boot) add_child(disk, "boot", {{"order", "1"}});
     }
-    for (const xml_node item : items_of({ovf_floppy, ovf_cd, ovf_dvd})) {
-      if (!ovf_text(item, "HostResource").empty())
-        warn("the medium in its CD or floppy drive is not imported");
+  }
+
+  void read_cdrom(xml_node item) {
+    if (type_of(item) == ovf_floppy) reject_ovf(item, "floppy drives are not supported");
+    if (is_disconnected(item)) reject_ovf(item, "the drive is disconnected");
+    if (appliance_.cdroms.size() == appliance_cdroms_max)
+      reject_ovf(item, "it has too many drives");
+    const std::string file = read_disk_source(item).file;
+    if (file.empty()) reject_ovf(item, "it has no file");
+    appliance_.cdroms.push_back(file);
+    for (const xml_node ide : items_of({ovf_ide})) {
+      if (!is_uefi_ && ovf_text(ide, "InstanceID") == ovf_text(item, "Parent"))
+        set_attribute(domain_.child("os").child("type"), "machine", "pc");  // Q35 has no IDE.
     }
   }
 
+  // Most media were merely left in the drive, so an unusable one does not prevent the import.
+  void read_media() {
+    for (const xml_node item : items_of({ovf_floppy, ovf_cd, ovf_dvd})) {
+      try {
+        if (!ovf_text(item, "HostResource").empty()) read_cdrom(item);
+      } catch (const OvfError& error) {
+        warn("the medium in its CD or floppy drive is not imported: " + error.text);
+      }
+    }
+    if (blank_boot_disk_ && appliance_.cdroms.empty())
+      reject_ovf(blank_boot_disk_, "the boot disk is blank");
+  }
+
   void read_interfaces() {
-    static const std::map<std::string, std::string> models = {{"e1000e", "e1000e"},
-                                                              {"vmxnet3", "vmxnet3"},
-                                                              {"pcnet32", "pcnet"},
-                                                              {"virtio", "virtio"},
-                                                              {"virtio-net", "virtio"}};
+    static const std::map<std::string, std::string> models = {
+        {"e1000", "e1000"},   {"e1000e", "e1000e"}, {"vmxnet3", "vmxnet3"},
+        {"pcnet32", "pcnet"}, {"virtio", "virtio"}, {"rtl8139", "rtl8139"}};
     std::vector<xml_node> adapters = ovf_children(ovf_child(virtualbox_, "Network"), "Adapter");
     std::erase_if(adapters, [](xml_node one) { return !has_value(one, "enabled", "true"); });
     const std::vector<xml_node> items = items_of({ovf_ethernet});
@@ -360,16 +455,70 @@ class OvfReader {
         add_child(made, "mac", {{"address", print_mac(number)}});
       const std::string model =
           has_value(adapter, "type", "virtio") ? "virtio" : subtype_of(items[i]);
-      add_child(made, "model", {{"type", value_or(models, model, "e1000")}});
+      const std::string chosen = first_ovf_model(model, models);
+      if (chosen.empty() && !model.empty())
+        warn("its network adapter " + plain_ovf_name(model) + " is replaced by e1000");
+      if (is_disconnected(items[i]))
+        warn(fmt::format("its interface {} was disconnected, and will be connected", i + 1));
+      add_child(made, "model", {{"type", chosen.empty() ? "e1000" : chosen}});
       add_child(made, "rom", {{"enabled", "no"}});
     }
+  }
+
+  void warn_of_other_devices() {
+    static const std::set<int> translated = {
+        ovf_cpu, ovf_memory, ovf_ide,           ovf_scsi,   ovf_ethernet, ovf_floppy,      ovf_cd,
+        ovf_dvd, ovf_disk,   ovf_other_storage, ovf_serial, ovf_graphics, ovf_logical_disk};
+    static const std::map<int, std::string> names = {
+        {ovf_parallel, "parallel port"}, {ovf_usb, "USB controller"}, {ovf_sound, "sound card"}};
+    for (const xml_node item : items_) {
+      const int type = type_of(item);
+      const std::string subtype = subtype_of(item);
+      if (ovf_child(item, "Reservation").text().as_llong() > 0 ||
+          ovf_child(item, "Limit").text().as_llong() > 0)
+        warn("its reservations and limits are not imported");
+      // Every VM of VMware has VMCI, which only talks to that hypervisor.
+      if (translated.contains(type) || subtype == "vmware.vtpm" || subtype == "vmware.vmci")
+        continue;
+      const std::string other =
+          subtype.empty() ? fmt::format("of type {}", type) : plain_ovf_name(subtype);
+      warn("its " + value_or(names, type, "device " + other) +
+           " is not imported. If the guest needs it, add one to the template");
+    }
+    if (items_of({ovf_serial}).size() > 1)
+      warn("its serial ports are replaced by one serial console");
+    for (const xml_node disk : ovf_children(ovf_child(envelope_, "DiskSection"), "Disk")) {
+      if (const std::string id = ovf_attribute(disk, "diskId"); !attached_.contains(id))
+        warn("its disk " + plain_ovf_name(id) + " is not attached to the VM, and is not imported");
+    }
+  }
+
+  void warn_of_other_settings() {
+    static const std::map<std::string, std::string> advice = {
+        {"cpuHotAddEnabled", "set `vm_ncpu_max`"},
+        {"memoryHotAddEnabled", "set `vm_mem_max`"},
+        {"nestedHVEnabled", "set `cpu_model: host`"},
+        {"flags.vbsEnabled", "set `cpu_model: host`"},
+        {"flags.vvtdEnabled", "add an <iommu> to the template"}};
+    for (const auto& [key, step] : advice) {
+      if (vmware_setting(key) == "true")
+        warn("its setting " + key + " is not imported. If the guest needs it, " + step);
+    }
+    if (ovf_children(ovf_child(envelope_, "DeploymentOptionSection"), "Configuration").size() > 1)
+      warn("it has several configurations, and only the default one is imported");
+    if (ovf_children(system_, "VirtualHardwareSection").size() > 1)
+      warn("it has several hardware sections, and only the first one is imported");
+    if (const xml_node first = ovf_child(system_, "BootOrderSection");
+        first && ovf_attribute(first, "type") != "disk")
+      warn("its boot order is not imported: the VM tries its disk first, and then its CD drives");
   }
 
   const xml_node envelope_, system_, hardware_, virtualbox_;
   std::vector<xml_node> items_, scsi_controllers_;
   std::set<std::string> files_;
+  std::set<std::string> attached_;  // The IDs of disks.
   pugi::xml_document made_;
-  xml_node domain_;
+  xml_node domain_, blank_boot_disk_;
   Appliance appliance_;
   bool is_uefi_ = false;
   int ide_disks_ = 0, sd_disks_ = 0, scsi_units_ = 0;

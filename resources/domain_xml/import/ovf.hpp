@@ -21,6 +21,8 @@ struct Appliance {
   std::map<std::string, ApplianceDisk> disks{};  // By target.
   std::vector<std::string> warnings{};
   std::map<std::string, std::uint64_t> file_bytes{};  // The declared sizes, by file. 0: unknown.
+  std::vector<std::string> cdroms{};  // The files in its CD drives, like ApplianceDisk::file.
+  bool has_secure_boot = false, is_windows = false;
 };
 
 // `file` names the descriptor in an error.

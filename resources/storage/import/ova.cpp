@@ -11,11 +11,14 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
+#include "resources/storage/image_format.hpp"
+#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ApplianceDisk, file, bytes)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Appliance, error, xml, disks, warnings, file_bytes)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Appliance, error, xml, disks, warnings, file_bytes, cdroms,
+                                   has_secure_boot, is_windows)
 
 namespace {
 
@@ -185,13 +188,29 @@ HashedFile OvaArchive::join_chunks(const std::string& file, std::uint64_t bytes,
   return whole;
 }
 
-CheckedDisk OvaArchive::unpack(const std::string& file, const ImageImporter& importer) const {
+HashedFile OvaArchive::extract_whole(const std::string& file, const ImageImporter& importer) const {
   const std::string name = plain_member(file);
-  return about_member(name, [&] {
-    if (!members_.contains(name) && members_.contains(chunk_name(name, 0)))
-      return importer.unpack(join_chunks(name, value_or(appliance_.file_bytes, file), importer));
-    require_checksum(name);
-    return importer.unpack(extract(name, importer, appliance_disk_bytes_max));
+  if (!members_.contains(name) && members_.contains(chunk_name(name, 0)))
+    return join_chunks(name, value_or(appliance_.file_bytes, file), importer);
+  require_checksum(name);
+  return extract(name, importer, appliance_disk_bytes_max);
+}
+
+CheckedDisk OvaArchive::unpack(const std::string& file, const ImageImporter& importer) const {
+  return about_member(plain_member(file),
+                      [&] { return importer.unpack(extract_whole(file, importer)); });
+}
+
+std::optional<HashedFile> OvaArchive::unpack_iso(const std::string& file,
+                                                 const ImageImporter& importer) const {
+  const std::string name = plain_member(file);
+  if (!members_.contains(name) && !members_.contains(chunk_name(name, 0))) return std::nullopt;
+  return about_member(name, [&]() -> std::optional<HashedFile> {
+    HashedFile content = extract_whole(file, importer);
+    const ImageFormat format =
+        detect_image_format(first_bytes(content.file.path(), image_header_bytes));
+    if (!format.is_iso && format.kind != ImageFormat::Kind::compressed) return std::nullopt;
+    return importer.to_iso(std::move(content));
   });
 }
 

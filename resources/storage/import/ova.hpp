@@ -3,6 +3,7 @@
 // The calls block and throw Refused.
 #pragma once
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,9 @@ class OvaArchive {
   // Unpacks the disk in the file that the descriptor names, or in its chunks, and
   // compares its checksum.
   [[nodiscard]] CheckedDisk unpack(const std::string& file, const ImageImporter& importer) const;
+  // The same for a CD. Returns none if the archive lacks the file, or it is no ISO image.
+  [[nodiscard]] std::optional<HashedFile> unpack_iso(const std::string& file,
+                                                     const ImageImporter& importer) const;
 
  private:
   struct Checksum {
@@ -29,6 +33,8 @@ class OvaArchive {
   [[nodiscard]] std::string find_by_suffix(const std::string& suffix) const;
   [[nodiscard]] HashedFile extract(const std::string& file, const ImageImporter& importer,
                                    std::uint64_t bytes_max) const;
+  [[nodiscard]] HashedFile extract_whole(const std::string& file,
+                                         const ImageImporter& importer) const;
   [[nodiscard]] HashedFile join_chunks(const std::string& file, std::uint64_t bytes,
                                        const ImageImporter& importer) const;
   void compare_checksum(const std::string& file, const HashedFile& content,
