@@ -73,6 +73,11 @@ std::optional<Original> find_original(const api::LocalHostView& host, const std:
         "it is transient, and would vanish at its shutdown. Define it "
         "with virsh dumpxml and virsh define");
   }
+  if (is_listed("--all", "--with-snapshot")) {
+    original.warnings.push_back(
+        "its snapshots are not copied. Do not revert it to one while the copy runs: if it then "
+        "starts with other files, Cierzo stops the copy");
+  }
   for (OriginalDisk& disk : original.disks) {
     if (disk.volume.empty()) continue;
     disk.path =

@@ -79,6 +79,10 @@ def test_a_vm_is_adopted_and_never_runs_together_with_its_original(cluster):
                                                                       manifest).errors
     assert not cluster.status()["resources"] and not list(samples.images_of(host).glob("wiki*"))
     host.virsh("autostart", "--disable", "wiki")
+    host.virsh("snapshot-create-as", "wiki", "later", "--disk-only")
+    assert "Do not revert" in cluster.agentctl(
+        host, "--output", "json", "import", "--ip", ADDRESS, "--template",
+        cluster.directory / "other.template.xml", "wiki")
     before = fingerprint(host, "wiki", host.directory / "wiki.qcow2")
 
     cluster.agentctl(host, "apply", "--no-wait", manifest, seconds=samples.BOOT_SECONDS)
@@ -92,6 +96,8 @@ def test_a_vm_is_adopted_and_never_runs_together_with_its_original(cluster):
     assert samples.instances(cluster, "wiki")[COPY]["replication"]["state"] == "in_sync"
     with pytest.raises(RuntimeError, match="lock"):
         host.virsh("start", "wiki")
+    with pytest.raises(RuntimeError, match="lock"):  # A revert would write to this backing file.
+        host.run("qemu-img", "snapshot", "-c", "probe", host.directory / "wiki.qcow2")
     assert copy.running()
 
     # The way back: a stopped resource releases its original, and then waits for it.

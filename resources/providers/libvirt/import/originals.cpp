@@ -1,9 +1,11 @@
 #include "resources/providers/libvirt/import/originals.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "resources/domain_xml/import/original.hpp"
 #include "resources/os/disk_lock.hpp"
+#include "resources/storage/local/disk_format.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -17,6 +19,24 @@ std::string original_disk_path(const Connection& connection, const OriginalDisk&
       virStorageVolFree);
   const Text path(volume ? virStorageVolGetPath(volume.get()) : nullptr);
   return path ? path.get() : "";
+}
+
+// A revert to a snapshot can make the domain write to a backing file, so those are included. Other
+// VMs can still read them.
+std::set<std::string> find_original_files(const Connection& connection, const std::string& xml) {
+  std::set<std::string> paths;
+  for (const OriginalDisk& disk : read_original(xml).disks) {
+    std::vector<BackingFile> chain{{original_disk_path(connection, disk), disk.format}};
+    chain.insert(chain.end(), disk.backing.begin(), disk.backing.end());
+    for (const BackingFile& file : chain) paths.insert(file.path);
+    if (chain.back().path.empty()) continue;
+    (void)guarded([&] {  // An unreadable header must not cost the other locks.
+      for (const BackingFile& file : read_chain(chain.back().path, chain.back().format))
+        paths.insert(file.path);
+    });
+  }
+  paths.erase("");
+  return paths;
 }
 
 }  // namespace
@@ -47,8 +67,7 @@ std::optional<OriginalVm> Originals::hold_one(const Connection& connection,
     const Text xml(virDomainGetXMLDesc(domain.get(), VIR_DOMAIN_XML_INACTIVE));
     if (!xml) return std::nullopt;
     std::map<std::string, UniqueFd> locks;  // The disks may have changed.
-    for (const OriginalDisk& disk : read_original(xml.get()).disks) {
-      const std::string path = original_disk_path(connection, disk);
+    for (const std::string& path : find_original_files(connection, xml.get())) {
       UniqueFd& held = locks_[uuid][path];
       locks[path] = held ? std::move(held) : lock_against_writers(path);
     }
