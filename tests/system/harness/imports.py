@@ -102,7 +102,7 @@ def checksums(*paths):
     return [hashlib.sha256(path.read_bytes()).hexdigest() for path in paths]
 
 
-def pack_ova(directory, name, disks, macs, controllers=None):
+def pack_ova(directory, name, disks, macs, controllers=None, *, iso=None):
     """Creates an OVA with these disks and virtio interfaces.
 
     `controllers` has the kind of each disk's controller (default: VirtualBox's virtio-scsi).
@@ -117,10 +117,14 @@ def pack_ova(directory, name, disks, macs, controllers=None):
         subprocess.run(["qemu-img", "convert", "-O", "vmdk", "-o", "subformat=streamOptimized",
                         source, directory / member], check=True)
     items = [item(4, VirtualQuantity=256, AllocationUnits="MegaBytes"),
-             *(item(20, InstanceID=one, ResourceSubType=one) for one in dict.fromkeys(controllers)),
+             *(item(5 if one == "PIIX4" else 20, InstanceID=one, ResourceSubType=one)
+               for one in dict.fromkeys(controllers)),
              *(item(17, Parent=parent, HostResource=f"/disk/{one}")
                for one, parent in zip(members, controllers)),
              *(item(10, Connection="NAT", ResourceSubType="virtio", Address=mac) for mac in macs)]
+    if iso:
+        members.append(shutil.copy(iso, directory / "cd.iso").name)
+        items.append(item(15, HostResource="/disk/cd.iso"))
     (directory / "vm.ovf").write_text(
         "<Envelope xmlns:ovf='o' xmlns:rasd='r'><References>"
         + "".join(f"<File ovf:id='{one}' ovf:href='{one}'/>" for one in members)

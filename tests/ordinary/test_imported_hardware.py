@@ -1,0 +1,63 @@
+"""A guest boots from each controller of an OVA, and the generation ID follows a VM's data."""
+
+import json
+import subprocess
+
+import pytest
+
+from harness import backups, disks, imports, samples
+from harness.cluster import Cluster
+from harness.snapshots import snapshot
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_fixture():
+    """One host."""
+    with Cluster(hosts=1, images=imports.own_images()) as created:
+        created.start_agents()
+        created.wait_until_online()
+        yield created
+
+
+@pytest.mark.parametrize("number, controller", list(enumerate(
+    ["lsilogicsas", "VirtualSCSI", "VirtioSCSI", "AHCI", "PIIX4"], start=1)))
+def test_a_guest_boots_and_writes_to_its_disk(cluster, number, controller):
+    host, name, address = cluster.host(1), f"box{number}", f"10.77.6.{number}"
+    iso = cluster.directory / "tools.iso"
+    subprocess.run(["genisoimage", "-quiet", "-o", iso, __file__], check=True)
+    ova = imports.pack_ova(host.directory, name, [disks.DIRECTORY / "drivers.qcow2"],
+                           [f"52:54:00:4d:06:0{number}"], [controller], iso=iso)
+    manifest = imports.manifest(cluster, host, ova, "--ip", address, name=name)
+    cluster.agentctl(host, "apply", manifest, seconds=samples.BOOT_SECONDS)
+    disks.wait_until_up(cluster, address)
+    disks.write(address, disks.FILE, controller)
+    assert disks.read(address, disks.FILE) == controller
+    image = cluster.images / f"{name}-imported-cd1.iso"
+    assert image.read_bytes() == iso.read_bytes()
+    assert image.name in host.virsh("domblklist", f"{name}-server-1")
+    cluster.agentctl(host, "delete", "--yes", name)
+
+
+def test_the_generation_id_changes_when_the_data_goes_back(cluster):
+    host = cluster.host(1)
+    store = backups.Store(cluster).apply("10.77.6.9", os="windows")
+
+    def generation():
+        samples.wait_for_state(cluster, "db", "running")
+        answer = host.virsh("qemu-monitor-command", store.name,
+                            '{"execute": "query-vm-generation-id"}')
+        return json.loads(answer)["return"]["guid"]
+
+    seen = [generation()]
+    backups.add_repository(cluster, "nas", cluster.directory / "nas")
+    backups.create(cluster, "db")
+    snapshot(cluster, "create", "db", "a")
+    for _ in range(2):
+        snapshot(cluster, "rollback", "db", "a", "--yes", "--no-undo")
+        seen.append(generation())
+    backups.backup(cluster, "restore", "db", "--yes")
+    seen.append(generation())
+    assert len(set(seen)) == 4
+    for command in ("stop", "start"):
+        cluster.agentctl(host, command, "db", seconds=samples.BOOT_SECONDS)
+    assert generation() == seen[-1]
