@@ -513,18 +513,8 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     take_vms(*poll);           // The poll lists only disks.
     end_commands_shown_by(0);  // The previous boot's commands can have left only disks.
   }
-  disk_.suspend_hung_classes([&](const std::string& storage_class) {
-    // A command that waits for the disk may hold a lock that all classes need.
-    const auto may_wait = [](const auto& one) {
-      return !std::holds_alternative<FenceVm>(one.second.work);
-    };
-    return std::ranges::any_of(unfinished_, may_wait) ||
-           std::ranges::any_of(locals_, [&](const auto& one) {
-             const Local& local = one.second;
-             return local.vm && (local.overlay ? local.overlay->storage_class == storage_class
-                                               : local.vm->arrival != Arrival::no);
-           });
-  });
+  if (!hypervisor_answers_) disk_.note_failed_poll();
+  disk_.suspend_hung_classes(may_suspend_classes());
   if (poll && poll->space) space_.update(*poll->space);
   if (poll && poll->disks_known) storage_.update(space_.for_eviction(poll->disks));
   report_soon();
@@ -533,6 +523,18 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   deps_.executor.after(poll_every, lifetime_.bind([this, turn] {
     if (turn == poll_turns_ && !poll_running_) this->poll();
   }));
+}
+
+// A command is not deprived of its disk before its deadline. The mark of an arriving VM is in its
+// class, and without it that VM would look like one that has arrived.
+bool Worker::may_suspend_classes() const {
+  return std::ranges::none_of(locals_, [this](const auto& one) {
+    const Local& local = one.second;
+    if (local.vm && local.vm->arrival != Arrival::no) return true;
+    if (local.vm && local.overlay && !disk_.is_stalled(local.overlay->storage_class)) return false;
+    return !local.replication_queue.empty() ||
+           (!local.queue.empty() && loads_host(local.queue.front().command.action.work));
+  });
 }
 
 void Worker::note_poll_outcome(const Outcome& outcome, unsigned poll) {
@@ -674,7 +676,7 @@ void Worker::report_soon() {
     changed_at_ = deps_.executor.now();
     std::vector<const LocalInstance*> instances;
     for (auto& [name, local] : locals_) {
-      local.disk_stalled = disk_.health().stalled;
+      local.disk_stalled = disk_.health().stalled || disk_.is_suspended(local.overlay);
       local.note_health();
       local.settle_hangs(changed_at_);
       if (local.watch && (disk_.has_stalled_since(changed_at_) ||
@@ -773,6 +775,8 @@ Report Worker::report() const {
     Observed& seen = report.instances.emplace_back(local.observe(leave, now));
     seen.name = name;
     seen.host = config_.self;
+    if (local.vm && disk_.is_suspended(local.overlay))
+      seen.presence = Presence::unknown;  // rule 37.7
     if (local.vm) seen.guarding = deps_.guard.guarding(name);
     seen.reachability = network_.health().reachability(name, now);
     if (local.vm && local.run == RunState::paused)

@@ -162,6 +162,7 @@ class Worker final : private MigratorOwner {
                 const std::function<void(Outcome)>& done);
   void poll();
   void take_poll(std::optional<HostPoll> poll, unsigned number);
+  [[nodiscard]] bool may_suspend_classes() const;
   void note_poll_outcome(const Outcome& outcome, unsigned poll);
   void take_vms(const HostPoll& poll);
   void note_run(const InstanceName& name, Local& local);

@@ -91,6 +91,15 @@ std::string why_unreachable(const HostView& host) {
   return "host " + host.name + " has not reported yet";
 }
 
+bool is_in_suspended_class(const HostView& host, const Observed& vm) {
+  return StateIndex::answers(host) && vm.presence == Presence::unknown && vm.overlay &&
+         !host.capacity.space_of(vm.storage_class).problem.empty();
+}
+
+std::string describe_suspension(const HostView& host, const Observed& vm) {
+  return "storage class " + print_class(vm.storage_class) + " of host " + host.name + " hangs";
+}
+
 bool may_run_on(const HostView& lost, const Observed& vm) {
   return is_unfenced(lost, vm.on_isolation,
                      storage_traits(vm.disk).needs_fencing || vm.external_disks);
@@ -333,6 +342,8 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.on_unreachable_host =
         copies.on_unreachable_host ||
         (on->state == HostState::unreachable && on->fencing_due == Time{} && !on->unjoined);
+  } else if (is_in_suspended_class(*on, seen)) {
+    copies.unknown = describe_suspension(*on, seen);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " cannot determine whether the VM is running";
   } else if (is_predecessor(instance, seen.incarnation) &&

@@ -99,6 +99,9 @@ class ObservedByName {
 
 // Explains why StateIndex::answers() is false for a host that is neither lost nor stopped.
 [[nodiscard]] std::string why_unreachable(const HostView& host);
+// True if the VM's storage class is hung, while its host works with the others. (rule 37.7)
+[[nodiscard]] bool is_in_suspended_class(const HostView& host, const Observed& vm);
+[[nodiscard]] std::string describe_suspension(const HostView& host, const Observed& vm);
 
 // It points into the cluster state, which must outlive it.
 class StateIndex {

@@ -65,10 +65,14 @@ void DiskMonitor::read() {
   if (health_ != before || has_stalled_since(executor_.now())) trigger_.report_soon();
 }
 
-void DiskMonitor::suspend_hung_classes(const std::function<bool(const std::string&)>& is_used) {
+void DiskMonitor::note_failed_poll() {
+  for (const std::string& name : suspended_) classes_.erase(name);
+}
+
+void DiskMonitor::suspend_hung_classes(bool may_suspend) {
   if (watched_.size() < 2) return;
   for (const auto& [name, watched] : watched_) {
-    if (watched.health.hung && !health_.working_classes.empty() && !is_used(name))
+    if (watched.health.hung && !health_.working_classes.empty() && may_suspend)
       suspended_.insert(name);
     if (!watched.health.stalled && !watched.health.failing) suspended_.erase(name);
   }
@@ -77,7 +81,8 @@ void DiskMonitor::suspend_hung_classes(const std::function<bool(const std::strin
 
 void DiskMonitor::fence(const InstanceName& name, const std::optional<PolledVm>& vm,
                         const std::function<void(Outcome)>& done) {
-  if (!health_.stalled) return done({FailureKind::other, "the disk no longer hangs"});
+  if (!health_.stalled && suspended_.empty())
+    return done({FailureKind::other, "the disk no longer hangs"});
   // The calls of all other pools of a host may be waiting for the disk.
   offload_call(
       executor_, {Pool::fence, "fencing VM " + name.value}, fence_vm_deadline, "timed out",

@@ -28,8 +28,14 @@ class DiskMonitor {
   void note_unreadable(bool is_unreadable) { is_unreadable_ = is_unreadable; }
   // A class that is reported as unavailable does not count against the host.
   void note_classes(const ClassUsages& classes) { classes_ = classes; }
-  // Suspends each hung class that nothing uses, so that the others can be managed. (rule 37.7)
-  void suspend_hung_classes(const std::function<bool(const std::string&)>& is_used);
+  // Makes the suspended classes count again, because the hypervisor may hang with them.
+  void note_failed_poll();
+  // Suspends the hung classes if it `may_suspend`, so that the others can be managed, and ends the
+  // suspension of those that work. (rule 37.7)
+  void suspend_hung_classes(bool may_suspend);
+  [[nodiscard]] bool is_suspended(const std::optional<DiskUse>& disk) const {
+    return disk && suspended_.contains(disk->storage_class);
+  }
   // Performs FenceVm. `vm` is none if the instance's VM is known to have ended.
   void fence(const InstanceName& name, const std::optional<PolledVm>& vm,
              const std::function<void(Outcome)>& done);

@@ -101,7 +101,8 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
     return Decision::pass();
   for (const Observed* seen : ctx.index.observed(s.name)) {
     const HostView& host = *ctx.index.host(seen->host);
-    if (host.state != HostState::online || !host.disk_health.hung ||
+    const bool is_suspended = is_in_suspended_class(host, *seen);
+    if (host.state != HostState::online || (!host.disk_health.hung && !is_suspended) ||
         host.disk_health.fenced.contains(s.name)) {
       continue;
     }
@@ -120,16 +121,17 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
         seen->presence != Presence::absent && seen->run == RunState::running && !is_superseded &&
         record.replication.state != ReplicationState::promoting)
       continue;
+    const std::string fault =
+        is_suspended ? describe_suspension(host, *seen) : why_unreachable(host);
     std::string why = why_not_fenced(ctx, s, *seen);
     if (why.empty() && is_replaced) why = reserve_replacement(ctx, s, *seen);
     if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);
     if (why.empty() && is_replicated && is_primary) why = promote_from_hung_disk(ctx, s);
     if (why.empty() && ignores_clause(ctx.cluster, 3, 37)) continue;
-    if (why.empty())
-      return ctx.emit(s.name, host.id, FenceVm{seen->incarnation}, why_unreachable(host));
+    if (why.empty()) return ctx.emit(s.name, host.id, FenceVm{seen->incarnation}, fault);
     if (s.copies.unknown.empty()) continue;
     return ctx.block(s.name, ReasonCode::disk_unavailable,
-                     why_unreachable(host) + ", and the VM cannot fail over: " + why);
+                     fault + ", and the VM cannot fail over: " + why);
   }
   return Decision::pass();
 }

@@ -14,6 +14,7 @@
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/named_mutex.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/image_format.hpp"
@@ -344,9 +345,13 @@ std::optional<DiskUse> Disks::use_of(const InstanceName& name) const {
   return DiskUse{owner.unused ? Incarnation{} : owner.last, owner.unused, classes_.locate(name)};
 }
 
+std::mutex& Disks::owner_mutex(const InstanceName& name) const {
+  return named_mutex(state_directory_ + "/owners/" + name.value);
+}
+
 void Disks::update_note(const InstanceName& name) const {
   if (!classes_.keeps_notes()) return;
-  const std::lock_guard lock(owners_);
+  const std::lock_guard lock(owner_mutex(name));
   classes_.note(name, use_of(name));
 }
 
@@ -400,7 +405,7 @@ std::string Disks::seed_path(const InstanceName& name) const {
 
 void Disks::change_owner(const InstanceName& name,
                          const std::function<void(DiskOwner&)>& change) const {
-  const std::lock_guard lock(owners_);
+  const std::lock_guard lock(owner_mutex(name));
   const DiskOwner before = owner_of(name);
   DiskOwner owner = before;
   change(owner);
@@ -410,6 +415,9 @@ void Disks::change_owner(const InstanceName& name,
 
 void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) const {
   if (!path_exists(owner_path(name))) return;
+  // Each poll comes here, and must not wait for a change that hangs. The note is written last.
+  const std::optional<DiskUse> noted = classes_.note_of(name);
+  if (noted && !noted->unused && noted->last == incarnation && noted == use_of(name)) return;
   change_owner(name, [&](DiskOwner& owner) {
     if (incarnation < owner.last) return;
     owner.last = incarnation;

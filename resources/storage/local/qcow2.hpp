@@ -160,6 +160,8 @@ class Disks {
   void rebase_onto_moved_image(const InstanceName& name, const Image& image,
                                const std::string& sample) const;
   void clear_unfinished() const;
+  // Serializes the changes of the instance's owner file and note, which a poll also makes.
+  [[nodiscard]] std::mutex& owner_mutex(const InstanceName& name) const;
 
   std::string state_directory_;
   std::string images_directory_, console_directory_, seeds_directory_, nvram_directory_;

@@ -59,6 +59,7 @@ class StorageClasses {
   // the default class keeps none.
   [[nodiscard]] bool keeps_notes() const { return keeps_notes_; }
   [[nodiscard]] std::map<InstanceName, DiskUse> notes() const;
+  [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;
   // Stores or removes a note durably. Calls for one instance must not overlap.
   void note(const InstanceName& name, const std::optional<DiskUse>& use) const;
   // Records that the class has been in use, and that each of its disks has a note.
@@ -68,7 +69,6 @@ class StorageClasses {
   [[nodiscard]] bool is_suspended(const std::string& storage_class) const;
   [[nodiscard]] std::string problem_of(const std::string& storage_class) const;
   [[nodiscard]] std::string listed_path(const std::string& storage_class) const;
-  [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;
 
   const ClassDirectories directories_;
   const std::string notes_directory_;

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <future>
+#include <thread>
 #include <tuple>
 
 #include "manifests/number.hpp"
@@ -11,6 +13,7 @@
 #include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/named_mutex.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/disk_format.hpp"
@@ -30,6 +33,7 @@ constexpr std::uint64_t allocation_step = 64 << 20;
 constexpr auto replica_check_limit = std::chrono::seconds(30);  // Half of the time for a step.
 // Long enough for the leader to count several failures, and to choose another host.
 constexpr auto preparation_backoff = std::chrono::seconds(30);
+constexpr auto progress_wait_limit = std::chrono::seconds(1);  // For all replicas of a poll.
 
 // Names come from the network, and must not lead out of the directory.
 void check_replica_name(const std::string& name) {
@@ -74,6 +78,24 @@ SpaceUse space_use_of(const ReplicaDirectory& replica, const ReplicaMarker& mark
   const std::uint64_t used = rounded_allocation(replica.files());
   use.promised = marker.reserved_bytes - std::min(marker.reserved_bytes, used);
   return use;
+}
+
+// With it, nothing is noted in a replica after its server has ended. The generations share it.
+std::mutex& progress_mutex_of(const ReplicaDirectory& replica) {
+  return named_mutex(fs::path(replica.path).replace_extension());
+}
+
+// Another thread writes, so that a class that hangs does not hold up the poll. (rule 37.7)
+void note_progress_until(const ReplicaDirectory& replica,
+                         std::chrono::steady_clock::time_point until) {
+  if (!std::unique_lock(progress_mutex_of(replica), std::try_to_lock)) return;
+  std::packaged_task<void()> note([replica] {
+    const std::lock_guard no_close(progress_mutex_of(replica));
+    if (is_nbd_server_running(replica.path)) replica.note_progress();
+  });
+  const std::future<void> noted = note.get_future();
+  std::thread(std::move(note)).detach();
+  (void)noted.wait_until(until);  // After a failure, the next poll tries again.
 }
 
 }  // namespace
@@ -128,6 +150,7 @@ std::vector<ReplicaDirectory> ReplicaStore::directories_of(const InstanceName& n
 
 std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
   std::vector<Replica> replicas;
+  const auto until = std::chrono::steady_clock::now() + progress_wait_limit;
   for (const fs::path& path : disks_.classes().list("replicas")) {
     const ReplicaDirectory directory{path};
     Replica replica;
@@ -160,9 +183,9 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
     const auto marker = directory.marker();
     if (!marker || replica.generation == 0) continue;
     frozen_.check(path, FrozenServers::Clock::now());
-    const std::lock_guard no_close(progress_mutex_);
+    const std::lock_guard no_close(listing_mutex_);
     const bool serves = marker->port != 0 && is_nbd_server_running(path);
-    if (serves && marker->complete) (void)guarded([&] { directory.note_progress(); });
+    if (serves && marker->complete) (void)guarded([&] { note_progress_until(directory, until); });
     replica.resource = {marker->resource};
     replica.disk_id = copy_in(replica.instance, directory).disk_id;
     replica.complete = marker->complete && !has_undo_log;
@@ -459,7 +482,7 @@ void ReplicaStore::end_digest(const ReplicaDirectory& replica) {
 
 // The lock makes close() wait, so the marker cannot reappear in a replica that is being removed.
 void ReplicaStore::mark_verified(const InstanceName& name, std::uint64_t generation) {
-  const std::lock_guard no_close(progress_mutex_);
+  const std::lock_guard no_close(progress_mutex_of(directory_of(name, generation)));
   const ReplicaDirectory replica = require_in_sync(name, generation);
   ReplicaMarker marker = require_marker(replica);
   marker.unverified = false;
@@ -480,8 +503,9 @@ void ReplicaStore::close(const InstanceName& name, std::uint64_t generation) {
     task->stop();
   }
   if (lock) lock.unlock();
-  stop_nbd_server(directory_of(name, generation).path);
-  const std::lock_guard no_progress(progress_mutex_);
+  const ReplicaDirectory closed = directory_of(name, generation);
+  stop_nbd_server(closed.path);
+  const std::scoped_lock unused(progress_mutex_of(closed), listing_mutex_);
 }
 
 void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {

@@ -106,8 +106,8 @@ class ReplicaStore {
   const std::uint64_t hash_rate_;
   NbdServers servers_;
   mutable FrozenServers frozen_;
-  // No progress is noted in a replica after its server has ended.
-  mutable std::mutex progress_mutex_;
+  // The files of a replica that list() has found served stay until it has read them.
+  mutable std::mutex listing_mutex_;
   mutable std::mutex mutex_;  // For the members below.
   // By directory, with the identity of the files that they describe. They are not stored, because a
   // file can be damaged while the agent is not running.

@@ -1,5 +1,6 @@
 """A replicated disk changes its storage class, and a class that fails stops no other."""
 
+import json
 import os
 
 from harness import hardware, samples
@@ -57,6 +58,34 @@ def test_a_disk_changes_its_class_and_outlives_the_default_class():
             assert unmounted.run("ls", "-A", safe.disk_file(unmounted).parent).strip() == ""
             wait_until(lambda: "storage class default:" in cluster.agentctl(hung, "hosts"), 15,
                        "the class that has hung is available again")
+
+
+def test_a_vm_that_must_stay_in_a_hung_class_blocks_no_other_class():
+    with Cluster(images=recorder_images(), loop_disks=True,
+                 settings="storage: {classes: {fast: /run/fast}}\n"
+                          "recovery: {hung_disk_timeout: 10s}") as cluster:
+        for host in cluster.hosts:
+            host.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1G", "tmpfs", "/run/fast")
+        cluster.start_agents()
+        cluster.wait_until_online()
+        samples.apply(cluster, cluster.leader(), manifest("default"))
+        safe = Instance(cluster, "safe-vm-1")
+        with RecordWriter(cluster, ADDRESS) as writer:
+            writer.wait_for_writes()
+            replica, primary = safe.wait_until_in_sync().host, safe.primary()
+            other = json.loads(recorder_manifest("other", "10.77.9.2", storage_class="fast"))
+            other["generic"]["other"]["pool"] = [primary.name]
+            with hardware.hung_disk(cluster, primary):
+                # The VM has nowhere to go, and the replica has writes that its host wants to note.
+                with hardware.hung_disk(cluster, replica):
+                    cluster.wait_until(lambda: cluster.agentctl(replica, "hosts").count(
+                        "class default is unavailable") == 2, 30, "both hosts suspend the class")
+                    samples.apply(cluster, replica, json.dumps(other))
+                    assert "other-vm-1" in primary.virsh("list")
+                    assert f"class default of host {primary.name} hangs" in str(cluster.status())
+                writer.wait_for_writes(60)
+                assert safe.name in replica.virsh("list")
+            assert writer.missing() == []
 
 
 def test_a_change_of_the_class_reports_a_damaged_disk():
