@@ -167,7 +167,6 @@ class Disks {
   std::string images_directory_, console_directory_, seeds_directory_, nvram_directory_;
   StorageClasses classes_;
   RetentionArea retention_{classes_};
-  mutable std::mutex owners_;  // Serializes changes of owner files, which a poll also makes.
   mutable std::mutex clearing_;
   mutable std::set<std::string> cleared_;  // Storage classes.
 };
