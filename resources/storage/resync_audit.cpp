@@ -1,6 +1,7 @@
 #include "resources/storage/resync_audit.hpp"
 
 #include <algorithm>
+#include <bitset>
 #include <span>
 #include <string_view>
 
@@ -18,13 +19,31 @@ std::size_t saved_blocks_max(SavedBlock::Verdict verdict) {
 
 bool has_only_zeros(std::string_view bytes) { return bytes.find_first_not_of('\0') == bytes.npos; }
 
+// Random, compressed or encrypted data has about 162 different values in 256 bytes.
+bool begins_with_noise(std::string_view bytes) {
+  std::bitset<256> seen;
+  for (const char byte : bytes.substr(0, seen.size())) seen.set(static_cast<unsigned char>(byte));
+  return seen.count() >= 140;
+}
+
 // How the two versions of a page differ.
 enum class PageChange {
   none,
   appended,  // Even a complete write leaves that, if the guest appends to the page meanwhile.
   written,   // A write could have done it, but so could a drive.
   rotten,    // One short run of bytes within other data, which is no counter.
+  blotted,  // Sectors are blank or other noise, which is suspect unless it is part of a long write.
+  garbled,  // Noise has replaced data that had a structure.
 };
+
+// Takes the two versions of a long run of changed bytes.
+PageChange classify_sectors(std::string_view own, std::string_view other) {
+  if (has_only_zeros(other)) return PageChange::written;
+  if (begins_with_noise(own))
+    return begins_with_noise(other) ? PageChange::blotted : PageChange::garbled;
+  const bool is_blank = has_only_zeros(own) || own.find_first_not_of('\xff') == own.npos;
+  return is_blank ? PageChange::blotted : PageChange::written;
+}
 
 PageChange classify_page(std::string_view own, std::string_view other) {
   std::size_t first = own.size(), last = 0, count = 0;
@@ -43,12 +62,14 @@ PageChange classify_page(std::string_view own, std::string_view other) {
     return continues ? PageChange::appended : PageChange::written;
   }
   const std::size_t word = first - first % guest_word_bytes, run = last - first + 1;
+  if (2 * count <= run) return PageChange::written;
+  if (run > rotten_run_bytes_max)
+    return classify_sectors(own.substr(first, run), other.substr(first, run));
   int padding = 0;
   for (std::size_t i = word; i < std::min(word + guest_word_bytes, own.size()); ++i)
     padding += own[i] == '\0' && other[i] == '\0' ? 1 : 0;
   const bool is_counter = are_digits || (last < word + guest_word_bytes && padding >= 2);
-  return run <= rotten_run_bytes_max && 2 * count > run && !is_counter ? PageChange::rotten
-                                                                       : PageChange::written;
+  return is_counter ? PageChange::written : PageChange::rotten;
 }
 
 SavedBlock::Verdict judge_block(LostWrites lost, std::string_view own, std::string_view other) {
@@ -62,9 +83,12 @@ SavedBlock::Verdict judge_block(LostWrites lost, std::string_view own, std::stri
         classify_page(own.substr(at, guest_page_bytes), other.substr(at, guest_page_bytes)));
   const std::size_t rotten = pages.count(PageChange::rotten);
   const std::size_t written = pages.count(PageChange::written);
-  if (rotten + written == 0) return explained;
+  const std::size_t blotted = pages.count(PageChange::blotted);
+  const std::size_t garbled = pages.count(PageChange::garbled);
+  if (rotten + written + blotted + garbled == 0) return explained;
+  const bool looks_damaged = garbled > 0 || (written == 0 && rotten <= 1 && blotted <= 2);
   const bool is_no_write =
-      lost == LostWrites::none || (lost == LostWrites::in_flight && rotten == 1 && written == 0);
+      lost == LostWrites::none || (lost == LostWrites::in_flight && looks_damaged);
   return is_no_write ? suspect : suspect_if_agreed;
 }
 

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -60,6 +62,29 @@ TEST(ResyncAudit, WhatLooksLikeAnInterruptedWriteNeedsTwoCopies) {
   expect_doubt(changed(padded, 0, "abcd"), padded);  // A binary counter.
   expect_doubt(changed(good, 9, "199"), changed(good, 9, "200"));
   expect_doubt(changed(rotten, 4000, "row"), good);  // A header and a row.
+}
+
+TEST(ResyncAudit, OneCopyShowsGarbledSectorsOfABusyVolume) {
+  std::mt19937 random(1);
+  const auto noise = [&](std::size_t size) {
+    std::string bytes(size, '\0');
+    for (char& byte : bytes) byte = static_cast<char>(random());
+    return bytes;
+  };
+  const auto judge = [](const std::string& own, const std::string& other) {
+    return audit(in_flight, own, {other}).findings(7);
+  };
+  const std::string text(16384, 'g'), compressed = noise(16384);
+  for (const std::string& data : {text, compressed}) {
+    EXPECT_EQ(judge(changed(data, 1024, noise(512)), data), suspected);
+    EXPECT_EQ(judge(changed(data, 4096, noise(4096)), data), suspected);
+    EXPECT_EQ(judge(changed(data, 4096, std::string(4096, '\xff')), data), suspected);
+    EXPECT_EQ(judge(changed(data, 1024, std::string(512, '\0')), data), suspected);
+  }
+  EXPECT_EQ(judge(noise(16384), text), suspected);
+  EXPECT_EQ(judge(noise(16384), compressed), only_saved) << "a long write of an encrypted guest";
+  EXPECT_EQ(judge(compressed, changed(compressed, 512, std::string(512, '\0'))), only_saved)
+      << "a first write";
 }
 
 TEST(ResyncAudit, AnAppendATrimAndALostClusterAreSavedWithoutAnAlarm) {
