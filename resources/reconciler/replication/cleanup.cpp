@@ -93,6 +93,11 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it is the last copy from before the VM's start", true);
   }
+  if (superseded && !useless && old.host->degraded) {
+    return try_on_replica(ctx, old, Replicate::Step::retain,
+                          "its host is degraded, so it may not have been compared with the disk",
+                          true);
+  }
   return try_on_replica(ctx, old, Replicate::Step::erase,
                         unwanted     ? "the disk is no longer replicated"
                         : superseded ? "a newer replica is in sync"

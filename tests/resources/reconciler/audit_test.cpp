@@ -40,6 +40,7 @@ class PlannedAudit : public testing::Test {
       for (const Action& action : made.actions) {
         const auto* step = std::get_if<Replicate>(&action.work);
         if (step && step->step == Replicate::Step::copy) copies.push_back(*step);
+        if (step) ++steps_[step->step];
         cluster_.perform(action);
       }
     }
@@ -52,7 +53,20 @@ class PlannedAudit : public testing::Test {
     }
   }
 
+  // Returns the `copy` step of the replica that leaves node2.
+  Replicate move_off_degraded_host(HostFault::Kind fault) {
+    add_host("node4");
+    for (const char* name : {"node2", "node3"}) {
+      Replica& replica = cluster_.host(name).replicas.at(0);
+      replica.digested_for = replica.generation;
+    }
+    cluster_.host("node2").degraded = fault;
+    cluster_.host("node2").moves = DegradedMoves::replicas;
+    return run().at(0);
+  }
+
   FakeCluster cluster_;
+  std::map<Replicate::Step, int> steps_;
 };
 
 TEST_F(PlannedAudit, BothFormerReplicasShareOneAuditThatKnowsOfASecondStart) {
@@ -90,6 +104,21 @@ TEST_F(PlannedAudit, AMoveWaitsUntilTheReplicasAreHashedOrCannotBe) {
   EXPECT_TRUE(run().empty());
   leaving.digested_for = 0;
   EXPECT_EQ(run().at(0).generations, std::set{staying.generation});
+}
+
+TEST_F(PlannedAudit, AReplicaThatLeavesADegradedHostIsAudited) {
+  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::packet_loss).generations.size(), 2U);
+}
+
+TEST_F(PlannedAudit, AReplicaThatIsTooSlowForAnAuditIsRetained) {
+  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::slow_disk).generations.size(), 1U);
+  EXPECT_EQ(steps_[Replicate::Step::retain], 1);
+  EXPECT_EQ(steps_[Replicate::Step::erase], 0);
+}
+
+TEST_F(PlannedAudit, ADiskOnADegradedHostIsAuditedBeforeItIsCopied) {
+  cluster_.host("node1").degraded = HostFault::Kind::slow_disk;
+  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::hung_starts).generations.size(), 2U);
 }
 
 }  // namespace

@@ -211,6 +211,11 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
         s.name, stale.host, RemoveDisk{retention_of(s.instance), true},
         "the VM was migrated to " + ctx.index.host_name(vm.host) + " without its snapshots");
   }
+  // The VM now runs on a replica that may be damaged, and no catch-up will audit this disk.
+  if (migrated && storage_traits(vm.disk).replicated && ctx.index.host(stale.host)->degraded) {
+    return ctx.emit(s.name, stale.host, RemoveDisk{Disposal::retain},
+                    "the VM was migrated off this degraded host, and the copies were not compared");
+  }
   const std::string what = migrated ? "the VM was migrated to "
                            : storage_traits(vm.disk).replicated && !vm.new_disk
                                ? "the VM continued on "
