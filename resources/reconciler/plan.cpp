@@ -169,6 +169,7 @@ constexpr Step step_table[] = {
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::settled, [](Steps& x, auto& s) { return leave_host_without_ceph(x.ctx, x.images, s); }},
     {When::paused, stateless<discard_warm_vm>},
+    {When::paused, [](Steps& x, auto& s) { return move_vm_without_space(x.ctx, x.evacuation, s); }},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
     {When::silent_on_host, stateless<reset_hung_guest>},

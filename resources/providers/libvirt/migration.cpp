@@ -152,7 +152,7 @@ struct Migrations::Run {
   Convergence convergence;
   steady_clock::time_point asked{};
   bool over = false;
-  bool is_live = true;  // Otherwise libvirt pauses the VM after the disks are copied.
+  bool is_live = true;  // Otherwise the VM is paused, at the latest when its disks are copied.
 };
 
 Migrations::~Migrations() {
@@ -182,8 +182,9 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
 
   auto parameters = std::make_shared<Parameters>();
   auto run = std::make_shared<Run>();
-  run->is_live = !loses_writes_in_live_migration(
-      xml.get(), [&] { return read_qemu_version(migrating.handle.get()); });
+  run->is_live = run_state(migrating.handle) != RunState::paused &&
+                 !loses_writes_in_live_migration(
+                     xml.get(), [&] { return read_qemu_version(migrating.handle.get()); });
   unsigned flags = VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED;
   // Auto-converge throttles a guest that dirties memory faster than the network can copy it.
   if (run->is_live) flags |= VIR_MIGRATE_LIVE | VIR_MIGRATE_AUTO_CONVERGE;

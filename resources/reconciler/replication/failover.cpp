@@ -91,7 +91,9 @@ bool must_wait_for_space(Context& ctx, const Subject& s, const HostedReplica& to
   if (!s.vm->awaits_space) return false;
   const HostView& from = *ctx.index.host(s.vm->host);
   if (from.maintenance) return true;
-  if (there && there->was_tight &&
+  const bool is_drained =
+      from.drain != HostDrain::no && !from.shutdown_at && to.host->drain == HostDrain::no;
+  if (there && there->was_tight && !is_drained &&
       (!is_full_for(from, s.instance) || there->free_bytes < space_worth_a_failover))
     return true;
   const Time until = s.vm->since + space_failover_delay;
@@ -262,6 +264,11 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
   if (ctx.cluster.maintenance) return Decision::pass();
   if (!find_ready_standby(ctx, s, replica->host->id)) {
     if (const Decision decision = delay_failover(ctx, s)) return decision;
+  }
+  if (s.vm && s.vm->awaits_space && ctx.index.host(s.vm->host)->drain != HostDrain::no) {
+    ctx.plan.leaving.push_back(
+        {s.name, s.vm->host, Leaving::State::in_progress, false,
+         "it is paused for lack of disk space, and restarts on its replica"});
   }
   begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica,
                   is_disk_sound(ctx, s));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/desired/interfaces.hpp"
+#include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
@@ -30,6 +31,31 @@ bool is_recorded_as_newest(const Context& ctx, const Subject& s) {
 
 }  // namespace
 
+Decision move_vm_without_space(Context& ctx, Evacuation& evacuation, const Subject& s) {
+  const Observed& vm = *s.vm;
+  if (!vm.awaits_space) return Decision::pass();
+  const HostView& host = *ctx.index.host(vm.host);
+  const bool may_move = vm.paused_under == 0 && !host.shutdown_at && !has_superseded_vm(ctx, s) &&
+                        why_unsafe_to_move(ctx, s).empty();
+  const bool is_drained = may_move && host.drain != HostDrain::no;
+  // A paused disk cannot be compared with a new replica, so promote_replica() moves that VM.
+  if (is_drained && !storage_traits(vm.disk).replicated && !needs_replica_host(s.instance)) {
+    if (const Decision decision = evacuation.evacuate(s)) return decision;
+  } else if (is_drained && can_restart_on_replica(ctx, s)) {
+    ctx.plan.leaving.push_back(
+        {s.name, vm.host, Leaving::State::waiting, false,
+         "it is paused for lack of disk space, and restarts on its replica"});
+  } else if (!evacuation_reason(ctx, s, vm).empty()) {
+    ctx.plan.leaving.push_back({s.name, vm.host, Leaving::State::blocked, false,
+                                "it is paused for lack of disk space; free some first"});
+  }
+  if (!may_move || vm.storage_class == s.instance.storage_class) return Decision::pass();
+  // The VM does not serve, so it need not wait for its turn in the rolling update.
+  const std::string why = restart_reason(ctx.cluster, s.desired, s.instance, vm);
+  if (why.empty() || !restart_obstacle(ctx, s).empty()) return Decision::pass();
+  return ctx.emit(s.name, vm.host, StopVm{vm.incarnation}, why);
+}
+
 Decision resume_vm(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   // A host lease resumes nothing. A resume is decided like a start, so nothing may be unknown.
@@ -49,10 +75,6 @@ Decision resume_vm(Context& ctx, const Subject& s) {
   if (vm.host != (record.next_host == HostId{} ? record.host : record.next_host)) {
     if (const Decision decision = await_disk(ctx, s)) return decision;
   }
-  if (vm.awaits_space && !evacuation_reason(ctx, s, vm).empty()) {
-    ctx.plan.leaving.push_back({s.name, vm.host, Leaving::State::blocked, false,
-                                "it is paused for lack of disk space; free some first"});
-  }
   if (const Decision decision = back_off_resume(ctx, vm)) return decision;
   Resume work{vm.incarnation, {}, vm.paused_under};
   work.leases = recorded_leases(*s.desired.resource, s.instance);
@@ -66,12 +88,13 @@ Decision back_off_resume(Context& ctx, const Observed& vm) {
     if (is_out_of_time(ctx, vm.host))
       return ctx.emit(vm.name, vm.host, StopVm{vm.incarnation}, "its host is shutting down");
     if (host.shutdown_at) ctx.requeue(*host.shutdown_at);
-    return ctx.block(vm.name, ReasonCode::out_of_space,
-                     "its disks need more space than " + host.name +
-                         " has left for them. It resumes when there is space: enlarge the file "
-                         "system, or delete snapshots or retained disks. To power it off and apply "
-                         "a change such as another storage_class, run: agentctl restart " +
-                         vm.name.value);
+    return ctx.block(
+        vm.name, ReasonCode::out_of_space,
+        "its disks need more space than " + host.name +
+            " has left for them. It resumes when there is space: enlarge the file "
+            "system, delete snapshots or retained disks, or apply another "
+            "storage_class. To power it off and start it again, run: agentctl restart " +
+            vm.name.value);
   }
   if (vm.resume.count < 2) return Decision::pass();
   return ctx.back_off(vm.name, "resume", vm.resume);

@@ -52,6 +52,27 @@ def await_pause(cluster, vm):
                        f"{vm.name} is paused for lack of space")
 
 
+def test_a_drain_migrates_a_vm_that_is_paused_for_space():
+    with Cluster(hosts=2, state_disks=["ext4", "ext4"]) as own:
+        own.start_agents()
+        own.wait_until_online()
+        samples.apply(own, own.leader(), json.dumps({"generic": {"log": {
+            "ensure": "running", "vm_mem": "128 MiB",
+            "n": {"ip": "10.77.9.1", "image": "mini.qcow2", "pool": ["node1", "node2"],
+                  "disk": "local", "volumes": {"t": {"size": "2G", "thin": True}}}}}}))
+        log, state = Instance(own, "log-n-1"), own.host(1).directory / "cierzo" / "state"
+        with tempfile.TemporaryFile(dir=state) as filler:
+            space = os.statvfs(state)
+            os.posix_fallocate(filler.fileno(), 0, space.f_bavail * space.f_frsize - 50 * MIB)
+            finish = write(log, 60)
+            await_pause(own, log)
+            own.agentctl(own.leader(), "drain", "node1", seconds=40)
+            finish()
+        assert log.row()["host"] == "node2"
+        assert (log.shell("dd if=/dev/vdb bs=1M count=60 2>/dev/null | md5sum")
+                == log.shell("for i in $(seq 60); do cat /run/part; done | md5sum"))
+
+
 def test_a_thin_volume_is_paused_before_it_takes_reserved_space(cluster):
     log, db = Instance(cluster, "log-n-1"), Instance(cluster, "db-n-1")
     before = [(vm.wait_until_in_sync(), vm.pid()) for vm in (log, db)]

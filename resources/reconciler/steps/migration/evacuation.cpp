@@ -212,7 +212,7 @@ Decision Evacuation::evacuate(const Subject& s) {
   if (leaving.reason.empty()) {
     leaving.state = Leaving::State::in_progress;
     if (!live.obstacle.empty()) leaving.reason = why_not_live;
-    decision = take_down(ctx_, s, why);  // The disk stays until the next VM serves.
+    decision = power_off(ctx_, s, why, false);  // The disk stays until the next VM serves.
   }
   if (leaving.state != Leaving::State::blocked) leaving.restart = why_not_live;
   ctx_.plan.leaving.push_back(std::move(leaving));
@@ -252,7 +252,7 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
 // serve does not wait for the other instances, which might be waiting for it.
 std::string Evacuation::await_turn(const Subject& s) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
-  bool serving = true;
+  bool serving = s.vm->run == RunState::running;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const bool fails = role_of(*s.vm, s.instance.roles[i]).health == Health::failing;
     if (fails || find_open_breaker(ctx_, s, i)) serving = false;
