@@ -18,8 +18,8 @@ constexpr milliseconds version_refusal_lasts{30'000};
 constexpr std::uint64_t malformed_log_interval = 1000;
 constexpr std::uint64_t malformed_in_a_row_max = 64;
 constexpr std::uint64_t unread_log_interval = 100'000;
-// Image chunks are requested one at a time, so more would be duplicates.
-constexpr int bulk_queued_max = 4;
+// Image chunks are requested four at a time, and ZeroMQ learns late that a queue has drained.
+constexpr int bulk_queued_max = 16;
 constexpr std::size_t image_header_bytes = 1024;
 constexpr milliseconds replaced_link_linger{1000};
 constexpr milliseconds bulk_idle_timeout{10'000};
@@ -185,6 +185,7 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   }
   if (!bulk_) return false;
   bulk_used_ = now;
+  rate_limit_.expect(image_header_bytes);  // The next request, of which a fast copy has many.
   shared_.request_tick();
   if (is_writable(bulk_->socket) && try_send(bulk_->socket, bytes)) return true;
   bulk_.reset();  // The peer does not read, or refused the connection (S7). Reconnect next time.

@@ -19,12 +19,14 @@ constexpr Duration hash_pause = 50ms;    // Between reads for hashing, to leave 
 constexpr Duration report_interval = 1s;
 constexpr Duration seen_within = 5s;  // The time for a poll to list a finished copy.
 // Chunks in progress for other hosts. Further requests are dropped.
-constexpr int reading_max = 16;
+constexpr int reading_max = 64;
 // A small chunk takes 10 ms at 100 Mbit/s. Large ones need a high rate and a quick round trip,
 // because a switch on the way may be slower than both hosts.
 constexpr std::size_t small_chunk_bytes = 128 * 1024;
 constexpr std::uint64_t large_chunk_rate = 48 << 20;
 constexpr Duration quick_round_trip = 20ms;
+// Reading, sending and writing overlap, as long as large chunks come quickly.
+constexpr std::size_t chunk_window_max = 4;
 
 }  // namespace
 
@@ -69,7 +71,7 @@ Outcome ImageCopier::begin(const CopyImage& order) {
     return {FailureKind::no_capacity, "the host is already copying " + copy_->order.image};
   }
   const Time now = executor_.now();
-  copy_ = Copy{order, digest_of(order.content), bytes_of(order.content), 0, 0, now, now, now, true};
+  copy_ = Copy{order, digest_of(order.content), bytes_of(order.content), 0, 0, now, now, now};
   call<std::pair<Outcome, std::uint64_t>>(
       write_strand,
       [&store = store_, order] {
@@ -82,51 +84,62 @@ Outcome ImageCopier::begin(const CopyImage& order) {
         if (!begun->first.ok()) return fail(begun->first.text);
         copy_->done = copy_->reported = begun->second;
         copy_->last_data_at = executor_.now();
-        ask();
+        ask(1);
       });
   trigger_.report_soon();
   return {};
 }
 
-void ImageCopier::ask() {
+void ImageCopier::ask(std::size_t window) {
   const std::uint64_t number = ++requests_;
-  copy_->writing = false;
-  (void)peers_.send(copy_->order.from,
-                    ImageRequest{copy_->order.image, copy_->digest, copy_->done});
+  for (std::uint64_t ahead = copy_->unwritten + copy_->awaited * image_bytes_max;
+       ahead <= (window - 1) * image_bytes_max && copy_->done + ahead < copy_->bytes;
+       ahead += image_bytes_max) {
+    ++copy_->awaited;
+    (void)peers_.send(copy_->order.from,
+                      ImageRequest{copy_->order.image, copy_->digest, copy_->done + ahead});
+  }
   executor_.after(ask_again, lifetime_.bind([this, number] {
-    if (number != requests_ || !copy_ || copy_->writing) return;
+    if (number != requests_ || !copy_ || copy_->unwritten > 0) return;
     if (executor_.now() - copy_->last_data_at >= silence_timeout) {
       return fail(copy_->order.from_name + " sent no data for " + format_duration(silence_timeout));
     }
-    ask();
+    copy_->awaited = 0;
+    ask(1);
   }));
 }
 
 void ImageCopier::received(HostId from, ImageBytes part) {
-  const bool wanted = copy_ && !copy_->writing && from == copy_->order.from &&
+  const bool wanted = copy_ && copy_->awaited > 0 && from == copy_->order.from &&
                       part.image == copy_->order.image && part.digest == copy_->digest &&
-                      part.offset == copy_->done;
+                      part.offset == copy_->done + copy_->unwritten;
   if (!wanted) return;
   if (!part.error.empty()) return fail(copy_->order.from_name + ": " + part.error);
-  if (part.bytes.empty() || part.bytes.size() > copy_->bytes - copy_->done) {
+  if (part.bytes.empty() || part.bytes.size() > copy_->bytes - part.offset) {
     return fail(copy_->order.from_name + " sent an invalid chunk");
   }
-  copy_->last_data_at = executor_.now();
   write(std::move(part.bytes));
 }
 
 void ImageCopier::write(std::string bytes) {
-  copy_->writing = true;
-  const std::size_t size = bytes.size();
+  const auto size = static_cast<std::uint32_t>(bytes.size());
+  const Duration waited = executor_.now() - std::exchange(copy_->last_data_at, executor_.now());
+  const bool is_large = size == image_bytes_max;
+  const std::size_t window = is_large && waited < quick_round_trip ? chunk_window_max : 1;
+  // After a small chunk, the later requests have the wrong offsets.
+  copy_->awaited = is_large ? copy_->awaited - 1 : 0;
+  copy_->unwritten += size;
   call<Outcome>(
       write_strand,
       [&store = store_, image = copy_->order.image, bytes = std::move(bytes)] {
         return store.append(image, bytes);
       },
-      [this, size](std::optional<Outcome> outcome) {
+      [this, size, window, began = copy_->began](std::optional<Outcome> outcome) {
+        if (!copy_ || copy_->began != began) return;  // That copy has failed meanwhile.
         if (!outcome) return fail("writing to the image directory timed out");
         if (!outcome->ok()) return fail(outcome->text);
         copy_->done += size;
+        copy_->unwritten -= size;
         copy_->last_data_at = executor_.now();
         if (copy_->done == copy_->bytes) return arrived();
         if (copy_->last_data_at - copy_->reported_at >= report_interval) {
@@ -134,7 +147,7 @@ void ImageCopier::write(std::string bytes) {
           copy_->reported = copy_->done;
           trigger_.report_soon();
         }
-        ask();
+        ask(window);
       });
 }
 

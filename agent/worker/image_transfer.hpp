@@ -2,8 +2,9 @@
 //
 //   CopyImage -> begin() -> ImageRequest -> source -> ImageBytes -> disk -> next ImageRequest
 //
-// The destination requests one chunk at a time, after it has written the previous one, and repeats
-// a lost request. The source keeps each copy to its part of the bandwidth budget.
+// The destination requests one chunk at a time, or a few while they come quickly. It takes them
+// only in order, and repeats a lost request. The source keeps each copy to its part of the
+// bandwidth budget.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -60,7 +61,8 @@ class ImageCopier {
     std::string digest;
     std::uint64_t bytes = 0, done = 0, reported = 0;
     Time began{}, last_data_at{}, reported_at{};
-    bool writing = false;  // A chunk that arrives during a write is a duplicate.
+    std::uint32_t unwritten = 0;  // The bytes after `done` that have arrived.
+    std::uint32_t awaited = 0;    // The chunks after those that are requested.
   };
 
   struct Upload {
@@ -71,7 +73,8 @@ class ImageCopier {
   };
 
   void hash_more();
-  void ask();
+  // Requests chunks until so many are awaited or unwritten.
+  void ask(std::size_t window);
   void write(std::string bytes);
   void arrived();
   void fail(const std::string& why);

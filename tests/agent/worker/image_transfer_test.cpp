@@ -44,7 +44,7 @@ class ImageCopierTest : public ::testing::Test {
     }
     if (cut_.contains(from) || cut_.contains(to) || (lose_every_ > 0 && ++sent_ % lose_every_ == 0))
       return true;
-    executor_.after(200us, [this, from, to, message] {
+    executor_.after(delay_, [this, from, to, message] {
       Host& host = *hosts_.at(to.value - 1);
       if (const auto* asked = std::get_if<ImageRequest>(&message)) host.copier->asked(from, *asked);
       if (const auto* part = std::get_if<ImageBytes>(&message)) host.copier->received(from, *part);
@@ -58,8 +58,15 @@ class ImageCopierTest : public ::testing::Test {
   }
   [[nodiscard]] bool is_there() const { return hosts_[2]->directory.has("web.qcow2"); }
   [[nodiscard]] ImageCopy copy() const { return hosts_[2]->copier->copies().at(0); }
+  void begin_fast_copy() {
+    delay_ = 2ms;
+    ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+    executor_.run_for(20ms);
+    hosts_[0]->transfers.list().at(0)->rate = 600 << 20;
+  }
 
   VirtualExecutor executor_;
+  Duration delay_ = 200us;
   std::set<HostId> cut_;
   int lose_every_ = 0, sent_ = 0, parts_ = 0;
   std::vector<std::unique_ptr<Host>> hosts_ = [this] {
@@ -169,6 +176,24 @@ TEST_F(ImageCopierTest, an_abandoned_copy_is_deleted) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(2)).ok());
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
   EXPECT_EQ(parts_ - before, static_cast<int>(image_bytes / chunk_bytes)) << "from the start";
+}
+
+TEST_F(ImageCopierTest, a_fast_copy_does_not_wait_for_each_round_trip) {
+  begin_fast_copy();
+  const Time began = executor_.now();
+  ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
+  EXPECT_LT((executor_.now() - began) / 1ms, 200) << "96 round trips take 384 ms";
+  EXPECT_LE(parts_, 102) << "no chunk is sent twice";
+}
+
+TEST_F(ImageCopierTest, a_fast_copy_survives_losses_and_changes_of_its_rate) {
+  lose_every_ = 37;
+  begin_fast_copy();
+  for (int turn = 0; turn < 2000 && !is_there(); ++turn) {
+    hosts_[0]->transfers.list().at(0)->rate = turn % 3 == 2 ? 10 << 20 : 600 << 20;
+    executor_.run_for(30ms);
+  }
+  EXPECT_TRUE(is_there());
 }
 
 }  // namespace
