@@ -1,15 +1,36 @@
-// Tests the replication driver as far as libvirt's test driver allows. It has no QEMU monitor.
+// Tests the replication driver as far as libvirt's test driver allows. Its monitor is a fake.
 #include <arpa/inet.h>
+#include <dlfcn.h>
 #include <gtest/gtest.h>
+#include <libvirt/libvirt-qemu.h>
+#include <sys/mount.h>
 #include <sys/socket.h>
 
+#include <cstring>
 #include <filesystem>
 
 #include "resources/os/unique_fd.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
+#include "resources/providers/libvirt/replication/monitor.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
 namespace cierzo::libvirt::replication_test {
+
+// While this is set, it answers the monitor commands of this thread, by their names.
+thread_local std::function<Json(const std::string&)> fake_monitor;
+
+extern "C" int virDomainQemuMonitorCommand(virDomainPtr domain, const char* command, char** result,
+                                           unsigned flags) {
+  if (!fake_monitor) {
+    const auto real = reinterpret_cast<decltype(&::virDomainQemuMonitorCommand)>(
+        dlsym(dlopen("libvirt-qemu.so.0", RTLD_NOW), "virDomainQemuMonitorCommand"));
+    return real(domain, command, result, flags);
+  }
+  const Json reply = {{"return", fake_monitor(Json::parse(command).at("execute"))}};
+  *result = strdup(reply.dump().c_str());
+  return 0;
+}
+
 namespace {
 
 constexpr auto read_error = R"({"node-name":"libvirt-1-format","type":"read","error":"I/O error"})";
@@ -76,6 +97,55 @@ TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
   ASSERT_EQ(listen(server.get(), 1), 0);
   (void)replication.perform(name, copy);
   EXPECT_TRUE(backup.is_canceled());
+  std::filesystem::remove_all(config.state_directory);
+}
+
+TEST(ReplicaSync, hashes_no_disk_whose_flush_may_have_failed) {
+  std::string why;
+  const auto host = make_test_host(HostKind::test_driver, why);
+  StartVm start = start_of(1, 1);
+  start.instance.disk = Disk::replicated;
+  const InstanceName& name = start.instance.name;
+  ASSERT_TRUE(host->drivers().compute.create(start).ok());
+
+  LibvirtConfig config;
+  config.uri = "test:///default";
+  config.state_directory = config.images_directory = testing::TempDir() + "cierzo-failed-flush";
+  const Disks disks(config.images_directory, config.state_directory);
+  Hypervisor hypervisor(config);
+  Firewall firewall(config);
+  const auto is_connected = [&] { return guarded([&] { (void)hypervisor.link.get(); }).ok(); };
+  ASSERT_TRUE(host->wait(is_connected, 10));
+  const DomainFound domain = hypervisor.find(name).value();
+
+  int bitmaps = 0;
+  const Json node = {{"node-name", "top"},
+                     {"drv", "qcow2"},
+                     {"file", disks.overlay_path(name)},
+                     {"image", {{"virtual-size", 1 << 20}}}};
+  fake_monitor = [&](const std::string& command) {
+    if (command == "query-block") return Json::array({{{"qdev", "disk"}, {"inserted", node}}});
+    if (command == "transaction") ++bitmaps;
+    return command == "query-named-block-nodes" ? Json::array({node}) : Json::array();
+  };
+  const auto hash = [&] {
+    return LibvirtReplication(config, hypervisor, disks, firewall)
+        .perform(name, {Replicate::Step::hash, 1})
+        .text;
+  };
+  EXPECT_EQ(hash(), "the disk cannot be compared while its VM is paused");
+  EXPECT_EQ(virDomainResume(domain.handle.get()), 0);
+
+  const std::string directory = disks.directory_of(name);
+  EXPECT_EQ(mount("tmpfs", directory.c_str(), "tmpfs", 0, "size=64k"), 0) << "the tests need root";
+  EXPECT_EQ(hash(), "the disk cannot be compared while its file system is full");
+  EXPECT_EQ(run_state(domain.handle), RunState::running);
+  EXPECT_EQ(bitmaps, 0);
+
+  EXPECT_EQ(umount2(directory.c_str(), MNT_DETACH), 0);
+  EXPECT_EQ(hash(), "");
+  EXPECT_EQ(bitmaps, 1);
+  fake_monitor = {};
   std::filesystem::remove_all(config.state_directory);
 }
 
