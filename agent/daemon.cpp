@@ -52,6 +52,7 @@
 #include "resources/providers/openstack/driver.hpp"
 #include "resources/providers/wireguard/gateway.hpp"
 #include "resources/providers/wireguard/keys.hpp"
+#include "resources/storage/local/storage_classes.hpp"
 
 namespace cierzo {
 namespace {
@@ -456,6 +457,10 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
                               " does not exist");
   };
   need("images", config.images, true);
+  for (const auto& [name, directory] : config.storage_classes) {
+    if (const std::string problem = configured_class_problem(name, directory); !problem.empty())
+      missing.files.push_back("storage.classes." + name + ": " + problem);
+  }
   if (!config.guard.program.empty()) need("guard.program", config.guard.program, false);
   for (const std::string& is_dir : config.types_given) need("types", is_dir, true);
   const HttpConfig& http = config.http;

@@ -86,6 +86,13 @@ std::string class_problem(const ClassDirectories& directories, const std::string
          " is missing; restore it or, to continue without its disks, run: systemctl restart agentd";
 }
 
+// It reads nothing of a mounted drive, which may hang.
+std::string configured_class_problem(const std::string& name, const std::string& directory) {
+  const std::optional<bool> is_mounted = is_mount_point(directory);
+  if (!is_mounted) return "directory " + directory + " does not exist";
+  return *is_mounted ? "" : class_problem(directories_of_classes({}, {{name, directory}}), name);
+}
+
 DiskSpace space_in(const std::string& directory) {
   std::error_code error;
   const std::filesystem::space_info space = std::filesystem::space(directory, error);

@@ -24,6 +24,9 @@ namespace cierzo {
 // Returns why the class must be neither written to nor listed, and what to do; usually empty.
 [[nodiscard]] std::string class_problem(const ClassDirectories& directories,
                                         const std::string& storage_class);
+// The same for a directory of `storage.classes` that an agent may not have set up yet.
+[[nodiscard]] std::string configured_class_problem(const std::string& name,
+                                                   const std::string& directory);
 // Returns zeros if the file system cannot be measured.
 [[nodiscard]] DiskSpace space_in(const std::string& directory);
 

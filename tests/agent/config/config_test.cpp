@@ -199,6 +199,17 @@ TEST(Config, missing_groups_and_files_are_reported) {
             std::vector<std::string>{"images: directory /no/such/images does not exist"});
 }
 
+TEST(Config, a_storage_class_that_is_missing_or_not_mounted_is_reported) {
+  Config config;
+  config.images = "/";
+  config.storage_classes = {{"hdd", "/no/such"}, {"mounted", "/proc"}, {"nvme", "/proc/self"}};
+  const MissingPrerequisites missing = missing_prerequisites(config);
+  ASSERT_EQ(missing.files.size(), 2U);
+  EXPECT_EQ(missing.files[0], "storage.classes.hdd: directory /no/such does not exist");
+  EXPECT_TRUE(missing.files[1].starts_with("storage.classes.nvme: /proc/self is not mounted"));
+  EXPECT_TRUE(missing.groups.empty()) << "the other classes must stay usable";
+}
+
 TEST(Config, every_key_is_read) {
   const ConfigRead got =
       read(cluster() +
