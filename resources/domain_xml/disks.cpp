@@ -145,4 +145,19 @@ void use_direct_io(xml_node domain, Disk root_kind) {
   }
 }
 
+std::string with_native_aio(const std::string& xml,
+                            const std::function<bool(const std::string& path)>& is_on_nfs4) {
+  const pugi::xml_document document = parse_xml(xml);
+  bool changed = false;
+  for (const xml_node disk : document.document_element().child("devices").children("disk")) {
+    const xml_node driver = disk.child("driver");
+    const std::string mode = value_of(driver, "cache");
+    if (!is_writable_device(disk) || (mode != "none" && mode != "directsync")) continue;
+    if (!is_on_nfs4(value_of(disk.child("source"), "file"))) continue;
+    set_attribute(driver, "io", "native");
+    changed = true;
+  }
+  return changed ? printed(document.document_element()) : xml;
+}
+
 }  // namespace cierzo

@@ -20,7 +20,7 @@ BOOT_SECONDS = 180  # Two VMs on an emulated host need a minute.
 RETRY_SECONDS = 30  # The 5 s between two attempts, and the time of an emulated libvirtd.
 # The firmware of this machine type has the fewest devices to set up.
 TEMPLATE = """<domain><os><type arch='x86_64' machine='pc'>hvm</type></os><devices>
-<disk><driver cache='writeback'/><target dev='vda' bus='virtio'/></disk>
+<disk><driver cache='writeback' io='threads'/><target dev='vda' bus='virtio'/></disk>
 <interface type='bridge'><model type='virtio'/><rom enabled='no'/></interface>
 <controller type='usb' model='none'/><memballoon model='none'/></devices></domain>"""
 
@@ -98,7 +98,7 @@ def check_wait_for_lock(waited, reasons):
     assert any("/mnt/v4/v4.raw is locked" in reason for reason in reasons), reasons
 
 
-def test_a_host_that_returns_from_a_partition_has_no_cached_writes(cluster):
+def test_a_host_that_returns_from_a_partition_writes_no_stale_data(cluster):
     old = cluster.machines["node1"]
     cluster.isolate(old)
     failover = wait_for_failover(cluster, "node2", 2)
@@ -115,8 +115,9 @@ def test_a_host_that_returns_from_a_partition_has_no_cached_writes(cluster):
     check_wait_for_lock(*failover)
     for mount in MOUNTS:
         assert completed[mount] in before[mount]
-        # NFSv4's lock does not stop that write. (docs/design/STORAGE.md, "External disks")
-        assert late[mount] <= {completed[mount] + 1}, "only the write in flight may arrive"
+        assert not records(cluster, mount, 3), "the host's return has restarted the VM"
+    assert not late["v4"]
+    assert late["nolock"] <= {completed["nolock"] + 1}, "only the write in flight may arrive"
 
 
 def test_a_power_cut_loses_no_completed_write(cluster):

@@ -9,6 +9,7 @@
 
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/migration.hpp"
 #include "resources/domain_xml/templates/grants.hpp"
 #include "resources/guest/nocloud_seed.hpp"
@@ -401,7 +402,8 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start,
     storage.prepare(start, image);
     std::optional<firmware::Stored> stored;
     try {
-      stored = create_domain(connection, start, prepare_domain(start, image), until);
+      const std::string xml = with_native_aio(prepare_domain(start, image), is_on_nfs4);
+      stored = create_domain(connection, start, xml, until);
     } catch (Refused& refused) {
       // libvirt has no error code for a file that it cannot access, but it names the file.
       std::string& text = refused.outcome.text;

@@ -1,7 +1,11 @@
 #include "resources/storage/local/external_disks.hpp"
 
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 
 #include "resources/os/disk_lock.hpp"
 #include "resources/os/error.hpp"
@@ -34,6 +38,20 @@ void require_usable_external_disks(const Instance& instance, const Image& image)
     if (!disk.shareable && has_writer(file))
       refuse(FailureKind::locked, path + " is locked by another host or process");
   }
+}
+
+// statfs() does not tell the versions of NFS apart.
+bool is_on_nfs4(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0) return false;
+  const std::string device =
+      " " + std::to_string(major(status.st_dev)) + ":" + std::to_string(minor(status.st_dev)) + " ";
+  std::ifstream mounts("/proc/self/mountinfo");
+  // "36 25 0:41 / /mnt rw shared:1 - nfs4 server:/ rw,vers=4.2". Spaces in paths are escaped.
+  for (std::string line; std::getline(mounts, line);) {
+    if (line.find(device) != line.npos) return line.find(" - nfs4 ") != line.npos;
+  }
+  return false;
 }
 
 }  // namespace cierzo

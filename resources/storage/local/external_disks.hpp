@@ -20,4 +20,7 @@ namespace cierzo {
 // only a text. A mount that hangs also stops this call, before it can block libvirtd.
 void require_usable_external_disks(const Instance& instance, const Image& image);
 
+// False also if the file does not exist or is inaccessible.
+[[nodiscard]] bool is_on_nfs4(const std::string& path);
+
 }  // namespace cierzo

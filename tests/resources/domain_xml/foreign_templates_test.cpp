@@ -3,6 +3,7 @@
 
 #include <regex>
 
+#include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/domain_xml/requirements.hpp"
@@ -29,10 +30,13 @@ DomainInput with_template(const std::string& devices, const std::string& others 
 }
 
 // Returns the first group of each match in the domain's XML.
-Texts found_in(const DomainInput& input, const std::string& pattern) {
-  const std::string xml = domain_xml(input);
+Texts found_in(const std::string& xml, const std::string& pattern) {
   const std::regex expression(pattern);
   return {std::sregex_token_iterator(xml.begin(), xml.end(), expression, 1), {}};
+}
+
+Texts found_in(const DomainInput& input, const std::string& pattern) {
+  return found_in(domain_xml(input), pattern);
 }
 
 std::string on_bridge(const std::string& bridge, const std::string& more = {}) {
@@ -386,6 +390,24 @@ TEST(DirectIo, NoTemplateGivesAnExternalDiskThePageCache) {
                         "<qemu:commandline><qemu:arg value='-drive'/>"
                         "<qemu:arg value='file=/nfs/b'/></qemu:commandline>");
   EXPECT_EQ(found_in(input, "file=/nfs/b([^\"]*)"), Texts{",cache.direct=on"});
+}
+
+TEST(DirectIo, OnlyWritableExternalDisksOnNfs4GetNativeAio) {
+  DomainInput input = with_template(
+      "<disk><driver/><source file='/old'/></disk>"
+      "<disk><driver cache='writethrough' io='threads'/><source file='/nfs/a'/></disk>"
+      "<disk><driver cache='none'/><source file='/nfs/b'/><readonly/></disk>"
+      "<disk><driver/><source file='/cephfs/c'/></disk>");
+  input.disk_path = "/nfs/root";
+  const auto native_files = [&] {
+    const auto is_on_nfs4 = [](const std::string& path) { return path.starts_with("/nfs/"); };
+    const std::string xml = with_native_aio(domain_xml(input), is_on_nfs4);
+    return found_in(xml, "(io=\"native)").size();
+  };
+  EXPECT_EQ(native_files(), 1U) << "QEMU refuses native AIO with the page cache";
+  input.instance.disk = Disk::shared;
+  input.volumes = {{firmware_volume, "/nfs/root.firmware", "raw"}};
+  EXPECT_EQ(native_files(), 3U);
 }
 
 TEST(Discard, OnlyALocalDiskLetsItsTemplateTurnItOff) {
