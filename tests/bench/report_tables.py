@@ -216,6 +216,20 @@ def resync(result):
                  [[what, unit(result[key], name, digits)] for key, what, name, digits in rows])
 
 
+def large(result):
+    """Formats the figures of a large disk and of patching, beside their goals."""
+    rows = [("large_snapshot_stall_s", "longest write stall during a snapshot", "s", 1, 3),
+            ("large_single_copy_s", "time with one current copy after a migration", "s", 1, 10),
+            ("large_failover_ratio", "power cut until writes succeed, over a small disk",
+             "times", 2, 1.3),
+            ("patch_share", "bytes sent while three hosts reboot in turn, over the disk's data",
+             "times", 3, 0.1)]
+    return table(["", "measured", "goal"],
+                 [[what, unit(result[key], name, digits),
+                   f"at most {unit(goal, name)}: {'met' if result[key] <= goal else '**missed**'}"]
+                  for key, what, name, digits, goal in rows])
+
+
 def backup(result):
     """Formats the cost of backups."""
     rows = [("time_ratio", "first backup of the running VM, over plain restic", "times", 2),

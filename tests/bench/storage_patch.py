@@ -35,8 +35,9 @@ def measure_patch_share(cluster, mib):
     vm = Instance(cluster, "patched-vm-1")
     cluster.wait_until(answers, samples.BOOT_SECONDS, f"{vm.name} has booted")
     vm.wait_until_in_sync()
-    write("fill")
+    write("bulk")
     vm.wait_until_flushed()
+    log(f"patching: the disk has {mib} MiB of data")
     sent, memory = {}, 0
     for host in cluster.hosts:
         migrates = vm.primary() is host
