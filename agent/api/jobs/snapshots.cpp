@@ -9,6 +9,7 @@
 #include "manifests/ascii.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/common/text.hpp"
+#include "resources/model/storage/metadata_cache.hpp"
 #include "resources/storage/records.hpp"
 
 namespace cierzo::api {
@@ -144,6 +145,26 @@ std::optional<jobs::Job> make_snapshot_job(const Call& call, const Leader& leade
   return job;
 }
 
+// The copies of a disk create a snapshot at the same time, but delete it in turn.
+void warn_of_pauses(const ClusterState& cluster, const jobs::Job& job, SnapshotAnswer& answer) {
+  const bool deletes = job.kind() == jobs::SNAPSHOT_DELETE;
+  std::vector<std::string> warnings;
+  for (const Observed& vm : cluster.observed) {
+    const std::string& name = vm.name.value;
+    const std::uint64_t bytes = vm.primary.layout.used_bytes;
+    const std::uint64_t seconds =
+        snapshot_pause_seconds(bytes * (deletes ? 1 + vm.primary.links.size() : 1));
+    if (seconds == 0 || vm.presence != Presence::present || vm.resource.value != job.resource())
+      continue;
+    if (deletes ? std::ranges::count(answer.snapshot().instances(), name) > 0
+                : includes_instance(job, name)) {
+      warnings.push_back(name + " will stall for about " + std::to_string(seconds) +
+                         " s, because its disks hold " + format_bytes(bytes));
+    }
+  }
+  for (const std::string& warning : abridge_warnings(warnings)) answer.add_warnings(warning);
+}
+
 void preview_rollback(const SnapshotRows& rows, const jobs::Job& job, const jobs::Snapshot& target,
                       const RollbackPlan& planned, SnapshotAnswer& answer) {
   const std::string& resource = target.resource();
@@ -181,6 +202,7 @@ std::variant<SnapshotAnswer, ApiResponse> examine_target(const ClusterState& clu
   } else if (dry_run) {
     answer.set_message("snapshot " + target.name() + " of " + target.resource() + " from " +
                        answer.snapshot().created_at() + " will be deleted permanently");
+    warn_of_pauses(cluster, job, answer);
   }
   return answer;
 }
@@ -222,7 +244,6 @@ void list_snapshots(const Call& call, Leader& leader) {
 
 void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
   const std::string& name = request.name();
-  if (request.dry_run()) return call.answer(usage("this request does not support `dry_run`"));
   if (!name.empty() &&
       (name.size() > snapshot_name_bytes_max || !manifests::is_alnum(name.front()) ||
        !manifests::is_alnum_or(name, "._-"))) {
@@ -245,6 +266,12 @@ void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
     return call.answer(refused(problem, {},
                                "delete one first: agentctl snapshot delete " + job->resource() +
                                    " NAME; see: agentctl snapshot list " + job->resource()));
+  }
+  if (request.dry_run()) {
+    SnapshotAnswer answer;
+    answer.set_message("a snapshot of " + subject_of(*job) + " will be taken");
+    warn_of_pauses(leader.cluster(), *job, answer);
+    return call.reply(answer);
   }
   job->mutable_snapshot()->mutable_taken()->set_name(name);
   job->mutable_snapshot()->mutable_taken()->set_description(description);

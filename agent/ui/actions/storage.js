@@ -42,6 +42,7 @@ export const storage_actions = {
   take_snapshot: {label: "Take snapshot", dialog: (resource, instance) => ({
     title: `Take a snapshot of ${instance || resource}`,
     fields: [input("name", "Name (optional)"), input("description", "Description (optional)")],
+    preview: (values) => to_snapshots(resource, "create")({...values, instance, dry_run: true}),
     run: (values) => to_snapshots(resource, "create")({...values, instance}),
   })},
 

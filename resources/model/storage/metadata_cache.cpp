@@ -10,6 +10,7 @@ constexpr std::uint64_t cache_entry_bytes = 64 << 10, bytes_per_l2_table = 512 <
 constexpr std::uint64_t default_refcount_reach = 8ULL << 30, default_l2_reach = 256ULL << 30;
 // QEMU maps the whole cache at once, which a small host would refuse for a huge, empty disk.
 constexpr std::uint64_t cached_disk_bytes_max = 8ULL << 40;
+constexpr std::uint64_t snapshot_bytes_per_second = 128ULL << 30;  // PITFALLS.md, L32
 
 }  // namespace
 
@@ -26,6 +27,11 @@ std::uint64_t metadata_cache_bytes(std::uint64_t disk_bytes) {
 std::uint64_t counted_cache_kib(std::uint64_t file_bytes) {
   const std::uint64_t bytes = std::min(file_bytes, cached_disk_bytes_max);
   return (metadata_cache_bytes(bytes - bytes % default_l2_reach) >> 20) << 10;
+}
+
+std::uint64_t snapshot_pause_seconds(std::uint64_t data_bytes) {
+  const std::uint64_t seconds = data_bytes / snapshot_bytes_per_second;
+  return seconds > 1 ? seconds : 0;
 }
 
 }  // namespace cierzo

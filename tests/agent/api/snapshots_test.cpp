@@ -72,8 +72,34 @@ TEST_F(SnapshotRequests, ATokenReachesOnlyTheSnapshotsAndJobsOfItsResources) {
   EXPECT_EQ(post("delete", R"({"name": "nightly", "id": "0000000a"})", "bank").status, 404);
 }
 
+TEST_F(SnapshotRequests, ADryRunNamesTheStallOfALargeDisk) {
+  leader_hosts_ = hosts_;
+  Report report;
+  report.host = HostId{1};
+  report.term = test::term;
+  report.lease_epoch = 1;
+  for (const auto& [resource, gib] : {std::pair{"bank", 200ULL}, {"shop", 2048ULL}}) {
+    Observed& vm = report.instances.emplace_back();
+    vm.name = {std::string(resource) + "-app-1"};
+    vm.resource = {resource};
+    vm.host = report.host;
+    vm.presence = Presence::present;
+    vm.primary.layout.used_bytes = gib << 30;
+    vm.primary.links.emplace_back();
+  }
+  leader_->report(report);
+  const std::string created = post("create", R"({"dry_run": true})").body;
+  EXPECT_NE(created.find("shop-app-1 will stall for about 16 s"), created.npos) << created;
+  const std::string deleted = post("delete", R"({"name": "nightly", "dry_run": true})").body;
+  EXPECT_NE(deleted.find("shop-app-1 will stall for about 32 s"), deleted.npos) << deleted;
+  const api::ApiResponse small = post("create", R"({"dry_run": true})", "bank");
+  EXPECT_EQ(small.status, 200);
+  EXPECT_EQ(small.body.find("stall"), std::string::npos) << small.body;
+  EXPECT_TRUE(leader_->jobs().records().empty());
+}
+
 TEST_F(SnapshotRequests, BadInputAndADryRunBeginNoJob) {
-  for (const char* body : {R"({"name": "-a"})", R"({"name": "a/b"})", R"({"dry_run": true})",
+  for (const char* body : {R"({"name": "-a"})", R"({"name": "a/b"})",
                            R"({"name": "a2345678901234567890123456789012345678901"})",
                            R"({"description": "a\nb"})", R"({"description": "\u001b[2J"})"}) {
     EXPECT_EQ(post("create", body).status, 400) << body;

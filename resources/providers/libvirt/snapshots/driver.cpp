@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/model/storage/metadata_cache.hpp"
 #include "resources/os/space_reserve.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "resources/storage/local/volume_files.hpp"
@@ -10,8 +11,6 @@
 
 namespace cierzo::libvirt {
 namespace {
-
-constexpr std::uint64_t snapshot_bytes_per_second = 160ULL << 30;  // PITFALLS.md, L32
 
 // Both come from the network, and become parts of paths and of programs' arguments.
 void check_snapshot_names(const InstanceName& name, const std::string& id) {
@@ -60,8 +59,8 @@ bool LibvirtSnapshots::create_local(const SnapshotOrder& order, TaskControl& con
   const InstanceName& name = order.instance.name;
   const VolumePaths files = files_for_snapshot(disks_, name);
   disks_.require_complete(name);
-  if (const auto seconds = total_length(files) / snapshot_bytes_per_second;
-      order.running && seconds > 1) {
+  if (const auto seconds = snapshot_pause_seconds(total_length(files));
+      order.running && seconds > 0) {
     control.begin_step("taking the snapshot of " + name.value + ", which pauses it for about " +
                        std::to_string(seconds) + " s");
   }
