@@ -85,7 +85,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
                                         ? "Disks will be deleted permanently. Apply these changes?"
                                         : "Apply these changes?");
     }
-    if (options.snapshot) snapshot_before_changes(context, view);
+    if (options.snapshot) snapshot_before_changes(context, view, options.yes);
   }
   imports.copy_disks();
   auto accepted = submit_declarations(context, request);

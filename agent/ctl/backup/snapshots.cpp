@@ -25,7 +25,18 @@ api::SnapshotAnswer run_snapshot_job(Context& context, const WaitOptions& option
   return answer;
 }
 
-void snapshot_before_changes(Context& context, const api::PlanView& plan) {
+api::SnapshotAnswer announce_snapshot(Context& context, const std::string& resource,
+                                      api::SnapshotRequest request, bool yes) {
+  request.set_dry_run(true);
+  const auto preview =
+      api_post<api::SnapshotAnswer>(context, snapshots_path(resource) + "/create", request);
+  print_warnings(context, preview.warnings());
+  if (!preview.warnings().empty() && context.interactive && !yes)
+    require_confirmation(context, "Take the snapshot?");
+  return preview;
+}
+
+void snapshot_before_changes(Context& context, const api::PlanView& plan, bool yes) {
   std::vector<std::string> changed;
   for (const api::ChangeRow& row : plan.changes()) {
     if (row.before().empty() || row.change() == api::ChangeKind::unchanged) continue;
@@ -40,6 +51,7 @@ void snapshot_before_changes(Context& context, const api::PlanView& plan) {
   request.set_description("before an apply");
   for (const std::string& name : changed) {
     try {
+      announce_snapshot(context, name, request, yes);
       const auto answer = run_snapshot_job(context, {}, snapshots_path(name) + "/create", request);
       context.messages() << answer.message() << "\n" << std::flush;
     } catch (const Refusal&) {

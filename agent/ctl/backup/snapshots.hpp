@@ -16,7 +16,12 @@ namespace cierzo::ctl {
                                                    const std::string& path,
                                                    const api::SnapshotRequest& request);
 
+// Makes the dry run of a new snapshot, and prints which VMs it would stall. If there are any, it
+// asks on a terminal, unless `yes` is set, and may throw Declined.
+api::SnapshotAnswer announce_snapshot(Context& context, const std::string& resource,
+                                      api::SnapshotRequest request, bool yes);
+
 // Takes a snapshot of each stored resource that the plan changes.
-void snapshot_before_changes(Context& context, const api::PlanView& plan);
+void snapshot_before_changes(Context& context, const api::PlanView& plan, bool yes);
 
 }  // namespace cierzo::ctl

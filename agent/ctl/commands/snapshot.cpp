@@ -57,6 +57,9 @@ int run_snapshot_create(Context& context, const SnapshotOptions& options) {
   request.set_instance(named.part());
   request.set_name(options.name);
   request.set_description(options.description);
+  const auto preview =
+      announce_snapshot(context, named.resource, request, options.yes || options.dry_run);
+  if (options.dry_run) return print_snapshot_answer(context, preview);
   return print_snapshot_answer(
       context,
       run_snapshot_job(context, options, snapshots_path(named.resource) + "/create", request));
@@ -119,7 +122,8 @@ std::vector<Option> snapshot_job_options(SnapshotOptions& options, const std::ve
 std::vector<Option> declare_snapshot_create(SnapshotOptions& options) {
   return snapshot_job_options(
       options, {Option("SNAPSHOT", &options.name, "Name of the snapshot (default: revision-N)"),
-                Option("--description TEXT", &options.description, "One line for the list")});
+                Option("--description TEXT", &options.description, "One line for the list"),
+                yes_option(options.yes), dry_run_option(options.dry_run)});
 }
 
 std::vector<Option> declare_snapshot_list(SnapshotOptions& options) {
@@ -150,7 +154,8 @@ const Registration snapshot_create_subcommand(
 Covers the root disks and volumes, but not the memory. The VMs keep running,
 with the scripts and the freeze of a backup. A snapshot is stored in the disk
 itself, so it is not a backup. The command warns if it would not survive a
-failover or a live migration.
+failover or a live migration. A VM with a large disk stalls for seconds: the
+command says so first, and asks if it has a terminal.
 )",
      .examples = {"agentctl snapshot create myweb before-upgrade",
                   "agentctl snapshot create myweb-server-1 before-test"}},

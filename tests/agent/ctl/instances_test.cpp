@@ -77,6 +77,25 @@ TEST_F(Ctl, SubcommandsForResourcesTakeAnInstance) {
   EXPECT_NE(last_request().body.find("web-a-2"), std::string::npos);
 }
 
+TEST_F(Ctl, ASnapshotThatStallsAVmIsAnnouncedAndCanBeDeclined) {
+  script("GET /v1/status", with_two_resources());
+  const std::string create = "POST /v1/resources/db/snapshots/create";
+  const auto is_taken = [&](const std::string& option, const std::string& input, bool terminal) {
+    (void)run({"snapshot", "create", "db", "--no-wait", option}, input, terminal);
+    const auto sent = api::from_json<api::SnapshotRequest>(last_request().body);
+    return !std::get<api::SnapshotRequest>(sent).dry_run();
+  };
+  script(create, api::SnapshotAnswer{});
+  EXPECT_TRUE(is_taken("a", "", true));
+  script(create, message<api::SnapshotAnswer>("warnings: 'db-vm-1 will stall'"));
+  EXPECT_FALSE(is_taken("a", "n\n", true));
+  EXPECT_TRUE(is_taken("a", "y\n", true));
+  EXPECT_FALSE(is_taken("--dry-run", "y\n", true));
+  EXPECT_TRUE(is_taken("--yes", "", true));
+  EXPECT_TRUE(is_taken("a", "", false));
+  EXPECT_NE(err_.find("db-vm-1 will stall"), std::string::npos) << err_;
+}
+
 TEST_F(Ctl, DrainEndsWhenItsHostIsUndrained) {
   auto view = message<api::DrainView>(
       "host: 'node2' drain: all instances { instance: 'web-a-1' state: waiting }");
