@@ -17,7 +17,7 @@ void GracefulStop::begin() {
   if (std::exchange(begun_, true)) return;
   worker_.retire();
   // The disk may hold up this process or the next, and a stopped host is never lost. (rule 37.8)
-  if (worker_.has_only_stalled_vms() || worker_.cannot_fence_hung_vms()) {
+  if (worker_.has_only_hung_vms() || worker_.cannot_fence_hung_vms()) {
     log::warning(
         "stopping while the disk hangs: the VMs fail over unless the agent returns at once");
     election_.release(false);

@@ -445,14 +445,14 @@ bool Worker::cannot_fence_hung_vms() const {
          disk_.health().working_classes.empty();
 }
 
-bool Worker::has_only_stalled_vms() const {
+bool Worker::has_only_hung_vms() const {
   bool has_vms = false;
   for (const auto& [name, local] : locals_) {
     if (!local.vm) continue;
-    if (!local.overlay || !disk_.is_stalled(local.overlay->storage_class)) return false;
+    if (!local.overlay || !disk_.is_hung(local.overlay->storage_class)) return false;
     has_vms = true;
   }
-  return has_vms && config_.hung_disk_timeout > Duration{};
+  return has_vms;
 }
 
 void Worker::poll_soon() {

@@ -129,8 +129,8 @@ class Worker final : private MigratorOwner {
   [[nodiscard]] Report report() const;
   // True if all storage classes are hung, and this run of the agent has never listed the VMs.
   [[nodiscard]] bool cannot_fence_hung_vms() const;
-  // True if the host has VMs, and each has its disk in a stalled class that may count as hung.
-  [[nodiscard]] bool has_only_stalled_vms() const;
+  // True if the host has VMs, and each has its disk in a hung class.
+  [[nodiscard]] bool has_only_hung_vms() const;
 
  private:
   struct Queued {

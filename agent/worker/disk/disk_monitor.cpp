@@ -27,6 +27,10 @@ bool DiskMonitor::is_stalled(const std::string& storage_class) const {
   return watched_.contains(storage_class) && watched_.at(storage_class).health.stalled;
 }
 
+bool DiskMonitor::is_hung(const std::string& storage_class) const {
+  return watched_.contains(storage_class) && watched_.at(storage_class).health.hung;
+}
+
 void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings, bool counts) {
   watched.missed_readings = readings.empty() ? watched.missed_readings + 1 : 0;
   if (watched.missed_readings == missed_disk_readings_max) {
@@ -50,10 +54,11 @@ void DiskMonitor::read() {
     const bool counts = classes_[name].problem.empty() || is_unreadable_;
     Watched& watched = watched_.try_emplace(name, Watched{DiskJudge(hung_timeout_)}).first->second;
     judge(watched, std::move(readings), counts);
+    // The first report with the replicas of a class that was suspended must have it. (rule 37.2)
+    health_.recovering |= watched.health.recovering;
     if (!counts) continue;
     health_.latency_ms = std::max(health_.latency_ms, watched.health.latency_ms);
-    for (const auto flag :
-         {&DiskHealth::stalled, &DiskHealth::hung, &DiskHealth::recovering, &DiskHealth::failing})
+    for (const auto flag : {&DiskHealth::stalled, &DiskHealth::hung, &DiskHealth::failing})
       health_.*flag |= watched.health.*flag;
     if (!watched.health.hung) health_.working_classes.insert(name);
   }

@@ -22,6 +22,7 @@ class DiskMonitor {
   void start();  // Further calls have no effect.
   [[nodiscard]] const DiskHealth& health() const { return health_; }
   [[nodiscard]] bool is_stalled(const std::string& storage_class) const;
+  [[nodiscard]] bool is_hung(const std::string& storage_class) const;
   // True if a write has taken a second since then, whether the disk is faulty or only busy.
   [[nodiscard]] bool has_stalled_since(Time time) const { return delayed_until_ > time; }
   // Records whether the last poll has failed to list the disks.

@@ -214,9 +214,21 @@ TEST_F(HungHost, is_lost_if_its_new_agent_cannot_list_the_vms) {
   EXPECT_TRUE(cluster_.run_until([&] { return cluster_.hypervisor(hung_).vms().empty(); }, 20s));
 }
 
-TEST_F(HungHost, is_lost_if_its_agent_stops_and_does_not_return) {
+TEST_F(HungHost, keeps_its_vm_if_its_agent_stops_during_a_brief_stall) {
   cluster_.run_for(4500ms);
   cluster_.inject(fault::StopAgent{hung_});
+  cluster_.run_for(500ms);
+  cluster_.inject(fault::HangDisk{hung_, false});
+  cluster_.run_for(20s);
+  for (const HostId other : {HostId{1}, HostId{3}})
+    EXPECT_FALSE(cluster_.hypervisor(other).vms().contains(vault_));
+}
+
+TEST_F(HungHost, is_lost_if_its_agent_stops_and_does_not_return) {
+  cluster_.inject(fault::HangDisk{HostId{3}, true, true});  // The VM cannot fail over yet.
+  cluster_.run_for(simulated_hung_disk_timeout + 2s);
+  cluster_.inject(fault::StopAgent{hung_});
+  cluster_.inject(fault::HangDisk{HostId{3}, false});
   EXPECT_TRUE(writes_again());
 }
 
