@@ -39,8 +39,12 @@ enum class PageChange {
 // Takes the two versions of a long run of changed bytes.
 PageChange classify_sectors(std::string_view own, std::string_view other) {
   if (has_only_zeros(other)) return PageChange::written;
-  if (begins_with_noise(own))
-    return begins_with_noise(other) ? PageChange::blotted : PageChange::garbled;
+  if (begins_with_noise(own)) {
+    if (!begins_with_noise(other)) return PageChange::garbled;
+    // A whole page of other noise is the usual write of an encrypted guest.
+    const bool is_whole_page = own.size() > guest_page_bytes - guest_sector_bytes;
+    return is_whole_page ? PageChange::written : PageChange::blotted;
+  }
   const bool is_blank = has_only_zeros(own) || own.find_first_not_of('\xff') == own.npos;
   return is_blank ? PageChange::blotted : PageChange::written;
 }
