@@ -12,9 +12,6 @@ namespace {
 
 using SyncState = ReplicaLink::State;
 
-// The digests of this much data have 512 KiB, which pass even a faulty network within seconds.
-constexpr std::uint64_t lossy_audit_bytes_max = 1 << 30;
-
 std::string describe_sync(const HostView& host, const Replica* replica, const ReplicaLink* link) {
   const auto with = [](std::string text, std::uint64_t done, std::uint64_t bytes) {
     return bytes == 0 ? text : text + ", " + progress(done, bytes);
@@ -35,10 +32,8 @@ std::string why_sent(const HostView& host, SyncMethod method) {
 }
 
 // The VM suffers from the fault for as long as it has a replica there.
-bool is_too_slow_for_audit(const Subject& s, const HostView& host) {
-  if (!host.degraded || host.degraded == HostFault::Kind::hung_starts) return false;
-  return stalls_transfers(host) || host.degraded == HostFault::Kind::slow_disk ||
-         s.vm->primary.layout.used_bytes > lossy_audit_bytes_max;
+bool is_too_slow_for_audit(const HostView& host) {
+  return host.degraded && host.degraded != HostFault::Kind::hung_starts;
 }
 
 // Returns the replicas that the disk is compared with, because a copy of it is about to replace
@@ -49,9 +44,8 @@ std::vector<const HostedReplica*> find_references(const Context& ctx, const Subj
   std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, record);
   std::erase_if(found, [&](const HostedReplica* one) {
     const HostView& host = *one->host;
-    return one->replica->digested_for == 0 || is_too_slow_for_audit(s, host) ||
-           host.misses_commands || host.maintenance || host.shutdown_at ||
-           ctx.index.host(record.host)->shutdown_at ||
+    return one->replica->digested_for == 0 || is_too_slow_for_audit(host) || host.misses_commands ||
+           host.maintenance || host.shutdown_at || ctx.index.host(record.host)->shutdown_at ||
            ctx.cluster.failure_of(s.name, host.id, Replicate{Replicate::Step::digest});
   });
   return found;

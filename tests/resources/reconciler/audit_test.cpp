@@ -107,11 +107,11 @@ TEST_F(PlannedAudit, AMoveWaitsUntilTheReplicasAreHashedOrCannotBe) {
 }
 
 TEST_F(PlannedAudit, AReplicaThatLeavesADegradedHostIsAudited) {
-  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::packet_loss).generations.size(), 2U);
+  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::hung_starts).generations.size(), 2U);
 }
 
 TEST_F(PlannedAudit, AReplicaThatIsTooSlowForAnAuditIsRetained) {
-  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::slow_disk).generations.size(), 1U);
+  EXPECT_EQ(move_off_degraded_host(HostFault::Kind::packet_loss).generations.size(), 1U);
   EXPECT_EQ(steps_[Replicate::Step::retain], 1);
   EXPECT_EQ(steps_[Replicate::Step::erase], 0);
 }
