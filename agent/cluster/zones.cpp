@@ -56,6 +56,10 @@ std::optional<std::vector<election::Member>> move_vote(std::vector<election::Mem
   if (voters_in_zone(members, to.zone) + 1 >= voters_in_zone(members, crowded)) return std::nullopt;
   from->voter = false;
   to.voter = true;
+  waiting.erase(to.id);
+  // With only two zones, an even split would make the quorum depend on both.
+  if (!find_zone_with_quorum(members).empty() && !move_vote(members, waiting, leader))
+    return std::nullopt;
   return members;
 }
 

@@ -28,7 +28,8 @@ namespace cierzo {
                                   const std::set<HostId>& waiting);
 
 // Returns the members after a vote has gone from a zone that quorum depends on to one of the
-// `waiting` hosts, or none if that would not help. The leader and witnesses keep their votes.
+// `waiting` hosts, or none unless such moves end the dependence. The leader and witnesses keep
+// their votes.
 [[nodiscard]] std::optional<std::vector<election::Member>> move_vote(
     std::vector<election::Member> members, std::set<HostId> waiting, HostId leader);
 
