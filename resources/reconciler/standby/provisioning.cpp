@@ -170,6 +170,12 @@ class StandbyProvisioning {
     return true;
   }
 
+  // False when a failover, a drain or an update may be about to use the standby.
+  [[nodiscard]] bool can_spare_standby(const Subject& s, const HostView& home) const {
+    return home.drain == HostDrain::no && !home.degraded &&
+           restart_reason(ctx_.cluster, s.desired, s.instance, *s.vm).empty();
+  }
+
   // Removes all standbys but the best usable one. Returns none if the instance needs a new one.
   std::optional<StandbyStatus> keep_one(const Subject& s) {
     std::optional<StandbyStatus> kept, awaited;
@@ -185,9 +191,8 @@ class StandbyProvisioning {
       if (why.empty() && host.moves == DegradedMoves::all && reserve_better_host(s))
         why = "host " + host.name + " is degraded";
       const HostView* home = s.vm ? ctx_.index.host(s.vm->host) : nullptr;
-      // A drain is about to use the standby.
-      if (why.empty() && home && home->drain == HostDrain::no && shares_zone(*home, host) &&
-          reserve_better_host(s, home))
+      if (why.empty() && home && ctx_.ledger().has_zones() && shares_zone(*home, host) &&
+          can_spare_standby(s, *home) && reserve_better_host(s, home))
         why = "the instance is in zone " + host.zone + " too";
       std::uint64_t& used = memory_used_kib_[host.id];
       if (why.empty() && used + s.instance.memory_kib > memory_beside_vms(ctx_, host))
