@@ -172,7 +172,9 @@ Reason LossSimulation::promote(const Instance& instance,
   if (host->state == HostState::lost) {
     const RecordedReplica* other =
         find_surviving_replica(ledger_.records().of(instance).replication);
-    if (!other) return {ReasonCode::replica_missing, "no replica is in another zone"};
+    if (!other)
+      return {ReasonCode::replica_missing,
+              "no replica is in another zone, and one moves there only if it has no snapshots"};
     host = index_.host(other->host);
   }
   FreeCapacity& capacity =

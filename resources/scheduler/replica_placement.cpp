@@ -86,7 +86,9 @@ std::optional<bool> is_same_image(const HostView& a, const HostView& b, const st
 FreeCapacity capacity_for_replica(const CapacityLedger& ledger, const FreeCapacity& capacity,
                                   const Instance& instance, const HostView& primary) {
   const PromotionReserve& reserve = ledger.reserve(capacity.host->id);
-  return instance.standby ? capacity : capacity.holding(reserve.due() + reserve.loss_of(primary));
+  const Footprint others =
+      instance.standby ? reserve.total() : reserve.due() + reserve.loss_of(primary);
+  return capacity.holding(others + Footprint{capacity.host->capacity.vm_overhead_kib, 0});
 }
 
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {

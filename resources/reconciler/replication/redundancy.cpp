@@ -60,11 +60,6 @@ bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& repl
                   replica_leaves_degraded_host(ctx, s, *host));
 }
 
-bool is_relocating_to(const Context& ctx, const Subject& s, HostId host) {
-  const HostView* from = find_misplaced_replica(ctx, s);
-  return from && is_better_for_replica(ctx, s, *from, *ctx.index.host(host));
-}
-
 // True when a disk that lacks a copy is better off with a full sync to another host. A large disk
 // would lack the copy for too long, so it catches up on a degraded host first, and moves later.
 bool is_poor_sync_target(const Subject& s, const HostView& host) {
@@ -311,9 +306,7 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary, const HostV
       request.zones.insert(host->zone);
   }
   for (const HostView& host : ctx_.cluster.hosts) {
-    if (relocates &&
-        (is_poor_sync_target(s, host) || !is_better_for_replica(ctx_, s, *relocates, host)))
-      request.taken.insert(host.id);
+    if (relocates && !relocations_.allows(s, *relocates, host)) request.taken.insert(host.id);
   }
   std::set<HostId> with_bitmap;
   const auto note_copy = [&](HostId host) {
@@ -405,7 +398,7 @@ void Redundancy::drop_surplus(const Subject& s) {
   if (const RecordedReplica* syncing = syncing_replica(record)) {
     const HostId host = syncing->host;
     const bool is_unneeded =
-        !is_leaving(ctx_, s) && missing_replicas(s) < 0 && !is_relocating_to(ctx_, s, host);
+        !is_leaving(ctx_, s) && missing_replicas(s) < 0 && !find_replaced_replica(ctx_, s);
     if (has_better_host(s, *syncing) || is_unneeded || has_faster_host(s, *syncing)) drop(s, host);
     return;
   }
@@ -416,8 +409,12 @@ void Redundancy::drop_surplus(const Subject& s) {
         old != record.replicas.end()) {
       drop(s, old->host);
     } else if (!is_leaving(ctx_, s)) {
-      const HostView* misplaced = find_misplaced_replica(ctx_, s);
-      drop(s, misplaced ? misplaced->id : record.replicas.back().host);
+      const HostView* replaced = find_replaced_replica(ctx_, s);
+      const HostView& newest = *ctx_.index.host(record.replicas.back().host);
+      if (!replaced)
+        drop(s, newest.id);
+      else if (replaced->inventory_known && StateIndex::answers(newest))
+        drop(s, replaced->id);
     }
   }
   if (!record.former.empty() && missing_replicas(s) <= 0)
@@ -531,7 +528,7 @@ std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) 
   // The migration would wait for that sync, which may take hours.
   if (const RecordedReplica* syncing = syncing_replica(ctx_.record(s).replication);
       syncing && syncing->host != to.id && replica_on(ctx_.record(s).replication, to.id) &&
-      missing_replicas(s) < 0 && is_relocating_to(ctx_, s, syncing->host))
+      missing_replicas(s) < 0)
     drop(s, syncing->host);
   if (replica_on(ctx_.record(s).replication, to.id)) return {};
   const ReplicaPlacement there = place(s, s.vm->host);
@@ -650,10 +647,9 @@ Decision Redundancy::rebuild(const Subject& s) {
 }
 
 Decision Redundancy::relocate(const Subject& s) {
-  const HostView* from = find_misplaced_replica(ctx_, s);
+  const HostView* from = relocations_.find_due(s, replica_timeout_of(s));
   if (!from || current_.has_dropped || is_leaving(ctx_, s) || !is_ready_for_sync(ctx_, s) ||
-      std::ssize(ctx_.record(s).replication.replicas) >= s.instance.replication.copies ||
-      !relocations_.may_begin(ctx_, s))
+      std::ssize(ctx_.record(s).replication.replicas) >= s.instance.replication.copies)
     return Decision::pass();
   const ReplicaPlacement there = place(s, s.vm->host, from);
   if (!there.host) return Decision::pass();
@@ -679,7 +675,7 @@ Decision Redundancy::begin_sync(const Subject& s, const ReplicaPlacement& there)
     return decision;
   add_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host.id);
   ctx_.ledger().reserve_for_promotion(host.id, s.instance, ctx_.index.host(vm.host));
-  relocations_.note_sync(ctx_, vm.host);
+  relocations_.note_sync(vm.host, host.id);
   ctx_.ledger().take_disk_space(host.id, s.instance.storage_class, replica_bytes(s));
   return sync_.advance(s);
 }

@@ -72,7 +72,7 @@ class Redundancy {
   Context& ctx_;
   ImageDistribution& images_;
   Current current_;
-  RelocationTurns relocations_;
+  Relocations relocations_{ctx_};
   ReplicaSync sync_{ctx_, current_.pending};
   std::optional<std::vector<Subject>> failovers_;  // Found when the first replica is placed.
 };

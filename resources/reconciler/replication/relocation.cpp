@@ -1,86 +1,171 @@
 #include "resources/reconciler/replication/relocation.hpp"
 
 #include <algorithm>
+#include <span>
 
-#include "resources/reconciler/steps/migration/degraded_hosts.hpp"
+#include "resources/reconciler/instances/growth.hpp"
+#include "resources/reconciler/replication/sync.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
 namespace {
 
-// A sync that fails can stall the guest, so one that is not needed is then tried rarely.
-constexpr int relocation_failures_max = 3;
-constexpr Duration relocation_retry_interval = std::chrono::hours(1);
+// A sync that fails can stall the guest, so each further failure adds this much to the pause.
+constexpr int relocation_failures_tolerated = 2;
+constexpr Duration relocation_retry_step = std::chrono::hours(1);
+constexpr std::uint64_t relocation_spare_percent = 10;  // Of the new host's disk space.
 
-// It uses the report, because the ledger counts a start in flight twice. A new replica must pass a
-// stricter test, so that a replica does not move back and forth.
-bool lacks_reserve(const Context& ctx, const Subject& s, const HostView& host) {
+// Leaves out the surplus replica of a move.
+std::span<const RecordedReplica> regular_replicas(const Context& ctx, const Subject& s) {
+  const auto& all = ctx.record(s).replication.replicas;
+  return {all.data(),
+          std::min(all.size(), static_cast<std::size_t>(s.instance.replication.copies - 1))};
+}
+
+// True when `needed` does not fit beside the VMs that the host has had for `age`. Unlike the free
+// memory of a report, this does not vary with caches and other programs.
+bool is_overbooked(const Context& ctx, const HostView& host, Footprint needed, Duration age = {}) {
+  for (const Observed& seen : ctx.cluster.observed) {
+    if (seen.host == host.id && seen.presence == Presence::present &&
+        (age == Duration{} || seen.since + age <= ctx.cluster.now)) {
+      needed =
+          needed + Footprint{seen.spec.memory_kib + host.capacity.vm_overhead_kib, seen.spec.vcpus};
+    }
+  }
+  return needed.memory_kib > host.capacity.memory_total_kib ||
+         needed.cpus > host.capacity.cpus_total;
+}
+
+// True when a promotion on the host could fail. The ledger would count a start in flight twice.
+bool lacks_reserve(const Context& ctx, const Subject& s, const HostView& host, Duration age = {}) {
   const PromotionReserve& reserve = ctx.ledger().reserve(host.id);
   const Footprint needed = reserve.standbys() + reserve.loss_of(*ctx.index.host(s.vm->host));
   const HostCapacity& has = host.capacity;
-  return needed.memory_kib > std::max(has.memory_free_kib, has.memory_returning_kib) ||
-         needed.cpus > has.cpus_free;
+  return host.inventory_known &&
+         (needed.memory_kib > std::max(has.memory_free_kib, has.memory_returning_kib) ||
+          needed.cpus > has.cpus_free) &&
+         is_overbooked(ctx, host, needed, age);
 }
 
-// True when the host's zone has a current copy besides the one on `except`.
+// True when the host's zone has a copy besides the one on `except`.
 bool has_copy_in_zone(const Context& ctx, const Subject& s, const HostView& host, HostId except) {
   const auto is_there = [&](const RecordedReplica& one) {
     const HostView* other = ctx.index.host(one.host);
-    return one.in_sync && one.host != except && other && shares_zone(host, *other);
+    return one.host != except && other && shares_zone(host, *other);
   };
-  return ctx.ledger().has_zones() &&
-         (shares_zone(host, *ctx.index.host(s.vm->host)) ||
-          std::ranges::any_of(ctx.record(s).replication.replicas, is_there));
+  return ctx.ledger().has_zones() && (shares_zone(host, *ctx.index.host(s.vm->host)) ||
+                                      std::ranges::any_of(regular_replicas(ctx, s), is_there));
+}
+
+bool is_worth_a_move(const Context& ctx, const Subject& s, const HostView& from, const HostView& to,
+                     bool is_full) {
+  const bool was_apart = !has_copy_in_zone(ctx, s, from, from.id);
+  const bool is_apart = !has_copy_in_zone(ctx, s, to, from.id);
+  return was_apart == is_apart ? is_full : is_apart;
+}
+
+// A new replica has no snapshots, so they would no longer survive a failover.
+bool keeps_snapshots(const Subject& s, const HostView& host, const RecordedReplica& replica) {
+  return std::ranges::any_of(host.snapshot_holders, [&](const SnapshotHolder& one) {
+    return one.replica == replica.generation && one.instance == s.name && !one.snapshots.empty();
+  });
+}
+
+// No disk grows and no snapshot is deleted during a sync, and the guest may need the space now.
+bool needs_disk_without_sync(const Context& ctx, const Subject& s) {
+  const auto grown = pending_growth(ctx.cluster, s.desired, s.instance, *s.vm);
+  return (grown && grown->disk_sizes != s.vm->spec.disk_sizes) || s.vm->awaits_space;
 }
 
 }  // namespace
 
-const HostView* find_misplaced_replica(const Context& ctx, const Subject& s) {
+const HostView* find_replaced_replica(const Context& ctx, const Subject& s) {
+  const RecordedReplica& surplus = ctx.record(s).replication.replicas.back();
+  const HostView& to = *ctx.index.host(surplus.host);
+  if (lacks_reserve(ctx, s, to) || (!surplus.in_sync && needs_disk_without_sync(ctx, s)))
+    return nullptr;
   const HostView* found = nullptr;
-  for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
-    const HostView* host = ctx.index.host(replica.host);
-    if (!replica.in_sync || !host || host->maintenance) continue;
-    const bool is_full = host->inventory_known && lacks_reserve(ctx, s, *host);
-    if (!is_full && !has_copy_in_zone(ctx, s, *host, host->id)) continue;
-    if (has_sole_snapshots(ctx, s, host->id)) continue;
-    if (is_full) return host;
-    found = host;  // The newest has the fewest snapshots.
+  for (const RecordedReplica& replica : regular_replicas(ctx, s)) {
+    const HostView& from = *ctx.index.host(replica.host);
+    // This is easier to meet than lacks_reserve(), so that no glitch wastes hours of copying.
+    const PromotionReserve& reserve = ctx.ledger().reserve(from.id);
+    const bool is_full =
+        !from.inventory_known ||
+        is_overbooked(ctx, from, reserve.due() + reserve.loss_of(*ctx.index.host(s.vm->host)));
+    if (keeps_snapshots(s, from, replica) || !is_worth_a_move(ctx, s, from, to, is_full)) continue;
+    if (lacks_reserve(ctx, s, from)) return &from;
+    if (!found || has_copy_in_zone(ctx, s, from, from.id)) found = &from;
   }
   return found;
 }
 
-bool is_better_for_replica(const Context& ctx, const Subject& s, const HostView& from,
-                           const HostView& to) {
-  return !has_copy_in_zone(ctx, s, to, from.id) ||
-         (has_copy_in_zone(ctx, s, from, from.id) && lacks_reserve(ctx, s, from));
+const HostView* Relocations::find_due(const Subject& s, Duration delay) {
+  const HostView* found = nullptr;
+  for (const RecordedReplica& replica : regular_replicas(ctx_, s)) {
+    const HostView* host = ctx_.index.host(replica.host);
+    if (!host || !StateIndex::answers(*host) || host->maintenance) return nullptr;
+    const bool is_beside_copy = has_copy_in_zone(ctx_, s, *host, host->id);
+    const bool is_full = lacks_reserve(ctx_, s, *host);
+    if ((!is_full && !is_beside_copy) || keeps_snapshots(s, *host, replica)) continue;
+    if (!is_beside_copy && !lacks_reserve(ctx_, s, *host, delay))
+      ctx_.requeue(ctx_.cluster.now + delay / 4);
+    else if (!found || is_full)
+      found = host;
+  }
+  return found && may_begin(s, delay) ? found : nullptr;
 }
 
-std::set<HostId>& RelocationTurns::busy(const Context& ctx) {
+bool Relocations::allows(const Subject& s, const HostView& from, const HostView& to) {
+  const std::string& storage = s.instance.storage_class;
+  const std::uint64_t spare =
+      to.capacity.space_of(storage).total_bytes / 100 * relocation_spare_percent;
+  return !busy().contains(to.id) && !to.misses_commands && !find_shortage(to, s.instance) &&
+         disk_space_problem(*ctx_.ledger().of(to.id), storage, replica_bytes(s) + spare).empty() &&
+         is_worth_a_move(ctx_, s, from, to, true) &&
+         (!has_copy_in_zone(ctx_, s, to, from.id) || lacks_reserve(ctx_, s, from));
+}
+
+std::set<HostId>& Relocations::busy() {
   if (busy_) return *busy_;
   busy_.emplace();
-  for (const auto& [name, record] : ctx.cluster.disk_records) {
-    if (syncing_replica(record.replication)) busy_->insert(record.host);
+  for (const auto& [name, record] : ctx_.cluster.disk_records) {
+    const RecordedReplica* syncing = syncing_replica(record.replication);
+    const HostView* primary = syncing ? ctx_.index.host(record.host) : nullptr;
+    if (primary && primary->state != HostState::lost) busy_->insert({record.host, syncing->host});
+  }
+  // The reserve counts a replaced replica until it is dropped, so one move too many would begin.
+  for (const DesiredResource& desired : ctx_.cluster.desired) {
+    for (const Instance& instance : desired.instances) {
+      const DiskRecord* record = find_value(ctx_.cluster.disk_records, instance.name);
+      if (record && std::ssize(record->replication.replicas) >= instance.replication.copies &&
+          ctx_.index.may_run(instance.name))
+        busy_->insert(record->host);
+    }
   }
   return *busy_;
 }
 
-bool RelocationTurns::may_begin(Context& ctx, const Subject& s) {
-  const ClusterState& cluster = ctx.cluster;
-  const HostView& primary = *ctx.index.host(s.vm->host);
+bool Relocations::may_begin(const Subject& s, Duration delay) {
+  const ClusterState& cluster = ctx_.cluster;
+  const HostView& primary = *ctx_.index.host(s.vm->host);
   // The hosts are full only until a rebooting one is back.
   const auto is_in_transition = [](const HostView& host) {
     return host.drained_for_reboot || host.shutdown_at || host.state == HostState::unreachable;
   };
-  if (busy(ctx).contains(primary.id) || primary.degraded || primary.maintenance ||
+  if (busy().contains(primary.id) || primary.degraded || primary.maintenance ||
       cluster.maintenance || cluster.network_maintenance || cluster.move ||
       cluster.backing_up.contains(s.instance.resource) ||
       (cluster.snapshots && cluster.snapshots->busy.contains(s.instance.resource)) ||
-      std::ranges::any_of(cluster.hosts, is_in_transition))
+      std::ranges::any_of(cluster.hosts, is_in_transition) || needs_disk_without_sync(ctx_, s))
     return false;
-  const Time retry = s.vm->replication.last + relocation_retry_interval;
-  if (s.vm->replication.count <= relocation_failures_max || retry <= cluster.now) return true;
-  ctx.requeue(retry);
-  return false;
+  const Failure& failure = s.vm->replication;
+  Time until = s.vm->primary.since + delay;
+  if (failure.count > 0) {
+    const int excess = std::max(failure.count - relocation_failures_tolerated, 0);
+    until = std::max(until, failure.last + delay + excess * relocation_retry_step);
+  }
+  if (until > cluster.now) ctx_.requeue(until);
+  return until <= cluster.now;
 }
 
 }  // namespace cierzo::reconciler

@@ -1,7 +1,7 @@
 // Decides when a replica that is in sync moves because it would not survive a failure or could not
 // take over: it shares a zone with another copy, or a failover has used up its host's reserve.
-// It stays until its successor is in sync, so a wrong diagnosis costs only a sync. Pure.
-// (docs/design/CAPACITY.md)
+// It stays until its successor is in sync, so a wrong diagnosis costs only a sync. The instance
+// must have a VM. Pure. (docs/design/CAPACITY.md)
 #pragma once
 #include <optional>
 #include <set>
@@ -10,23 +10,27 @@
 
 namespace cierzo::reconciler {
 
-// Returns the host of the replica that should move first, or nullptr. The instance must have a VM.
-[[nodiscard]] const HostView* find_misplaced_replica(const Context& ctx, const Subject& s);
+// Returns the host of the replica that the disk's surplus one is to replace, or nullptr.
+[[nodiscard]] const HostView* find_replaced_replica(const Context& ctx, const Subject& s);
 
-// True when the zones allow that replica to move from one host to the other.
-[[nodiscard]] bool is_better_for_replica(const Context& ctx, const Subject& s, const HostView& from,
-                                         const HostView& to);
-
-// Keeps these moves out of the way of more important work. An object lasts for one plan.
-class RelocationTurns {
+// Begins moves, and keeps them out of the way of more important work. An object lasts for one plan.
+class Relocations {
  public:
-  [[nodiscard]] bool may_begin(Context& ctx, const Subject& s);
-  void note_sync(const Context& ctx, HostId primary) { busy(ctx).insert(primary); }
+  explicit Relocations(Context& ctx) : ctx_(ctx) {}
+
+  // Returns the host of a replica that should begin to move now, or nullptr. A shortage of memory
+  // must have lasted for `delay`, and the disk's last sync must be as old.
+  [[nodiscard]] const HostView* find_due(const Subject& s, Duration delay);
+  // True when that replica would be better off on `to`, and that host can receive it now.
+  [[nodiscard]] bool allows(const Subject& s, const HostView& from, const HostView& to);
+  void note_sync(HostId primary, HostId replica) { busy().insert({primary, replica}); }
 
  private:
-  std::set<HostId>& busy(const Context& ctx);
+  [[nodiscard]] bool may_begin(const Subject& s, Duration delay);
+  std::set<HostId>& busy();
 
-  std::optional<std::set<HostId>> busy_;  // The hosts that send a sync.
+  Context& ctx_;
+  std::optional<std::set<HostId>> busy_;  // The hosts that send or receive a sync.
 };
 
 }  // namespace cierzo::reconciler

@@ -132,8 +132,68 @@ TEST_F(Reserve, is_restored_by_moving_no_more_replicas_than_needed) {
   EXPECT_NE(warning(), "");
   add_hosts("-", 6);
   converge();
+  EXPECT_EQ(replicas(), (Counts{4, 4, 4, 0})) << "another program may free that memory again";
+  fake.host("node1").capacity.memory_total_kib -= 1 << 20;
+  converge();
   EXPECT_EQ(replicas(), (Counts{2, 4, 4, 2}));
   EXPECT_EQ(warning(), "");
+}
+
+// A VM has failed over into the reserve of a 2 TiB disk on node2, and node3 is back.
+class ReplicaMove : public Reserve {
+ protected:
+  void SetUp() override {
+    add_hosts("---", 1);
+    declare(1, replicated, "node1, node2, node3");
+    declare(1, stateless);
+    ASSERT_EQ(converge(), (Counts{1, 0, 1}));
+    fake.host("node3").state = HostState::lost;
+    ASSERT_EQ(converge(), (Counts{1, 1, 0}));
+    fake.erase("r2-vm-1", "node3");
+    fake.host("node3").state = HostState::online;
+    fake.copy(name.value, "node1").primary.layout.used_bytes = 2 * tib;
+    fake.copies_take_time = true;
+  }
+  bool moves_after(int minutes) {
+    fake.now += std::chrono::minutes(minutes);
+    converge();
+    return fake.disk_records.at(name).replication.replicas.size() == 2;
+  }
+
+  static constexpr std::uint64_t tib = std::uint64_t{1} << 40;
+  const InstanceName name{"r1-vm-1"};
+};
+
+TEST_F(ReplicaMove, waits_until_the_shortage_lasts_and_ends_with_it) {
+  EXPECT_FALSE(moves_after(29));
+  EXPECT_TRUE(moves_after(1));
+  fake.forget("r2");
+  EXPECT_FALSE(moves_after(1));
+  EXPECT_EQ(replicas(), (Counts{0, 1, 0}));
+}
+
+TEST_F(ReplicaMove, survives_a_change_of_leader) {
+  ASSERT_TRUE(moves_after(30));
+  fake.host("node2").inventory_known = false;
+  EXPECT_TRUE(moves_after(0));
+}
+
+TEST_F(ReplicaMove, leaves_no_snapshot_behind) {
+  HostView& host = fake.host("node2");
+  host.snapshot_holders.push_back({name, host.replicas.at(0).generation});
+  host.snapshot_holders.back().snapshots["id"] = {};
+  EXPECT_FALSE(moves_after(30));
+  host.snapshot_holders.clear();
+  EXPECT_TRUE(moves_after(0));
+}
+
+TEST_F(ReplicaMove, does_not_fill_the_new_host) {
+  HostCapacity& capacity = fake.host("node3").capacity;
+  capacity.disk_total_bytes = 10 * tib;
+  capacity.disk_free_bytes = 5 * tib / 2;
+  EXPECT_FALSE(moves_after(30));
+  capacity.disk_free_bytes = 4 * tib;
+  EXPECT_TRUE(moves_after(0));
 }
 
 TEST_F(Reserve, promotes_only_what_can_run_after_a_larger_failure) {

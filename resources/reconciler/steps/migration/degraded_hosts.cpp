@@ -11,6 +11,13 @@ namespace {
 // This leaves one attempt to a later drain, which restarts the VM after the third failure.
 constexpr int automatic_migrations_max = 2;
 
+bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
+  if (!ctx.cluster.snapshots || ctx.cluster.snapshots->names.empty()) return false;
+  const SnapshotCopies copies =
+      find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.record(s));
+  return !find_snapshots_on(ctx.cluster, copies, host, std::nullopt).only_there.empty();
+}
+
 // A move would cancel the backup, which may have taken hours. A replica does not wait, because it
 // slows down a VM on a healthy host.
 bool move_awaits_backup(const Context& ctx, const Subject& s, const HostView& from) {
@@ -48,13 +55,6 @@ bool is_starting_services(const Context& ctx, const Subject& s) {
 }
 
 }  // namespace
-
-bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
-  if (!ctx.cluster.snapshots || ctx.cluster.snapshots->names.empty()) return false;
-  const SnapshotCopies copies =
-      find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.record(s));
-  return !find_snapshots_on(ctx.cluster, copies, host, std::nullopt).only_there.empty();
-}
 
 bool replica_leaves_degraded_host(const Context& ctx, const Subject& s, const HostView& host) {
   return host.moves != DegradedMoves::none && !has_sole_snapshots(ctx, s, host.id);

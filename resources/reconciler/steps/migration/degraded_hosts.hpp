@@ -5,9 +5,6 @@
 
 namespace cierzo::reconciler {
 
-// True when the instance's copy on this host has snapshots that the other copies lack.
-[[nodiscard]] bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host);
-
 // True when the instance's replica on this host is to be replaced by one on a healthy host.
 [[nodiscard]] bool replica_leaves_degraded_host(const Context& ctx, const Subject& s,
                                                 const HostView& host);
