@@ -188,6 +188,8 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
                 instance.external_disks.front().source + " open",
             "power off the host, then run: agentctl confirm-lost " + lost->name};
   }
+  // The instance may continue on an older copy of its disk.
+  note_rewind(record, instance, "abandon-" + to_string(record.incarnation));
   if (!awaited && lacks_storage(cluster, instance, record, copies)) {
     const std::string sources =
         manifests::join(record.storage, ", ", &StorageIdentities::value_type::first);

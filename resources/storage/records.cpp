@@ -91,11 +91,11 @@ std::string describe_host(const HostView* host) {
 bool is_blank(const DiskRecord& record) {
   return record.host == no_host && record.next_host == no_host && !record.abandoned &&
          record.storage.empty() && record.restore.empty() && !record.reset &&
-         record.replication.state == ReplicationState::none;
+         record.replication.state == ReplicationState::none && record.last_rewind.empty();
 }
 
 void note_rewind(DiskRecord& record, const Instance& instance, const std::string& event) {
-  if (instance.os == GuestOs::windows) record.last_rewind = event;
+  if (instance.os == GuestOs::windows && instance.stateful) record.last_rewind = event;
 }
 
 bool has_local_data(const Instance& instance) {
