@@ -79,11 +79,13 @@ def test_a_vm_is_adopted_and_never_runs_together_with_its_original(cluster):
                                                                       manifest).errors
     assert not cluster.status()["resources"] and not list(samples.images_of(host).glob("wiki*"))
     host.virsh("autostart", "--disable", "wiki")
+    host.virsh("snapshot-create-as", "wiki", "earlier")
     host.virsh("snapshot-create-as", "wiki", "later", "--disk-only")
     assert "Do not revert" in cluster.agentctl(
         host, "--output", "json", "import", "--ip", ADDRESS, "--template",
         cluster.directory / "other.template.xml", "wiki")
-    before = fingerprint(host, "wiki", host.directory / "wiki.qcow2")
+    files = [host.directory / "wiki.qcow2", host.directory / "wiki.later"]
+    before = fingerprint(host, "wiki", *files)
 
     cluster.agentctl(host, "apply", "--no-wait", manifest, seconds=samples.BOOT_SECONDS)
     copy = booted(cluster, host, COPY)
@@ -96,13 +98,13 @@ def test_a_vm_is_adopted_and_never_runs_together_with_its_original(cluster):
     assert samples.instances(cluster, "wiki")[COPY]["replication"]["state"] == "in_sync"
     with pytest.raises(RuntimeError, match="lock"):
         host.virsh("start", "wiki")
-    with pytest.raises(RuntimeError, match="lock"):  # A revert would write to this backing file.
-        host.run("qemu-img", "snapshot", "-c", "probe", host.directory / "wiki.qcow2")
+    with pytest.raises(RuntimeError, match="lock"):  # That snapshot is in the backing file.
+        host.virsh("snapshot-revert", "wiki", "earlier", "--running", "--force")
     assert copy.running()
 
     # The way back: a stopped resource releases its original, and then waits for it.
     cluster.agentctl(host, "stop", "wiki")
-    assert fingerprint(host, "wiki", host.directory / "wiki.qcow2") == before
+    assert fingerprint(host, "wiki", *files) == before
     cluster.wait_until(lambda: host.virsh("start", "wiki") is not None, 30, "the original starts")
     cluster.agentctl(other, "start", "--no-wait", "wiki")
     cluster.wait_until(

@@ -22,20 +22,21 @@ std::string original_disk_path(const Connection& connection, const OriginalDisk&
 }
 
 // A revert to a snapshot can make the domain write to a backing file, so those are included. Other
-// VMs can still read them.
+// VMs can still read them. A volume that libvirt cannot find has the path "".
 std::set<std::string> find_original_files(const Connection& connection, const std::string& xml) {
   std::set<std::string> paths;
   for (const OriginalDisk& disk : read_original(xml).disks) {
     std::vector<BackingFile> chain{{original_disk_path(connection, disk), disk.format}};
     chain.insert(chain.end(), disk.backing.begin(), disk.backing.end());
-    for (const BackingFile& file : chain) paths.insert(file.path);
+    for (const BackingFile& file : chain) {
+      if (!file.path.empty() || &file == &chain.front()) paths.insert(file.path);
+    }
     if (chain.back().path.empty()) continue;
     (void)guarded([&] {  // An unreadable header must not cost the other locks.
       for (const BackingFile& file : read_chain(chain.back().path, chain.back().format))
         paths.insert(file.path);
     });
   }
-  paths.erase("");
   return paths;
 }
 
@@ -53,6 +54,18 @@ std::vector<OriginalVm> Originals::hold(Link& link, const std::vector<std::strin
   return found;
 }
 
+void Originals::lock_files(const Connection& connection, const std::string& xml, Locks& held) {
+  // Locked files are not read again, because the host's poll would hang with their storage.
+  if (held.complete_for == xml) return;
+  Locks locks{{}, xml};
+  for (const std::string& path : find_original_files(connection, xml)) {
+    UniqueFd& lock = locks.by_path[path] = std::move(held.by_path[path]);
+    if (!lock) lock = lock_against_writers(path);
+    if (!lock) locks.complete_for.clear();
+  }
+  held = std::move(locks);
+}
+
 std::optional<OriginalVm> Originals::hold_one(const Connection& connection,
                                               const std::string& uuid) {
   const Domain domain(virDomainLookupByUUIDString(connection.get(), uuid.c_str()));
@@ -66,12 +79,7 @@ std::optional<OriginalVm> Originals::hold_one(const Connection& connection,
   if (virDomainIsActive(domain.get()) == 0) {
     const Text xml(virDomainGetXMLDesc(domain.get(), VIR_DOMAIN_XML_INACTIVE));
     if (!xml) return std::nullopt;
-    std::map<std::string, UniqueFd> locks;  // The disks may have changed.
-    for (const std::string& path : find_original_files(connection, xml.get())) {
-      UniqueFd& held = locks_[uuid][path];
-      locks[path] = held ? std::move(held) : lock_against_writers(path);
-    }
-    locks_[uuid] = std::move(locks);
+    lock_files(connection, xml.get(), locks_[uuid]);
   }
   // The state is read after the locking, so a domain that is off stays off.
   int state = 0, reason = 0, autostart = 0;

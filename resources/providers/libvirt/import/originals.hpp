@@ -21,7 +21,13 @@ class Originals {
   [[nodiscard]] std::optional<OriginalVm> hold_one(const Connection& connection,
                                                    const std::string& uuid);
 
-  std::map<std::string, std::map<std::string, UniqueFd>> locks_;  // By UUID and path.
+  struct Locks {
+    std::map<std::string, UniqueFd> by_path;
+    std::string complete_for;  // The domain's XML, if all of its files are locked.
+  };
+  static void lock_files(const Connection& connection, const std::string& xml, Locks& held);
+
+  std::map<std::string, Locks> locks_;  // By UUID.
 };
 
 }  // namespace cierzo::libvirt
