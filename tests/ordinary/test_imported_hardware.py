@@ -38,6 +38,20 @@ def test_a_guest_boots_and_writes_to_its_disk(cluster, number, controller):
     cluster.agentctl(host, "delete", "--yes", name)
 
 
+def test_an_appliance_without_a_disk_boots_from_its_cd(cluster):
+    host, loader, iso = cluster.host(1), cluster.directory / "loader", cluster.directory / "cd.iso"
+    # mov dx, 0x3f8; then `mov al, BYTE; out dx, al` for each byte; then hlt, forever.
+    code = b"".join(b"\xb0%c\xee" % byte for byte in b"from the CD\n")
+    loader.write_bytes((b"\xba\xf8\x03" + code + b"\xf4\xeb\xfd").ljust(2048, b"\0"))
+    subprocess.run(["genisoimage", "-quiet", "-o", iso, "-b", "loader", "-no-emul-boot", loader],
+                   check=True)
+    ova = imports.pack_ova(host.directory, "live", [], ["52:54:00:4d:06:08"], iso=iso)
+    manifest = imports.manifest(cluster, host, ova, "--ip", "10.77.6.8", name="live")
+    cluster.agentctl(host, "apply", "--no-wait", manifest)
+    cluster.wait_until(lambda: "from the CD" in samples.console(cluster, "live-server-1"), 30,
+                       "the loader on the CD runs")
+
+
 def test_the_generation_id_changes_when_the_data_goes_back(cluster):
     host = cluster.host(1)
     store = backups.Store(cluster).apply("10.77.6.9", os="windows")

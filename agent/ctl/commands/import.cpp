@@ -198,6 +198,8 @@ void adopt_cdroms(Original& original, const ImageImporter& importer, std::string
                                   " is missing or is no ISO image, and is not imported");
     }
   }
+  if (adoption.cdroms.empty() && original.disks.front().path.empty())
+    refuse("it boots from " + subject + ", which is missing or is no ISO image");
 }
 
 Original find_source(const api::LocalHostView& host, const std::string& source,

@@ -15,6 +15,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/domain_xml/devices/vmware_scsi.hpp"
 #include "resources/domain_xml/nodes.hpp"
 
 namespace cierzo {
@@ -43,7 +44,7 @@ enum OvfDevice {
 };
 constexpr std::size_t appliance_disks_max = 17;  // The root disk and 16 volumes.
 constexpr std::size_t appliance_cdroms_max = 3;  // As for `cdrom`.
-constexpr int vmware_targets_max = 7;            // Guests take the ID 7 for the controller's own.
+constexpr std::uint64_t diskless_root_bytes = 16 << 20;
 
 struct OvfError {
   std::ptrdiff_t offset;
@@ -370,10 +371,20 @@ class OvfReader {
     return target;
   }
 
+  // Every VM has a root disk, even if it runs from its CD.
+  void add_blank_root_disk() {
+    const xml_node disk = add_child(devices(), "disk", {{"type", "file"}, {"device", "disk"}});
+    add_child(disk, "target", {{"dev", "sda"}, {"bus", "sata"}});
+    appliance_.disks["sda"] = {{}, diskless_root_bytes};
+    blank_boot_disk_ = hardware_;
+    warn("it has no disk, and gets a small blank one");
+  }
+
   void read_disks() {
     std::vector<xml_node> disks = items_of({ovf_disk, ovf_logical_disk});
-    if (disks.empty() || disks.size() > appliance_disks_max)
-      reject_ovf(hardware_, fmt::format("expected from 1 to {} disks", appliance_disks_max));
+    if (disks.empty()) return add_blank_root_disk();
+    if (disks.size() > appliance_disks_max)
+      reject_ovf(hardware_, fmt::format("expected at most {} disks", appliance_disks_max));
     const auto controller_of = [&](xml_node disk) {
       const std::string id = ovf_text(disk, "Parent");
       return std::ranges::find_if(items_,
@@ -430,7 +441,7 @@ class OvfReader {
       }
     }
     if (blank_boot_disk_ && appliance_.cdroms.empty())
-      reject_ovf(blank_boot_disk_, "the boot disk is blank");
+      reject_ovf(blank_boot_disk_, "the boot disk is blank or missing, and there is no CD to boot");
   }
 
   void read_interfaces() {

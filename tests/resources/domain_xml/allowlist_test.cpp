@@ -141,6 +141,9 @@ TEST(Allowlist, TheImageOfAnImportedVmNeedsAnAdminWhereverItIsNamed) {
   EXPECT_TRUE(needs_admin(as_cdrom));
   EXPECT_TRUE(needs_admin(resource_with(cdrom_of("/images/wiki&#45;imported.qcow2"))));
   EXPECT_FALSE(is_only_import(find_host_access(as_cdrom, nullptr, allowed)));
+  DesiredResource with_cd = resource_with("");
+  with_cd.instances.edit()[0].cdroms = {"wiki-imported-cd1.iso"};
+  EXPECT_TRUE(needs_admin(with_cd));
   for (const char* image : {"wiki-imported.qcow2", "/images/wiki-imported-2.qcow2"}) {
     DesiredResource desired = resource_with("");
     desired.instances.edit()[0].image = image;

@@ -35,8 +35,9 @@ TEST(OriginalDomain, TheTemplateNamesNoDiskThatTheOriginalWritesTo) {
   EXPECT_EQ(original.disks[0].path + " " + original.disks[0].format, "/dev/vg/root raw");
   EXPECT_EQ(original.disks[1].pool + "/" + original.disks[1].volume, "tank/data");
   EXPECT_TRUE(original.obstacles.empty());
-  ASSERT_EQ(original.warnings.size(), 1U);
+  ASSERT_EQ(original.warnings.size(), 2U);
   EXPECT_TRUE(original.warnings[0].starts_with("/iso/tools.iso"));
+  EXPECT_TRUE(original.warnings[1].starts_with("the copy does not keep its spare vCPUs"));
 
   const std::string text = template_of_original(xml, {});
   EXPECT_TRUE(template_errors(text, "wiki.xml", "vm_domain").empty());
@@ -62,7 +63,7 @@ TEST(OriginalDomain, AShareableDiskStaysExternal) {
       "<disk device='disk'><source dev='/dev/san'/><target dev='sdb'/><shareable/></disk>");
   const OriginalDomain original = read_original(xml);
   EXPECT_EQ(original.disks.size(), 1U);
-  ASSERT_EQ(original.warnings.size(), 1U);
+  ASSERT_EQ(original.warnings.size(), 2U);
   EXPECT_TRUE(original.warnings[0].starts_with("its disk sdb is shareable"));
   EXPECT_NE(template_of_original(xml, {}).find("/dev/san"), std::string::npos);
 }

@@ -57,6 +57,22 @@ TEST(OvfHardware, the_vm_has_the_topology_the_adapter_and_visible_sas_disks) {
   EXPECT_NE(xml.substr(xml.find("<wwn>"), 21), xml.substr(xml.rfind("<wwn>"), 21));
 }
 
+TEST(OvfHardware, a_volume_that_does_not_fit_on_its_controller_gets_another_one) {
+  DomainInput input;
+  std::string devices = "<controller type='scsi' index='0' model='lsisas1068'/>";
+  for (int target = 0; target < 7; ++target) {
+    devices += std::string("<disk device='disk'><source file='/a'/><target bus='scsi' dev='sd") +
+               static_cast<char>('b' + target) + "'/><address type='drive' target='" +
+               std::to_string(target) + "'/></disk>";
+  }
+  input.instance.domain_template = tag("domain", tag("devices", devices));
+  input.instance.volumes["added"].target = "sda";
+  input.volumes = {{"added", "/added.qcow2", "qcow2"}};
+  input.disk_path = "/root.qcow2";
+  for (const char* text : {R"(controller="1" target="0")", R"(index="1" model="lsisas1068")"})
+    EXPECT_PRED_FORMAT2(testing::IsSubstring, text, domain_xml(input));
+}
+
 TEST(OvfHardware, secure_boot_the_cd_and_windows_are_recognized) {
   const Appliance appliance =
       appliance_of(system_with(item(15, tag("HostResource", "ovf:/file/cd")) +
