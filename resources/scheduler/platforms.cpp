@@ -42,7 +42,8 @@ std::string newest_machine_version(const NameList& types) {
 }
 
 std::string machine_type_problem(const HostPlatform& host, const Instance& instance) {
-  if (!host.is_probed()) return {};
+  // A pin keeps no VM down: a host that lacks its version boots the newest one that it has.
+  if (instance.machine_version.empty() || !host.is_probed()) return {};
   const Requirement* named =
       find_by(instance.requirements, &Requirement::kind, Requirement::Kind::machine_type);
   if (named && !named->scope.empty() && named->scope != "x86_64") return {};
@@ -50,10 +51,6 @@ std::string machine_type_problem(const HostPlatform& host, const Instance& insta
   const std::string type = versioned_machine_type(named ? named->name : unnamed, instance);
   if (type.empty() || lists_name(host.machine_types, type)) return {};
   const std::string newest = newest_machine_version(host.machine_types);
-  // A pinned version that QEMU has dropped must not keep the VM down.
-  if (instance.machine_version.empty() &&
-      machine_version_number(instance.pinned_machine_version) < machine_version_number(newest))
-    return {};
   return "lacks the machine type " + type +
          (newest.empty() ? "" : " (its newest machine_version is " + newest + ")");
 }

@@ -88,12 +88,17 @@ TEST_F(Platforms, APinLastsWhileAHostHasItsVersion) {
   EXPECT_EQ(choose_machine_version("", {newer}), "10.0");
   EXPECT_EQ(choose_machine_version("7.2", {newer}), "7.2");
   EXPECT_EQ(choose_machine_version("10.0", {older}), "7.2");
-  vm.pinned_machine_version = "10.0";
+}
+
+TEST_F(Platforms, OnlyADeclaredMachineVersionKeepsAVmFromAHost) {
+  for (const char* version : {"2.12", "11.0"}) {
+    vm.pinned_machine_version = version;
+    EXPECT_EQ(platform_problem(newer, vm), "");
+    EXPECT_EQ(boot().machine_type, "q35");
+  }
+  vm.machine_version = "10.0";
   EXPECT_EQ(platform_problem(older, vm),
             "lacks the machine type pc-q35-10.0 (its newest machine_version is 7.2)");
-  vm.pinned_machine_version = "2.12";
-  EXPECT_EQ(platform_problem(newer, vm), "");
-  EXPECT_EQ(boot().machine_type, "q35");
 }
 
 TEST_F(Platforms, AHostOffersOnlyMigratableFeatures) {
