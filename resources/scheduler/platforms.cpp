@@ -61,6 +61,15 @@ std::string cpu_model_problem(const HostPlatform& host, const Instance& instance
   return lacks ? "lacks the CPU model " + instance.cpu_model : "";
 }
 
+// Only newer versions of libvirt list the details of VMX, which must not make a CPU look newer.
+NameList without_vmx_details(const NameList& features) {
+  std::set<std::string> kept;
+  for (const std::string_view name : names_in(features)) {
+    if (!name.starts_with("vmx-")) kept.emplace(name);
+  }
+  return to_name_list(kept);
+}
+
 std::string compare_platforms(const HostPlatform& to, const VmPlatform& vm,
                               const HostPlatform& from) {
   const auto differ = [](const std::string& a, const std::string& b) {
@@ -77,27 +86,16 @@ std::string compare_platforms(const HostPlatform& to, const VmPlatform& vm,
   if (lacks(to.machine_types, vm.machine_type)) return "lacks the machine type " + vm.machine_type;
   if (lacks(to.known_models, vm.cpu_model)) return "does not know the CPU model " + vm.cpu_model;
   const bool knows_cpus = !to.cpu.model.empty() && !from.cpu.model.empty();
-  const NameList lost = knows_cpus ? names_without(from.cpu.features, to.cpu.features) : "";
-  if (vm.has_host_cpu) {
-    // QEMU would give the guest the destination's further features too. Those that only a newer
-    // version knows must not stop a rolling upgrade.
-    const bool gains = to.qemu_version == from.qemu_version &&
-                       to.libvirt_version == from.libvirt_version &&
-                       differ(to.cpu.features, from.cpu.features);
-    if (!lost.empty() || gains || (uses_kvm && differ(to.processor, from.processor)))
-      return "has a different CPU, and the VM uses that of its host (see cpu_model)";
-  }
+  NameList lost = knows_cpus ? names_without(from.cpu.features, to.cpu.features) : "";
+  if (to.libvirt_version != from.libvirt_version) lost = without_vmx_details(lost);
+  // Further features are no obstacle, or no update of the microcode or the kernel could be rolling.
+  if (vm.has_host_cpu && (!lost.empty() || (uses_kvm && differ(to.processor, from.processor))))
+    return "has a different CPU, and the VM uses that of its host (see cpu_model)";
   // QEMU adds some features that no host lists, so only those of the source count.
   const NameList missing = lost.empty() ? lost : common_names(lost, vm.cpu_features);
   if (missing.empty()) return {};
   return "lacks CPU features of the running VM (" +
          list_first_names(names_in(missing), features_named_max) + ")";
-}
-
-// Only newer versions of libvirt list the details of VMX, which must not make a CPU look newer.
-std::ptrdiff_t count_cpu_features(const GuestCpu& cpu) {
-  return std::ranges::count_if(names_in(cpu.features),
-                               [](std::string_view name) { return !name.starts_with("vmx-"); });
 }
 
 std::string advise_on_cpu_model(const std::string& model, const HostView& host) {
@@ -175,7 +173,7 @@ GuestCpu choose_common_cpu(const Instance& instance, const HostView& on,
   if (own.virtualization != "kvm" && cpus.size() == 1) return {};
   GuestCpu common = *std::ranges::min_element(cpus, {}, [&](const GuestCpu& cpu) {
     return std::tuple(!lists_name(models, cpu.model), !lists_name(own.known_models, cpu.model),
-                      count_cpu_features(cpu));
+                      std::ranges::count(without_vmx_details(cpu.features), ' '));
   });
   for (const GuestCpu& cpu : cpus) common.features = common_names(common.features, cpu.features);
   if (!has_one_libvirt) return common;  // An older one refuses a feature that it does not know.

@@ -63,6 +63,18 @@ TEST_F(Platforms, TheModelIsOneThatEveryHostKnows) {
   EXPECT_EQ(boot(), (VmPlatform{"kvm", "pc-q35-7.2", false, "Icelake", "aes avx2 pcid"}));
 }
 
+TEST_F(Platforms, AnUpdateOfEqualHostsCanBeRolling) {
+  vm.cpu_model = "host";
+  boot();
+  older.platform = newer.platform;
+  older.platform.cpu.features += " ssbd";
+  EXPECT_EQ(obstacle(), "");
+  newer.platform.cpu.features += " vmx-ept";
+  EXPECT_NE(obstacle(), "");
+  newer.platform.libvirt_version = "11.3.0";
+  EXPECT_EQ(obstacle(), "");
+}
+
 TEST_F(Platforms, AnUnknownPlatformRulesNothingOut) {
   older.platform = {};
   vm.cpu_model = "Icelake";
