@@ -5,6 +5,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
+#include "resources/scheduler/platforms.hpp"
 
 namespace cierzo {
 namespace {
@@ -94,8 +95,8 @@ FreeCapacity capacity_for_replica(const CapacityLedger& ledger, const FreeCapaci
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
   ReplicaPlacement best;
-  std::tuple<bool, bool, bool, bool, bool, bool, bool, bool, bool, bool, std::uint64_t, std::size_t,
-             std::size_t, std::uint64_t>
+  std::tuple<bool, bool, bool, bool, bool, bool, bool, bool, bool, bool, bool, std::uint64_t,
+             std::size_t, std::size_t, std::uint64_t>
       best_key;
   std::size_t refusals = 0;
   for (const FreeCapacity& capacity : ledger.all()) {
@@ -119,6 +120,7 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
                          is_last_resort, !request.reusable.contains(host.id), lacks_capacity,
                          host.drain != HostDrain::no, is_beside_copy, lacks_space,
                          !ledger.affinity().against(instance, host.id).empty(),
+                         !live_platform_problem(host, instance.name, *request.primary).empty(),
                          !host.images.contains(request.image), usable.held.memory_kib,
                          host.replicas.size(), *rank, ~capacity.memory_free_kib);
     if (best.host && key >= best_key) continue;
