@@ -95,6 +95,14 @@ void set_cpu_model(xml_node domain, const Instance& instance) {
   widen_physical_addresses(cpu, instance);
 }
 
+bool is_cpu_refusal(const std::string& error) {
+  // QEMU's warning of a dropped feature, which any error can quote, has none of these.
+  constexpr const char* signs[] = {"CPU model", "CPU feature", "CPU data", "CPU address",
+                                   "guest CPU", "x86_64-cpu",  "set MSR",  "phys-bits"};
+  return std::ranges::any_of(signs,
+                             [&](const char* sign) { return error.find(sign) != error.npos; });
+}
+
 std::string plain_model_xml(const std::string& model) {
   pugi::xml_document document;
   const xml_node cpu = document.append_child("cpu");

@@ -19,6 +19,9 @@ void set_machine_type(pugi::xml_node domain, const Instance& instance, const Mac
 // Gives the domain its CPU model, and keeps its topology. The domain's type must be final.
 void set_cpu_model(pugi::xml_node domain, const Instance& instance);
 
+// True if the error of a start blames the CPU's model, one of its features or its address width.
+[[nodiscard]] bool is_cpu_refusal(const std::string& error);
+
 // Returns the features of a CPU model, or none if they are unknown.
 using ModelFeatures = std::function<NameList(const std::string& model)>;
 // The argument and the result of the virConnectBaselineCPU() that finds them.

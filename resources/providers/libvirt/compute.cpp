@@ -83,6 +83,19 @@ void add_blank_image(ImageInventory& images) {
   images.contents[blank_image] = {{{ImagePart::disk, blank_image_bytes, digest}}, {}, 0644, {}};
 }
 
+// The common CPU comes from earlier reports and other hosts, and only serves later migrations. If
+// this host refuses it, the VM gets the host's own.
+void boot_with_any_cpu(const StartVm& start, const auto& boot) {
+  try {
+    return boot(start);
+  } catch (const Refused& refused) {
+    if (start.instance.common_cpu.model.empty() || !is_cpu_refusal(refused.outcome.text)) throw;
+  }
+  StartVm native = start;
+  native.instance.common_cpu = {};
+  boot(native);
+}
+
 }  // namespace
 
 LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor,
@@ -401,9 +414,12 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start,
     require_usable_external_disks(start.instance, image);
     storage.prepare(start, image);
     std::optional<firmware::Stored> stored;
+    const auto boot = [&](const StartVm& vm) {
+      const std::string xml = with_native_aio(prepare_domain(vm, image), is_on_nfs4);
+      stored = create_domain(connection, vm, xml, until);
+    };
     try {
-      const std::string xml = with_native_aio(prepare_domain(start, image), is_on_nfs4);
-      stored = create_domain(connection, start, xml, until);
+      boot_with_any_cpu(start, boot);
     } catch (Refused& refused) {
       // libvirt has no error code for a file that it cannot access, but it names the file.
       std::string& text = refused.outcome.text;
