@@ -30,6 +30,7 @@ install(FILES agentd.service cierzo-guard.service cierzo-shutdown.service
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)
 install(FILES cierzo.pam DESTINATION /etc/pam.d RENAME cierzo)
 install(FILES cierzo.tmpfiles DESTINATION /usr/lib/tmpfiles.d RENAME cierzo.conf)
+install(FILES cierzo.sysctl DESTINATION /usr/lib/sysctl.d RENAME 30-cierzo.conf)
 install(FILES agentctl.bash DESTINATION /usr/share/bash-completion/completions RENAME agentctl)
 install(FILES agentctl.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _agentctl)
 install(FILES lintian-overrides DESTINATION /usr/share/lintian/overrides RENAME cierzo)

@@ -202,6 +202,10 @@ def test_the_agent_is_protected_from_memory_pressure_but_not_its_children(host):
     assert int(host.type(f"cat /proc/{host.type(SERVER_PID)}/oom_score_adj")) >= 0
 
 
+def test_the_package_raises_the_limit_on_native_aio(host):
+    assert host.type("cat /proc/sys/fs/aio-max-nr") == "1048576"
+
+
 def test_the_replica_survives_a_restart_of_both_agents(host):
     before = host.type(QEMU_PID), host.type(SERVER_PID)
     host.type("systemctl restart agentd2 && systemctl restart agentd")
