@@ -7,6 +7,8 @@
 
 #include <cerrno>
 #include <cstdlib>
+#include <fstream>
+#include <sstream>
 
 #include "manifests/join.hpp"
 #include "resources/os/files.hpp"
@@ -58,6 +60,26 @@ void measure_space(const std::vector<std::string>& directories, const Question&,
   }
 }
 
+// It fails with the settings that let a fenced host write late. It touches no mount, which can
+// hang.
+void require_nfs_locks(const Question&, Facts&) {
+  std::vector<std::string> found;
+  std::ifstream mounts("/proc/self/mounts");
+  for (std::string line; std::getline(mounts, line);) {
+    std::string source, path, type, options;
+    std::istringstream(line) >> source >> path >> type >> options;
+    if ((type != "nfs" && type != "nfs4") || !options.starts_with("rw,")) continue;
+    for (const std::string option :
+         {"soft", "softerr", "nolock", "local_lock=all", "local_lock=posix"}) {
+      if ((options + ",").find("," + option + ",") != options.npos)
+        found.push_back(path + " is mounted with " + option);
+    }
+  }
+  if (std::ifstream("/sys/module/nfs/parameters/recover_lost_locks").get() == 'Y')
+    found.emplace_back("the kernel parameter nfs.recover_lost_locks is on");
+  if (!found.empty()) refuse(manifests::join(found, "; "));
+}
+
 void look_for_kvm(const Question&, Facts& facts) {
   facts.set_lacks_kvm(detect_virtualization() != "kvm");
 }
@@ -81,6 +103,7 @@ HostProbes make_host_probes(const Config& config, const std::string& data_addres
        {measure, "dns", std::bind_front(probe_dns_servers, config.networks)},
        {measure, "sync", std::bind_front(measure_syncs, config.state)},
        {measure, "space", std::bind_front(measure_space, std::vector{config.state, config.images})},
+       {measure, "nfs", require_nfs_locks},
        {measure, "kvm", look_for_kvm},
        {measure, "clocks", read_clock_state},
        {Question::READ_LOGS, "logs",

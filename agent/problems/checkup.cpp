@@ -425,7 +425,7 @@ void check_certificates(const Checkup& checkup, const Findings& found) {
 
 constexpr struct {
   const char* name;
-  void (*run)(const Checkup&, const Findings&);
+  void (*run)(const Checkup&, const Findings&);  // If null, the probe's error is a warning.
   const char* failure_hint = "see: journalctl -u agentd";  // For a probe that has failed.
 } checkup_table[] = {
     {"hosts", check_hosts},
@@ -439,6 +439,9 @@ constexpr struct {
     {"dns", check_dns},
     {"sync", check_syncs, "check the disk of the state directory with dmesg and df"},
     {"space", check_space, "check the mounts of the directories `state` and `images`"},
+    {"nfs", nullptr,
+     "if VMs have their disks there, use NFSv4 with its default settings, because a fenced host "
+     "can otherwise damage them"},
     {"clocks", check_clocks},
     {"certificates", check_certificates},
 };
@@ -449,11 +452,15 @@ api::DoctorView judge_checkup(const Checkup& checkup) {
   api::DoctorView view;
   for (const auto& check : checkup_table) {
     const Findings found{view, check.name};
-    check.run(checkup, found);
+    if (check.run != nullptr) check.run(checkup, found);
     for (const CheckedHost& host : checkup.hosts) {
       for (const doctor::ProbeFailure& failure : host.facts.failures()) {
-        if (failure.check() == check.name)
+        if (failure.check() != check.name) continue;
+        if (check.run == nullptr) {
+          found.warn(host, failure.error(), check.failure_hint);
+        } else {
           found.error(host, "the measurement failed: " + failure.error(), check.failure_hint);
+        }
       }
     }
   }

@@ -60,7 +60,7 @@ PoolRow row_of(Pool pool) {
     case Pool::login:        return {{4, 4},  none};
     case Pool::cloud:        return {{64, 8}, none};
     case Pool::upgrade:      return {{1, 1},  none};
-    case Pool::doctor:       return {{9, 9},  none};  // One for each probe.
+    case Pool::doctor:       return {{10, 10}, none};  // One for each probe.
     case Pool::parser:       return {{3, 3},  none};
     case Pool::planning:     return {{5, 5},  none};
   }

@@ -19,8 +19,9 @@ from harness.cluster import Cluster
 from harness.network import run
 from harness.waiting import SLOWDOWN
 
-# The hosts emulate, and have the clock and the disks of the test machine.
-OF_THE_TEST_MACHINE = re.compile("VMs are emulated|clock is not synchronized|a sync in .* takes")
+# The hosts emulate, and have the clock, the disks and the mounts of the test machine.
+OF_THE_TEST_MACHINE = re.compile(
+    "VMs are emulated|clock is not synchronized|a sync in .* takes|is mounted with")
 
 
 class CheckedCluster(Cluster):
@@ -148,6 +149,19 @@ def test_stp_slow_lacp_and_another_mtu(cluster):
         expect(cluster, "warning links node3: STP blocks a port of br0 for 30 s",
                "warning bridges node3: STP", "warning links node3: LACP on up0 .* after 90 s",
                "error mtu node3: the MTU of the network cluster differs")
+
+
+def test_nfs_mounts_that_allow_late_writes(cluster):
+    # The test machine's kernel may lack NFS, so the agent only gets another table of mounts.
+    table = """nas:/ /good nfs4 rw,vers=4.2,hard,softreval,local_lock=none 0 0
+               nas:/ /isos nfs ro,vers=3,soft,nolock 0 0
+               nas:/ /vms nfs4 rw,vers=4.2,soft,local_lock=none 0 0"""
+    target = "/proc/$(pgrep --oldest --exact agentd)/mounts"
+    with broken(cluster.host(3), f"echo '{table}' >/run/table; mount --bind /run/table {target}",
+                f"umount {target}"):
+        rows = [row for row in doctor(cluster)["findings"] if row["check"] == "nfs"]
+    assert [(row["severity"], row["text"]) for row in rows if "node3" in row["hosts"]] == [
+        ("warning", "/vms is mounted with soft")]
 
 
 def test_a_badly_installed_host(cluster):
