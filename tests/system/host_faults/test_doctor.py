@@ -23,6 +23,20 @@ from harness.waiting import SLOWDOWN
 OF_THE_TEST_MACHINE = re.compile(
     "VMs are emulated|clock is not synchronized|a sync in .* takes|is mounted with")
 
+# Runs its arguments as on a new host with systemd. $0 is the directory of the programs.
+ON_A_NEW_HOST = """
+mkdir -p /run/systemd/system /run/new/etc /run/new/work
+mount -t overlay -o lowerdir=/etc,upperdir=/run/new/etc,workdir=/run/new/work overlay /etc
+mount -t tmpfs tmpfs /var/lib
+mkdir -p /var/lib/cierzo/images
+echo 'for program in cierzo-guard agentd; do
+        setsid $program </dev/null >>/var/log/libvirt/$program.log 2>&1 &
+      done
+      until [ -S /run/cierzo/agent.sock ]; do sleep 0.1; done' >/run/new/systemctl
+chmod 755 /run/new/systemctl
+PATH=/run/new:$0:$PATH timeout 60 "$@" 2>&1
+"""
+
 
 class CheckedCluster(Cluster):
     """Hosts with a DNS server and certificates. `edits` are replacements in their agentd.yaml."""
@@ -196,7 +210,7 @@ def test_a_badly_installed_host(cluster):
 
 
 def test_a_slow_state_disk(cluster):
-    with hardware.slow_disk(cluster, cluster.host(3), 1):
+    with hardware.slow_disk(cluster, cluster.host(3), 2):
         rows = [row for row in doctor(cluster)["findings"] if row["check"] == "sync"]
     assert any("node3" in row["hosts"] and "the leases need" in row["text"] for row in rows), rows
 
@@ -219,3 +233,20 @@ def test_it_works_without_a_leader_and_reports_without_an_agent(cluster, tmp_pat
     command = cluster.agentctl_command(host, "doctor", "--report", tmp_path / "report")
     assert subprocess.run(command, timeout=60, check=False).returncode == 3
     assert host.address in (tmp_path / "report").read_text(encoding="utf-8")
+
+
+def test_cluster_init_and_host_join_show_the_findings_and_succeed(cluster):
+    def set_up(host, *words):
+        host.power_on()
+        host.start_libvirtd()
+        return host.run("unshare", "--mount", "sh", "-ec", ON_A_NEW_HOST, cluster.programs,
+                        "agentctl", *words)
+
+    for host in cluster.hosts:
+        host.power_cut()
+    first = set_up(cluster.host(1), "cluster", "init")
+    token = cluster.host(1).run(cluster.programs / "agentctl", "host", "invite").strip()
+    second = set_up(cluster.host(2), "host", "join", token, "--bridge", "br9")
+    assert "checked 1 host: " in first and "checked 2 hosts: " in second
+    assert "error: bridges on node2" in second
+    assert not re.search(": (hosts|ports|cpus)", first + second), "a start is no finding"
