@@ -7,9 +7,11 @@ import time
 
 import pytest
 
-from harness import samples
+from harness import backups, samples
 from harness.cluster import Cluster
 from harness.replication import Instance
+from harness.sizes import Elastic
+from harness.snapshots import snapshot
 from harness.writers import recorder_images, recorder_manifest
 
 VOLUMES = {"data": {"size": "64M", "mount": "/store"}}
@@ -50,6 +52,25 @@ def test_a_local_vm_keeps_its_defaults_and_its_limit_in_a_migration(cluster):
     assert uses_direct_io(vm)
     assert seconds_to_read(vm, "vdb", "4k", 200) > 3.5
     cluster.agentctl(vm.primary(), "delete", "--yes", "fast")
+
+
+def test_the_disks_of_a_busy_io_thread_can_be_managed(cluster):
+    """QEMU runs these commands in its main thread, while the I/O thread serves both buses."""
+    backups.add_repository(cluster, "nas", cluster.directory / "nas")
+    vm = Elastic(cluster, "busy", "10.77.9.3", disk="local", scsi_disks="volumes").apply()
+    boot = vm.boot_id()
+    vm.shell("""exec >/dev/null 2>&1; for place in data store; do
+        while dd if=/dev/zero of=/$place/load bs=16k count=256 oflag=direct; do :; done &
+        echo $! >>/run/writers; done""")
+    snapshot(cluster, "create", "busy", "one")
+    backups.create(cluster, "busy")
+    snapshot(cluster, "delete", "busy", "one", "--yes")
+    vm.apply(volumes=vm.store("64M"), vm_ncpu=2)
+    backups.create(cluster, "busy")
+    vm.agentctl("migrate", vm.name)
+    vm.shell("kill $(cat /run/writers)")  # They would have ended at an error.
+    assert (vm.boot_id(), vm.cpus()) == (boot, 2) and vm.file_system_mib() > 32
+    vm.agentctl("delete", "--yes", "busy")
 
 
 def test_a_replicated_volume_can_trim_and_keeps_its_limit(cluster):
