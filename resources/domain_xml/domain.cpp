@@ -362,19 +362,13 @@ void enable_discard(xml_node domain, const DomainInput& input) {
 }
 
 // Prepares the root disk and the volumes for a replica. A write that fails on either host must
-// pause the VM, and no flush may be dropped. QEMU cannot switch the node of a disk in an I/O
-// thread.
+// pause the VM, and no flush may be dropped.
 void prepare_for_replica(xml_node devices, const DomainInput& input) {
   for (const xml_node disk : find_own_files(devices, input)) {
     xml_node driver = disk.child("driver");
     set_attribute(driver, "error_policy", "stop");
-    for (const char* name : {"iothread", "copy_on_read"}) driver.remove_attribute(name);
-    remove_all(driver, "iothreads");
+    driver.remove_attribute("copy_on_read");
     if (has_value(driver, "cache", "unsafe")) driver.remove_attribute("cache");
-  }
-  for (xml_node controller : devices.children("controller")) {
-    remove_all(controller.child("driver"), "iothreads");
-    controller.child("driver").remove_attribute("iothread");
   }
 }
 

@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <string_view>
 
+#include "resources/domain_xml/devices/tuning.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/filter/ruleset.hpp"
@@ -115,6 +116,9 @@ std::string migrated_xml(const std::string& running, const std::string& destinat
   xml_node devices = domain.child("devices");
   const xml_node destination_devices = destination_domain.child("devices");
   copy_disk_sources(devices, destination_devices);
+  // The destination's QEMU may be too old for them.
+  if (!destination_devices.select_node("*/driver[@iothread or iothreads]"))
+    avoid_io_threads(devices);
   copy_interface_sources(devices, destination_devices);
   copy_console_log(devices, destination_devices);
   const std::string ours = std::string(metadata_prefix) + ":instance";

@@ -10,6 +10,8 @@ namespace {
 using pugi::xml_node;
 
 constexpr int network_queues_max = 8;  // Each takes a thread of the host's kernel.
+// An older QEMU aborts at the end of a backup of a disk in an I/O thread. (PITFALLS.md L34)
+constexpr unsigned long io_threads_since = 10'000'000;
 
 // Another process serves a vhost-user disk.
 bool is_tunable_disk(xml_node device) {
@@ -63,8 +65,17 @@ void tune_disks(xml_node domain, const DomainInput& input) {
       set_attribute(driver, "cache", "none");
     }
   }
-  // See prepare_for_replica().
-  if (!storage_traits(input.instance.disk).replicated) add_io_thread(domain);
+  // Replication switches a disk's node, which QEMU cannot do in an I/O thread.
+  if (storage_traits(input.instance.disk).replicated || input.qemu_version < io_threads_since)
+    return avoid_io_threads(domain.child("devices"));
+  add_io_thread(domain);
+}
+
+void avoid_io_threads(xml_node devices) {
+  for (const xml_node device : devices.children()) {
+    remove_all(device.child("driver"), "iothreads");
+    device.child("driver").remove_attribute("iothread");
+  }
 }
 
 void tune_interfaces(xml_node devices, const VmSettings& vm) {

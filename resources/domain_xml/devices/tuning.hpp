@@ -13,6 +13,9 @@ void use_one_socket(pugi::xml_node domain, const VmSettings& vm);
 // controllers, but not yet the firmware volume.
 void tune_disks(pugi::xml_node domain, const DomainInput& input);
 
+// Makes QEMU's main thread serve all devices. The guest sees no difference.
+void avoid_io_threads(pugi::xml_node devices);
+
 // Sets the queues and the limits. The interfaces must be on their bridges.
 void tune_interfaces(pugi::xml_node devices, const VmSettings& vm);
 

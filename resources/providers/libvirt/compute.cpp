@@ -287,7 +287,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   input.last_rewind = start.last_rewind;
   input.nvram_path = disk.nvram_path;
   input.virtualization = virtualization_;
-  if (virtualization_ == "qemu") {
+  if (!test_driver_) {
     const auto connection = hypervisor_.link.get();
     if (virConnectGetVersion(connection.get(), &input.qemu_version) != 0)
       hypervisor_.refuse_last(connection, "reading QEMU's version");

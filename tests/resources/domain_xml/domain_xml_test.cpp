@@ -129,6 +129,7 @@ TEST(DomainXml, AReplicatedDiskPausesOnErrorsAndKeepsItsFlushes) {
     <disk device="disk"><driver cache="unsafe" iothread="1" error_policy="report"/>
     <source file="/old.qcow2"/><target dev="vda"/></disk></devices></domain>)";
   input.volumes = {{"data", "/data.qcow2", "qcow2"}};
+  input.qemu_version = 10'000'000;
   EXPECT_NE(domain_xml(input).find("iothread="), std::string::npos);
   input.instance.disk = Disk::replicated;
   const std::string xml = domain_xml(input);

@@ -22,6 +22,7 @@ DomainInput with_volume() {
   input.direct_files = {"/root.qcow2", "/data.qcow2"};
   input.attachments = {{"br0"}};
   input.virtualization = "kvm";
+  input.qemu_version = 10'000'002;
   return input;
 }
 
@@ -54,6 +55,17 @@ TEST(Tuning, ATemplateOverridesTheDefaults) {
     <interface type="bridge"><model type="e1000"/></interface></devices></domain>)";
   for (const char* text : {R"(cache="none")", "iothread=", R"(queues="8")"})
     EXPECT_EQ(times(domain_xml(input), text), 0) << text;
+}
+
+TEST(Tuning, AnOldQemuGetsNoIoThreadFromATemplateOrAMigration) {
+  DomainInput input = with_volume();
+  const std::string on_new = domain_xml(input);
+  input.qemu_version = 7'002'022;
+  EXPECT_EQ(times(migrated_xml(on_new, on_new, "id"), "iothread="), 2);
+  EXPECT_EQ(times(migrated_xml(on_new, domain_xml(input), "id"), "iothread="), 0);
+  input.instance.domain_template = R"(<domain><iothreads>1</iothreads><devices>
+    <disk><driver iothread="1"/><target dev="vda" bus="virtio"/></disk></devices></domain>)";
+  EXPECT_EQ(times(domain_xml(input), "iothread="), 0);
 }
 
 TEST(Tuning, DirectIoFollowsTheDestinationOfAMigration) {
