@@ -54,14 +54,15 @@ class BareAgent:
     `agentctl cluster init` sets it up, or `agentctl host join` if there is an `inviter`.
     """
 
-    def __init__(self, directory, number=1, inviter=None):
+    def __init__(self, directory, number=1, inviter=None, options=()):
         self.directory, self.name = directory, f"node{number}"
         self.url, self.certificate = f"https://127.0.0.1:{7490 + number}", directory / "http.pem"
         self.config = directory / "agentd.yaml"
         command = ["host", "join", inviter.agentctl("host", "invite")] if inviter else \
             ["cluster", "init", "--bridge", "lo", "--network", "10.77.0.0/16"]
         self.setup_output = self.agentctl(
-            *command, "--no-start", "--name", self.name, "--address", f"127.0.0.1:{7460 + number}",
+            *command, *options, "--no-start", "--name", self.name,
+            "--address", f"127.0.0.1:{7460 + number}",
             "--config", self.config, "--key-file", directory / "secret.key")
         (directory / "pam.d").mkdir()
         files = {

@@ -1,9 +1,11 @@
-"""A replica leaves the zone of its VM without a restart, and the preview takes a zone."""
+"""Replicas and votes move to other zones, and the preview takes a zone."""
 
 import json
 
 from harness import samples
 from harness.vms import qemu_pids_on
+from harness.waiting import wait_until
+from harness.web_console import BareAgent
 
 NAME = "safe-node-1"
 
@@ -12,8 +14,8 @@ def test_a_replica_leaves_the_zone_of_its_vm(cluster):
     cluster.start_agents()
     cluster.wait_until_online()
     leader = cluster.leader()
-    samples.apply(cluster, leader, samples.manifest("bare", "safe", {"node": "10.77.9.1"},
-                                                    disk="replicated", pool=["node1", "node2", "node3"]))
+    samples.apply(cluster, leader, samples.manifest(
+        "bare", "safe", {"node": "10.77.9.1"}, disk="replicated", pool=["node1", "node2", "node3"]))
 
     def wait_for_replica(host):
         cluster.wait_until(
@@ -32,3 +34,23 @@ def test_a_replica_leaves_the_zone_of_its_vm(cluster):
     assert loss["hosts"] == ["node1", "node2"]
     assert [(row["effect"], row["to"]) for row in loss["instances"]] == [("restart", "node3")]
     assert "would lose quorum" in loss["warnings"][0]
+
+
+def test_a_host_that_joins_in_a_third_zone_takes_over_a_vote(tmp_path_factory, request):
+    first = BareAgent(tmp_path_factory.mktemp("node"))
+    request.addfinalizer(first.stop)
+
+    def join(number, zone):
+        agent = BareAgent(tmp_path_factory.mktemp("node"), number, first, ["--zone", zone])
+        request.addfinalizer(agent.stop)
+
+    def voting_zones():
+        hosts = json.loads(first.agentctl("--output", "json", "hosts"))["hosts"]
+        return sorted(host["zone"] for host in hosts if host["voter"])
+
+    first.agentctl("host", "set", "node1", "--zone", "a")
+    join(2, "a")
+    join(3, "b")
+    wait_until(lambda: voting_zones() == ["a", "a", "b"], 20, "three hosts vote", logs=first.log)
+    join(4, "c")
+    wait_until(lambda: voting_zones() == ["a", "b", "c"], 20, "a vote has moved", logs=first.log)
