@@ -1000,13 +1000,14 @@ std::string Scenario::await_job(Duration limit) {
   return take_log() + indented(text);
 }
 
-// agentctl host set|remove HOST [voter=yes|no] [witness=yes]
+// agentctl host set|remove HOST [voter=yes|no] [witness=yes] [zone=NAME]
 std::string Scenario::host_change(const test::Command& command) {
   api::HostChange change;
   change.set_action(command.words.at(1));
   change.set_name(command.words.at(2));
   change.set_voter(command.option("voter"));
   change.set_witness(command.option("witness") == "yes");
+  change.set_zone(command.option("zone"));
   return await_response(
       cluster_->request(target_host(command), "POST", "/v1/hosts/change", api::to_json(change)),
       "host");

@@ -62,6 +62,16 @@ std::string standby_refusal(Context& ctx, const Subject& s, const HostView& host
       .text;
 }
 
+PlacementRequest standby_request(Context& ctx, const Subject& s) {
+  PlacementRequest request{&s.instance,
+                           &ctx.reservations.siblings(s.resource, s.instance.roles.front()),
+                           &s.copies.tried};
+  request.leaves = s.vm->host;
+  request.apart_from = ctx.index.host(s.vm->host);
+  request.spares_standbys = true;
+  return request;
+}
+
 // Chooses the host for a new standby of a running instance. That host may still lack the image.
 // The reason is empty if the instance has no replica, which is a problem of its own.
 Placement place_standby(Context& ctx, const Subject& s) {
@@ -77,12 +87,7 @@ Placement place_standby(Context& ctx, const Subject& s) {
     }
     return best;
   }
-  PlacementRequest request{&s.instance,
-                           &ctx.reservations.siblings(s.resource, s.instance.roles.front()),
-                           &s.copies.tried};
-  request.leaves = s.vm->host;
-  request.apart_from = ctx.index.host(s.vm->host);
-  request.spares_standbys = true;
+  PlacementRequest request = standby_request(ctx, s);
   Placement best = place(request, ctx.ledger());
   if (best.host && find_standby_failure(ctx, s, best.host->id)) {
     request.avoid = best.host->id;
@@ -129,7 +134,7 @@ class StandbyProvisioning {
     }
     if (std::string why = why_postponed(s); !why.empty()) return missing_standby(why);
     const Placement there = place_standby(ctx_, s);
-    if (there.host) return boot(s, *there.host);
+    if (there.host) return boot(s, *there.host, "the instance has none");
     if (there.reason.empty()) return missing_standby("its disk has no replica");
     return missing_standby(there.reason.text, true);
   }
@@ -157,28 +162,46 @@ class StandbyProvisioning {
            std::ranges::any_of(ctx_.plan.actions, brings_vm);
   }
 
-  // Any standby is better than none, so it leaves its host only if another one can boot one now,
-  // outside the zone of `apart_from`. This reserves that memory. The standby of a replicated disk
-  // follows its replica.
-  bool reserve_better_host(const Subject& s, const HostView* apart_from = nullptr) {
+  // A slow standby is better than none, so it leaves a degraded host only if another host can boot
+  // one now. This reserves that memory. The standby of a replicated disk follows its replica.
+  bool reserve_healthy_host(const Subject& s) {
     if (needs_replica_host(s.instance) || !why_postponed(s).empty()) return false;
     const HostView* next = place_standby(ctx_, s).host;
-    if (!next || (apart_from && shares_zone(*next, *apart_from)) ||
-        find_standby_failure(ctx_, s, next->id) || !next_image_to_copy(*next, s.instance).empty())
+    if (!next || find_standby_failure(ctx_, s, next->id) ||
+        !next_image_to_copy(*next, s.instance).empty())
       return false;
     ctx_.ledger().reserve_for_standby(next->id, s.instance.spec);
     return true;
   }
 
-  // False when a failover, a drain or an update may be about to use the standby.
-  [[nodiscard]] bool can_spare_standby(const Subject& s, const HostView& home) const {
-    return home.drain == HostDrain::no && !home.degraded &&
-           restart_reason(ctx_.cluster, s.desired, s.instance, *s.vm).empty();
+  // True when a standby on that host should move, because it would fail together with its VM.
+  [[nodiscard]] bool is_in_zone_of_vm(const Subject& s, const HostView& host) const {
+    return s.vm && !needs_replica_host(s.instance) && ctx_.ledger().has_zones() &&
+           shares_zone(*ctx_.index.host(s.vm->host), host);
   }
 
-  // Removes all standbys but the best usable one. Returns none if the instance needs a new one.
+  // The old standby stays until this one is ready, because the other host may never boot one.
+  void boot_in_other_zone(const Subject& s) {
+    const auto answers = [](const HostedStandby& one) { return StateIndex::answers(*one.host); };
+    if (std::ranges::count_if(ctx_.index.standbys(s.name), answers) > 1 ||
+        find_standby_command(ctx_, s.name) || !why_no_standby(ctx_, s).empty() ||
+        !why_postponed(s).empty())
+      return;
+    const auto is_better = [&](const HostView& host) {
+      return !is_in_zone_of_vm(s, host) && !host.degraded &&
+             !find_standby_failure(ctx_, s, host.id);
+    };
+    const HostView* next = place_standby(ctx_, s).host;
+    if (!next || !is_better(*next))
+      next = place_copy(standby_request(ctx_, s), ctx_.ledger(), is_better);
+    if (next) (void)boot(s, *next, "the other one is in the instance's zone");
+  }
+
+  // Removes all standbys but the best usable one and its successor. Returns none if the instance
+  // needs a new one.
   std::optional<StandbyStatus> keep_one(const Subject& s) {
     std::optional<StandbyStatus> kept, awaited;
+    const HostedStandby* former = nullptr;  // The one that `kept` describes.
     for (const HostedStandby& one : ctx_.index.standbys(s.name)) {
       const HostView& host = *one.host;
       if (host.state == HostState::unreachable) awaited = missing_standby(why_unreachable(host));
@@ -187,13 +210,12 @@ class StandbyProvisioning {
         awaited = missing_standby("the instance is moving to its host");
         continue;
       }
-      std::string why = kept ? "the instance has another one" : why_unusable(ctx_, s, one);
-      if (why.empty() && host.moves == DegradedMoves::all && reserve_better_host(s))
+      const bool is_successor =
+          former && is_in_zone_of_vm(s, *former->host) && !is_in_zone_of_vm(s, host);
+      std::string why =
+          kept && !is_successor ? "the instance has another one" : why_unusable(ctx_, s, one);
+      if (why.empty() && host.moves == DegradedMoves::all && reserve_healthy_host(s))
         why = "host " + host.name + " is degraded";
-      const HostView* home = s.vm ? ctx_.index.host(s.vm->host) : nullptr;
-      if (why.empty() && home && ctx_.ledger().has_zones() && shares_zone(*home, host) &&
-          can_spare_standby(s, *home) && reserve_better_host(s, home))
-        why = "the instance is in zone " + host.zone + " too";
       std::uint64_t& used = memory_used_kib_[host.id];
       if (why.empty() && used + s.instance.memory_kib > memory_beside_vms(ctx_, host))
         why = "another VM needs its memory";
@@ -204,10 +226,16 @@ class StandbyProvisioning {
         continue;
       }
       used += s.instance.memory_kib;
+      if (is_successor && one.standby->state != Standby::State::ready) continue;
+      if (is_successor) remove(*former, "the instance has another one");
+      former = &one;
       kept = one.standby->state == Standby::State::ready
                  ? StandbyStatus{StandbyStatus::State::ready, host.id}
                  : booting(s, host.id);
     }
+    if (former && former->standby->state == Standby::State::ready &&
+        is_in_zone_of_vm(s, *former->host))
+      boot_in_other_zone(s);
     return kept ? kept : awaited;
   }
 
@@ -253,7 +281,7 @@ class StandbyProvisioning {
         delay && !delay->waiting);
   }
 
-  StandbyStatus boot(const Subject& s, const HostView& host) {
+  StandbyStatus boot(const Subject& s, const HostView& host, std::string reason) {
     if (const std::string image = next_image_to_copy(host, s.instance); !image.empty())
       return fetch_image(s, image, host);
     // The standby's root disk needs the path of that disk.
@@ -275,7 +303,7 @@ class StandbyProvisioning {
     const StartStandby start{s.instance, {}};
     if (const Reason why = ctx_.obstacle(s.name, host.id, start); !why.empty())
       return missing_standby(why.text);
-    (void)ctx_.emit(s.name, host.id, start, "the instance has none");
+    (void)ctx_.emit(s.name, host.id, start, std::move(reason));
     ctx_.ledger().reserve_for_standby(host.id, s.instance.spec);
     return status;
   }
