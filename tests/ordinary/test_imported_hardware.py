@@ -54,11 +54,11 @@ def test_an_appliance_without_a_disk_boots_from_its_cd(cluster):
 
 def test_the_generation_id_changes_when_the_data_goes_back(cluster):
     host = cluster.host(1)
-    store = backups.Store(cluster).apply("10.77.6.9", os="windows")
+    backups.Store(cluster).apply("10.77.6.9", os="windows")
 
-    def generation():
-        samples.wait_for_state(cluster, "db", "running")
-        answer = host.virsh("qemu-monitor-command", store.name,
+    def generation(resource="db"):
+        samples.wait_for_state(cluster, resource, "running")
+        answer = host.virsh("qemu-monitor-command", f"{resource}-vm-1",
                             '{"execute": "query-vm-generation-id"}')
         return json.loads(answer)["return"]["guid"]
 
@@ -75,3 +75,6 @@ def test_the_generation_id_changes_when_the_data_goes_back(cluster):
     for command in ("stop", "start"):
         cluster.agentctl(host, command, "db", seconds=samples.BOOT_SECONDS)
     assert generation() == seen[-1]
+    backups.backup(cluster, "restore", "db", "--as", "copy", "--first-address", "10.77.6.10",
+                   "--yes")
+    assert generation("copy") not in seen
