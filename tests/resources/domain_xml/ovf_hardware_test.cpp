@@ -59,7 +59,9 @@ TEST(OvfHardware, the_vm_has_the_topology_the_adapter_and_visible_sas_disks) {
 
 TEST(OvfHardware, a_volume_that_does_not_fit_on_its_controller_gets_another_one) {
   DomainInput input;
-  std::string devices = "<controller type='scsi' index='0' model='lsisas1068'/>";
+  std::string devices =
+      "<interface type='bridge'><source bridge='br0'/></interface>"
+      "<controller type='scsi' index='0' model='lsisas1068'/>";
   for (int target = 0; target < 7; ++target) {
     devices += std::string("<disk device='disk'><source file='/a'/><target bus='scsi' dev='sd") +
                static_cast<char>('b' + target) + "'/><address type='drive' target='" +
