@@ -59,7 +59,7 @@ struct LocalInstance {
   std::optional<Incarnation> died;   // The last VM whose process was seen to end.
   std::optional<DiskUse> overlay;    // None when it has no disk here.
   bool disk_unfit = false;           // Observed::disk_unfit
-  bool disk_stalled = false;         // DiskHealth::stalled
+  bool disk_stalled = false;         // The storage of its disks, local or shared, hangs.
   int diskless = 0;        // Consecutive polls that found the VM running and its managed disk gone.
   bool unarrived = false;  // HostPoll::unarrived
   // The last VM that ran here on a disk that no host lists, and the kind of that disk.

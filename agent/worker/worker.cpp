@@ -676,11 +676,11 @@ void Worker::report_soon() {
     changed_at_ = deps_.executor.now();
     std::vector<const LocalInstance*> instances;
     for (auto& [name, local] : locals_) {
-      local.disk_stalled = disk_.health().stalled || disk_.is_suspended(local.overlay);
+      local.disk_stalled = disk_.health().stalled || disk_.is_suspended(local.overlay) ||
+                           (local.vm && storage_.stalls(local.vm->metadata));
       local.note_health();
       local.settle_hangs(changed_at_);
       if (local.watch && (disk_.has_stalled_since(changed_at_) ||
-                          (local.vm && storage_.stalls(local.vm->metadata)) ||
                           local.waits_for_storage(last_poll_.disks.pool.access)))
         local.watch->stalls().note_disk_stall(changed_at_);
       checks_.update(local);

@@ -23,6 +23,10 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     executor_.run_for(100ms);
     StartVm start = start_vm(1);
     start.instance.spec.access = access_;
+    if (!shared_image_.empty()) {
+      start.instance.disk = Disk::shared;
+      start.instance.image = start.instance.spec.image = shared_image_;
+    }
     worker_->command(command(1, start));
     ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
     Configure configure;
@@ -42,9 +46,27 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     return found;
   }
 
-  std::string fault_;
+  std::string fault_, shared_image_;
   GuestAccess access_ = GuestAccess::qemu_agent;
 };
+
+struct SharedDiskMonitorTest : NetworkMonitorTest {
+  SharedDiskMonitorTest() { shared_image_ = "/shared/nfs/a.img"; }
+};
+
+// With native AIO, no thread of QEMU shows that it waits.
+TEST_F(SharedDiskMonitorTest, AGuestIsNotHungWhileItsStorageIs) {
+  worker_->storage().watch({{shared_image_}, {shared_image_}, {shared_image_}});
+  executor_.run_for(10s);
+  executor_.hanging = {"storage /shared/nfs"};
+  provider_.set_guest_silent(app1, true);
+  fault_ = "it does not answer";
+  const auto is_silent = [&] { return seen()->silence.phase != Silence::Phase::none; };
+  executor_.run_for(60s);
+  EXPECT_FALSE(is_silent());
+  executor_.hanging.clear();
+  EXPECT_TRUE(executor_.run_until(is_silent, 60s));
+}
 
 struct SshNetworkMonitorTest : NetworkMonitorTest {
   SshNetworkMonitorTest() { access_ = GuestAccess::ssh; }
