@@ -269,6 +269,7 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
     ctx.plan.leaving.push_back(
         {s.name, s.vm->host, Leaving::State::in_progress, false,
          "it is paused for lack of disk space, and restarts on its replica"});
+    ctx.plan.leaving.back().restart = "it is paused for lack of disk space";
   }
   begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica,
                   is_disk_sound(ctx, s));

@@ -45,6 +45,7 @@ Decision move_vm_without_space(Context& ctx, Evacuation& evacuation, const Subje
     ctx.plan.leaving.push_back(
         {s.name, vm.host, Leaving::State::waiting, false,
          "it is paused for lack of disk space, and restarts on its replica"});
+    ctx.plan.leaving.back().restart = "it is paused for lack of disk space";
   } else if (!evacuation_reason(ctx, s, vm).empty()) {
     ctx.plan.leaving.push_back({s.name, vm.host, Leaving::State::blocked, false,
                                 "it is paused for lack of disk space; free some first"});
