@@ -123,6 +123,26 @@ TEST_P(Contract, a_vm_is_created_paused_until_run_is_called) {
   EXPECT_EQ(seen(start.instance.name)->run, RunState::paused);
 }
 
+// The leader may have an outdated report of this host, or the model of a host with newer software.
+TEST_P(QemuContract, no_common_cpu_prevents_a_start) {
+  const std::pair<GuestCpu, bool> cases[] = {
+      {{"Nehalem", "avx4096"}, true},  // libvirt does not know the feature.
+      {{"Nehalem", "cvt16"}, true},    // QEMU does not.
+      {{"Futurelake"}, true},
+      {{"Nehalem", "avx512er"}, false}};  // The CPU lacks it.
+  auto start = start_of(1, 1);
+  for (const auto& [cpu, is_refused] : cases) {
+    SCOPED_TRACE(cpu.model + " " + cpu.features);
+    start.instance.common_cpu = cpu;
+    create(start);
+    const VmPlatform made = compute().poll().host.vm_platforms.at(0).platform;
+    EXPECT_EQ(made.has_host_cpu, is_refused);
+    EXPECT_FALSE(lists_name(made.cpu_features, "avx512er"));
+    ASSERT_TRUE(compute().destroy(start.instance.name, start.incarnation).ok());
+    ++start.incarnation.sequence;
+  }
+}
+
 // This identifies the newer of two disks when both VMs are gone.
 TEST_P(Contract, a_disk_records_its_last_incarnation) {
   const auto start = start_of(1, 1), next = start_of(1, 2);
