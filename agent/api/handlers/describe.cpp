@@ -182,15 +182,11 @@ class Describer {
     for (const Observed& seen : cluster_.observed) {
       if (seen.name != it.name) continue;
       add_vm_facts(desired, it, seen);
+      if (const HostView* on = index_.host(seen.host)) add_platform_facts(*on, it.name);
       const api::HostRow* row = find_row(index_.host_name(seen.host));
       if (row && shown.insert(row->name()).second) *view_.add_hosts() = *row;
     }
     for (const HostView& on : cluster_.hosts) {
-      for (const auto& [vm, names] : on.vm_platforms) {
-        if (!names.contains(it.name)) continue;
-        fact("on " + on.name, "CPU model", vm.has_host_cpu ? host_cpu_model : vm.cpu_model);
-        fact("on " + on.name, "machine type", vm.machine_type);
-      }
       for (const Replica& replica : on.replicas) {
         if (replica.instance != it.name) continue;
         fact("on " + on.name, "replica", describe_replica(cluster_, on, replica));
@@ -275,12 +271,23 @@ class Describer {
     }
   }
 
+  void add_platform_facts(const HostView& on, const InstanceName& name) {
+    for (const auto& [vm, names] : on.vm_platforms) {
+      if (!names.contains(name)) continue;
+      fact("on " + on.name, "CPU model", vm.has_host_cpu ? host_cpu_model : vm.cpu_model);
+      fact("on " + on.name, "machine type", vm.machine_type);
+    }
+  }
+
   void add_platform_facts(const HostView& it) {
     const HostPlatform& platform = it.platform;
+    const bool is_partial =
+        !platform.cpu.model.empty() && !lists_name(platform.usable_models, platform.cpu.model);
     fact("", "virtualization",
          std::string(platform.virtualization == "kvm" ? "KVM" : "emulation") + ", QEMU " +
              platform.qemu_version + ", libvirt " + platform.libvirt_version);
-    fact("", "CPU model", platform.cpu.model);
+    fact("", "CPU model",
+         platform.cpu.model + (is_partial ? ", without some of its features" : ""));
     fact("", "usable models", platform.usable_models);
     api::HostCompatibility& compatibility = *view_.mutable_compatibility();
     for (const std::string& text : describe_unmigratable_vms(cluster_, it)) {
