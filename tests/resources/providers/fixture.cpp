@@ -65,6 +65,7 @@ class LibvirtTestHost : public TestHost {
       (void)run_program({"qemu-img", "create", "-q", "-f", "qcow2", image, "1M"}, 10s);
     }
     config.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};
+    signal(SIGPIPE, SIG_IGN);  // As in agentd.
     drivers_ = make_libvirt_drivers(config);
     drivers_->compute.listen([this](const VmEvent& event) { note(event); });
     (void)LibvirtTestHost::wait([this] { return drivers_->compute.poll().outcome.ok(); }, 10);
