@@ -170,8 +170,10 @@ Reason LossSimulation::promote(const Instance& instance,
   const HostView* host = replica_hosts_.at(&instance);
   if (!host) return {ReasonCode::insufficient_capacity, "no host has capacity for its replica"};
   if (host->state == HostState::lost) {
-    const RecordedReplica* other =
-        find_surviving_replica(ledger_.records().of(instance).replication);
+    const DiskRecord& record = ledger_.records().of(instance);
+    // The forecast ignores the host of a disk without a VM. Its own status reports the replica.
+    if (record.host != HostId{} && !has_replica(record.replication)) return {};
+    const RecordedReplica* other = find_surviving_replica(record.replication);
     if (!other)
       return {ReasonCode::replica_missing,
               "no replica is in another zone, and one moves there only if it has no snapshots"};
