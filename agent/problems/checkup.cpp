@@ -6,6 +6,7 @@
 #include <map>
 #include <tuple>
 
+#include "agent/cluster/zones.hpp"
 #include "agent/problems/problems.hpp"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
@@ -84,6 +85,18 @@ std::vector<const CheckedHost*> hosts_for_vms(const Checkup& checkup) {
     if (!host.row.witness()) found.push_back(&host);
   }
   return found;
+}
+
+void check_zones(const Checkup& checkup, const Findings& found) {
+  std::vector<election::Member> members;
+  for (const CheckedHost& host : checkup.hosts) {
+    members.emplace_back().voter = host.row.voter();
+    members.back().zone = host.row.zone();
+  }
+  if (const std::string zone = find_zone_with_quorum(members); !zone.empty()) {
+    found.add(Severity::warning, {}, "the loss of zone " + zone + " would end the quorum",
+              "spread the voters over three zones with: agentctl host set HOST --voter yes|no");
+  }
 }
 
 // False for a condition that is intended, that concerns a guest, or that has a check of its own.
@@ -429,6 +442,7 @@ constexpr struct {
   const char* failure_hint = "see: journalctl -u agentd";  // For a probe that has failed.
 } checkup_table[] = {
     {"hosts", check_hosts},
+    {"zones", check_zones},
     {"kvm", check_kvm},
     {"cpus", check_cpus},
     {"versions", check_versions},

@@ -78,6 +78,14 @@ TEST_F(CheckupTest, AHealthyClusterWithADrainedHostHasNoFinding) {
   EXPECT_EQ(findings(), "");
 }
 
+TEST_F(CheckupTest, TheQuorumMustNotDependOnOneZone) {
+  for (problems::CheckedHost& host : checkup_.hosts) host.row.set_voter(true);
+  node(1).row.set_zone("west");
+  EXPECT_EQ(findings(), "");
+  node(2).row.set_zone("west");
+  EXPECT_EQ(findings(), "warning zones : the loss of zone west would end the quorum");
+}
+
 TEST_F(CheckupTest, AHostThatWasNotCheckedNeverPasses) {
   node(2).has_answered = false;
   node(2).facts.Clear();
