@@ -1,5 +1,7 @@
 #include "agent/cluster/zones.hpp"
 
+#include <strings.h>
+
 #include <algorithm>
 
 #include "agent/config/config.hpp"
@@ -23,6 +25,12 @@ std::optional<std::string> zone_error(const std::string& text,
   if (!is_name(text)) return "zone: must have at most 63 letters, digits, '.', '-' and '_'";
   if (find_by(members, &election::Member::name, text))
     return "zone: " + text + " is the name of a host; choose another name";
+  for (const election::Member& one : members) {
+    // A typo would let both copies of a disk share a rack.
+    if (one.zone != text && ::strcasecmp(one.zone.c_str(), text.c_str()) == 0)
+      return "zone: " + text + " differs only in case from " + one.zone + ", the zone of " +
+             one.name;
+  }
   return std::nullopt;
 }
 

@@ -63,7 +63,8 @@ TEST_F(MembershipTest, AZoneIsStoredAndMustNotHoldTheQuorum) {
   EXPECT_TRUE(set_zone("node1", "rack1").unchanged);
   EXPECT_TRUE(set_zone("node1", "").unchanged);
   EXPECT_EQ(set_zone("node1", "none").members[0].zone, "");
-  for (const char* bad : {"rack 1", "node2"}) EXPECT_EQ(set_zone("node1", bad).errors.size(), 1U);
+  for (const char* bad : {"rack 1", "node2", "Rack1"})
+    EXPECT_EQ(set_zone("node1", bad).errors.size(), 1U);
   EXPECT_TRUE(set_zone("node2", "rack2").warnings.empty());
   EXPECT_TRUE(set_zone("node2", "rack1").warnings.at(0).starts_with("the loss of zone rack1"));
 }
