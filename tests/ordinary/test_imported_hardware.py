@@ -1,6 +1,7 @@
 """A guest boots from each controller of an OVA, and the generation ID follows a VM's data."""
 
 import json
+import re
 import subprocess
 
 import pytest
@@ -50,6 +51,15 @@ def test_an_appliance_without_a_disk_boots_from_its_cd(cluster):
     cluster.agentctl(host, "apply", "--no-wait", manifest)
     cluster.wait_until(lambda: "from the CD" in samples.console(cluster, "live-server-1"), 30,
                        "the loader on the CD runs")
+
+
+def test_apply_warns_if_the_vm_does_not_fit_on_the_host_of_its_disks(cluster):
+    host, disk = cluster.host(1), imports.marked_file(cluster.directory / "big.raw", "", 1 << 20)
+    ova = imports.pack_ova(host.directory, "big", [disk], ["52:54:00:4d:06:07"])
+    text = imports.manifest(cluster, host, ova, "--ip", "10.77.6.7", name="big").read_text("utf-8")
+    manifest = samples.write(cluster, "big.yaml", re.sub("vm_mem: .*", "vm_mem: 900 GiB", text))
+    with imports.applying(cluster, host, manifest, "first starts on node1, which lacks"):
+        pass
 
 
 def test_the_generation_id_changes_when_the_data_goes_back(cluster):

@@ -125,6 +125,17 @@ void require_in_pool(const Resource& resource, const std::string& host) {
                 "add " + host + " to `pool`, and remove it once the VM runs"};
 }
 
+// The leader's own warning considers all hosts.
+void warn_if_host_is_full(Context& context, const Resource& resource, const api::HostRow* host) {
+  const VmSettings vm = imported_settings(resource);
+  if (host == nullptr || host->memory_total_kib() == 0 || storage_traits(vm.disk).pooled) return;
+  const bool lacks_memory = host->memory_free_kib() < static_cast<double>(vm.memory_kib);
+  if (!lacks_memory && host->cpus_free() >= vm.vcpus) return;
+  context.err << "warning: " << resource.name.value << ": an imported VM first starts on "
+              << host->name() << ", which lacks the free " << (lacks_memory ? "memory" : "vCPUs")
+              << " for it. It will wait until you migrate or stop other VMs there\n";
+}
+
 // Maps the name of each volume to the further disk that has its target, or else its name.
 std::map<std::string, const OriginalDisk*> match_volumes(const Resource& resource,
                                                          const Original& original) {
@@ -249,9 +260,12 @@ PendingImports::PendingImports(Context& context, const Declarations& request)
     }
     const bool is_new = stored_name(status, resource).empty();
     if (is_new) require_private_name(resource, value_or(request.places, resource.name.value).title);
+    const api::HostRow* here = find_named(status.hosts(), host_.name());
     if (!has_original_vm(resource)) {
-      if (is_new) require_in_pool(resource, host_.name());
-      if (is_new) imports_.push_back({&resource, std::nullopt});
+      if (!is_new) continue;
+      require_in_pool(resource, host_.name());
+      warn_if_host_is_full(context, resource, here);
+      imports_.push_back({&resource, std::nullopt});
       continue;
     }
     const auto original =
@@ -276,6 +290,7 @@ PendingImports::PendingImports(Context& context, const Declarations& request)
     if (!original->obstacles.empty())
       throw Refusal{exit_failed, original->name + " cannot be imported", {}, original->obstacles};
     require_in_pool(resource, host_.name());
+    warn_if_host_is_full(context, resource, here);
     (void)match_volumes(resource, *original);
     imports_.push_back({&resource, original});
   }
