@@ -133,7 +133,9 @@ void check_hosts(const Checkup& checkup, const Findings& found) {
 void check_kvm(const Checkup& checkup, const Findings& found) {
   for (const CheckedHost* host : hosts_for_vms(checkup)) {
     if (!host->platform.kvm_problem.empty()) {
-      found.error(*host, "KVM is unavailable: " + host->platform.kvm_problem);
+      found.error(
+          *host, "KVM is unavailable: " + host->platform.kvm_problem,
+          "to emulate VMs instead, set `virtualization: qemu` in agentd.yaml, and restart agentd");
     } else if (host->platform.virtualization == "kvm" && host->facts.lacks_kvm()) {
       found.error(*host, "the agent starts VMs with KVM, which is unavailable",
                   "enable VT-x or AMD-V in the firmware, and check that /dev/kvm exists");
@@ -366,7 +368,7 @@ void check_dns(const Checkup& checkup, const Findings& found) {
       if (network.dns().empty() && !network.cidr().empty()) {
         found.warn(
             *host,
-            "guests with a static address in the network " + network.name() + " get no DNS server",
+            "the network " + network.name() + " has no DNS server for VMs with a static address",
             hint);
       }
       for (const std::string& server : network.dns()) {

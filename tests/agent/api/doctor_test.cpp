@@ -185,11 +185,11 @@ TEST_F(CheckupTest, SyncsAreJudgedAgainstTheLeases) {
 TEST_F(CheckupTest, GuestsWithStaticAddressesNeedADnsServerOutsideOfThemselves) {
   node(1).facts.mutable_networks(0)->clear_dns();
   node(2).facts.mutable_networks(0)->set_dns(0, "127.0.0.53");
-  EXPECT_EQ(findings(),
-            "error dns node2: the DNS server 127.0.0.53 of the network guests is a loopback "
-            "address, so each guest asks itself\n"
-            "warning dns node1: guests with a static address in the network guests get no DNS "
-            "server");
+  EXPECT_EQ(
+      findings(),
+      "error dns node2: the DNS server 127.0.0.53 of the network guests is a loopback "
+      "address, so each guest asks itself\n"
+      "warning dns node1: the network guests has no DNS server for VMs with a static address");
 }
 
 // node1 talks to itself, and node2 never answers.

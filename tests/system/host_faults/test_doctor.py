@@ -178,6 +178,11 @@ def test_nfs_mounts_that_allow_late_writes(cluster):
         ("warning", "/vms is mounted with soft")]
 
 
+def test_a_zone_with_the_only_voter(cluster):
+    cluster.agentctl(cluster.host(1), "host", "set", "node1", "--zone", "rack1")
+    expect(cluster, "warning zones : the loss of zone rack1 would end the quorum")
+
+
 def test_a_badly_installed_host(cluster):
     host = cluster.host(3)
     host.stop("agentd")
