@@ -13,6 +13,7 @@ using namespace std::chrono_literals;
 // Each VM has 1 GiB. Host N fails together with host N + groups.
 struct FullCluster {
   unsigned hosts = 0, groups = 0, gib_per_host = 0, vms_per_host = 0;
+  unsigned losses = groups;
 };
 
 class FullClusterRun {
@@ -24,7 +25,7 @@ class FullClusterRun {
     cluster_.run_for(10s);  // All hosts have reported by then.
     if (shape_.groups < shape_.hosts) operator_.assign_zones(shape_.hosts, shape_.groups);
     fill();
-    for (unsigned first = 1; first <= shape_.groups && failures_.empty(); ++first) lose(first);
+    for (unsigned first = 1; first <= shape_.losses && failures_.empty(); ++first) lose(first);
     for (const std::string& failure : cluster_.checker().failures()) failures_.push_back(failure);
     return failures_;
   }
@@ -86,7 +87,9 @@ class FullClusterRun {
 }  // namespace
 
 std::vector<std::string> run_full_clusters(std::uint64_t seed, bool trace) {
-  for (const FullCluster& shape : {FullCluster{9, 3, 10, 6}, FullCluster{10, 10, 50, 40}}) {
+  // With 400 VMs, each loss takes more than a minute to simulate.
+  for (const FullCluster& shape :
+       {FullCluster{9, 3, 10, 6}, FullCluster{10, 10, 10, 8}, FullCluster{10, 10, 50, 40, 1}}) {
     ClusterOptions options;
     options.seed = seed;
     options.trace = trace;
