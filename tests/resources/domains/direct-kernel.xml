@@ -29,6 +29,7 @@
       <model type="virtio" />
       <rom enabled="no" />
       <mac address="52:54:00:4d:01:0b" />
+      <driver queues="2" />
       <target dev="czv69b3e1645b00" />
     </interface>
     <channel type="unix">
@@ -45,7 +46,9 @@
   <memory unit="KiB">163840</memory>
   <currentMemory unit="KiB">163840</currentMemory>
   <vcpu>2</vcpu>
-  <cpu mode="host-passthrough" />
+  <cpu mode="host-passthrough">
+    <topology sockets="1" cores="2" threads="1" />
+  </cpu>
   <metadata>
     <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" image="web.qcow2" memory_kib="163840" vcpus="2" ssh="yes" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:setting key="channel" value="ssh as root" />

@@ -21,6 +21,9 @@
     <acpi />
     <apic />
   </features>
+  <cpu mode="maximum">
+    <topology sockets="1" cores="2" threads="1" />
+  </cpu>
   <on_poweroff>destroy</on_poweroff>
   <devices>
     <disk type="file" device="cdrom">
@@ -62,5 +65,4 @@
     </serial>
   </devices>
   <on_crash>destroy</on_crash>
-  <cpu mode="maximum" />
 </domain>

@@ -30,6 +30,7 @@
       <source bridge="br0&lt;&amp;&quot;'>]]>" />
       <model type="virtio" />
       <mac address="52:54:00:4d:01:0b&lt;&amp;&quot;'>]]>" />
+      <driver queues="2" />
       <target dev="czv19e052fbd000" />
     </interface>
     <graphics type="vnc" autoport="yes" listen="127.0.0.1" />
@@ -42,7 +43,9 @@
       <target port="0" />
     </serial>
   </devices>
-  <cpu mode="maximum" />
+  <cpu mode="maximum">
+    <topology sockets="1" cores="2" threads="1" />
+  </cpu>
   <metadata>
     <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" image="web.qcow2&lt;&amp;&quot;'>]]>" memory_kib="163840" vcpus="2" ssh="yes" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b&lt;&amp;&quot;'>]]>" filter_address="10.77.1.11">
       <cierzo:setting key="channel" value="ssh as root&lt;&amp;&quot;'>]]>" />

@@ -28,6 +28,7 @@
       <source bridge="br0" />
       <model type="virtio" />
       <mac address="52:54:00:4d:01:0b" />
+      <driver queues="2" />
       <target dev="czv69b3e1645b00" />
     </interface>
     <graphics type="vnc" autoport="yes" listen="127.0.0.1" />
@@ -40,7 +41,9 @@
       <target port="0" />
     </serial>
   </devices>
-  <cpu mode="maximum" />
+  <cpu mode="maximum">
+    <topology sockets="1" cores="2" threads="1" />
+  </cpu>
   <metadata>
     <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" image="web.qcow2" memory_kib="163840" vcpus="2" ssh="yes" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:setting key="channel" value="ssh as root" />

@@ -38,6 +38,9 @@
     <vmport state="off" />
     <smm state="on" />
   </features>
+  <cpu mode="maximum">
+    <topology sockets="1" cores="2" threads="1" />
+  </cpu>
   <clock offset="utc">
     <timer name="rtc" tickpolicy="catchup" />
     <timer name="pit" tickpolicy="delay" />
@@ -65,7 +68,7 @@
     </disk>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
-      <driver name="qemu" type="qcow2" cache="writeback" iothread="1" discard="unmap" />
+      <driver name="qemu" type="qcow2" cache="writeback" discard="unmap" />
       <target dev="vdb" bus="virtio" />
       <boot order="1" />
       <serial>ROOT0001</serial>
@@ -124,6 +127,7 @@
       <model type="virtio" />
       <address type="pci" domain="0x0000" bus="0x01" slot="0x00" function="0x0" />
       <mac address="52:54:00:4d:01:0b" />
+      <driver queues="2" />
       <target dev="czv69b3e1645b00" />
     </interface>
     <interface type="direct">
@@ -163,5 +167,4 @@
       <target port="0" />
     </serial>
   </devices>
-  <cpu mode="maximum" />
 </domain>
