@@ -29,6 +29,7 @@ class RequirementList {
       one.mac.clear();
       all_.insert({.kind = Need::guest_network, .declared = std::move(one)});
     }
+    if (instance.limits.network_bandwidth != 0) add(Need::program, "tc");
     if (!instance.domain_template.empty()) return;  // add_domain() sees the others.
     if (instance.tpm) add_tpm_emulator();
     if (instance.firmware != Firmware::bios)

@@ -632,6 +632,8 @@ Reason requirement_problem(const HostView& host, const Instance& instance,
   const RequirementAnswer* answer = find_value(host.requirements, requirement);
   if (!answer || answer->verdict != RequirementAnswer::Verdict::unmet) return {};
   if (requirement.declared) return {ReasonCode::requirement_unmet, answer->text};
+  if (requirement.kind == Requirement::Kind::program && requirement.name == "tc")
+    return {ReasonCode::requirement_unmet, answer->text + ", which `network_bandwidth` needs"};
   const std::string attribute = firmware_attribute(instance, requirement);
   if (attribute == "firmware" || attribute == "tpm")
     return {ReasonCode::requirement_unmet, answer->text + ", which `" + attribute + "` needs"};

@@ -3,6 +3,7 @@
 
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/migration.hpp"
+#include "resources/domain_xml/requirements.hpp"
 #include "resources/domain_xml/templates/grants.hpp"
 #include "resources/model/attribute_table.hpp"
 
@@ -91,6 +92,8 @@ TEST(Tuning, LimitsNeedNoTemplateAndNoGrant) {
        {"<total_bytes_sec>2097152<", "<total_iops_sec>500<", "<group_name>", R"(average="1048")"})
     EXPECT_EQ(times(xml, text), 2) << text;
   EXPECT_NO_THROW(require_granted(xml, input));
+  EXPECT_EQ(find_requirements(input.instance),
+            (std::vector<Requirement>{{Requirement::Kind::program, "tc"}}));
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/routes.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/network/ports.hpp"
 
 namespace cierzo::libvirt {
@@ -159,6 +160,25 @@ RequirementAnswer check_route(const Requirement& need, const std::vector<Network
   return unmet_if(!problem.empty() && route.kind != HostRoute::Kind::own_address, problem);
 }
 
+// Sets up what libvirt does for a <bandwidth>, in a network namespace of its own. Only a message
+// about a missing part counts, because a wrong answer would prevent a failover.
+RequirementAnswer check_traffic_control() {
+  constexpr const char* commands = R"(qdisc add dev lo root handle 1: htb
+class add dev lo parent 1: classid 1:1 htb rate 1mbit
+qdisc add dev lo parent 1:1 sfq
+filter add dev lo parent 1: protocol all handle 1 fw flowid 1
+qdisc add dev lo ingress
+filter add dev lo parent ffff: protocol all u32 match u32 0 0 police rate 1mbit burst 64kb drop
+)";
+  const std::string output =
+      run_program({"unshare", "--net", "tc", "-batch", "-"}, std::chrono::seconds(2), commands)
+          .output;
+  const auto says = [&](const char* text) { return output.find(text) != output.npos; };
+  return unmet_if(says("kind is unknown") || says("classifier not found") || says("load TC action"),
+                  "lacks one of the kernel modules sch_htb, sch_sfq, sch_ingress, cls_fw, cls_u32 "
+                  "and act_police");
+}
+
 // Any other failure of a lookup leaves the answer unknown.
 RequirementAnswer unless_found(bool found, std::initializer_list<int> absent, std::string problem) {
   return unmet_if(!found && std::ranges::count(absent, last_error().code) > 0, std::move(problem));
@@ -234,8 +254,9 @@ RequirementAnswer RequirementChecker::evaluate(Requirement need) {
   const bool is_replaced = need.kind == Need::emulator || need.kind == Need::cpu_model ||
                            need.kind == Need::cpu_features;
   if (is_replaced && need.scope != virtualization_) return {};
+  const bool is_tc = need.kind == Need::program && need.name == "tc";
   for (const LocalRequirement& known : local_requirements) {
-    if (known.kind == (need.is_path() ? Need::file : need.kind))
+    if (!is_tc && known.kind == (need.is_path() ? Need::file : need.kind))
       return unmet_if(!known.is_met(need.name),
                       "lacks " + std::string(known.noun) + " " + need.name);
   }
@@ -249,8 +270,9 @@ RequirementAnswer RequirementChecker::evaluate(Requirement need) {
   if (const auto cached = answers_.find(need); cached != answers_.end())
     return cached->second.answer;
   lock.unlock();
-  const RequirementAnswer answer =
-      need.declared ? check_guest_network(networks_, *need.declared) : ask_libvirt(need);
+  const RequirementAnswer answer = is_tc           ? check_traffic_control()
+                                   : need.declared ? check_guest_network(networks_, *need.declared)
+                                                   : ask_libvirt(need);
   lock.lock();
   answers_[need] = {answer,
                     now + (answer.verdict == Verdict::unmet ? unmet_lifetime : met_lifetime)};
