@@ -378,6 +378,7 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
           if (StateIndex::answers(host))
             add(std::string("has not yet checked what the ") +
                 (requirement.declared               ? "interfaces need"
+                 : requirement.name == "tc"         ? "network limit needs"
                  : instance.domain_template.empty() ? "firmware and the TPM need"
                                                     : "template needs") +
                 "; for the result, run: agentctl plan FILE");
@@ -485,11 +486,15 @@ bool may_need_host_answers(const Resource& resource) {
   const auto names_disk = [](const RoleSpec& role) {
     return role.overrides.names.contains("vm_domain") || role.overrides.names.contains("disk");
   };
+  const auto limits_network = [](const RoleSpec& role) {
+    return role.overrides.names.contains("network_bandwidth");
+  };
   const auto lists_interfaces = [](const RoleSpec& role) {
     return std::ranges::any_of(role.slots, [](const Slot& one) { return !one.interfaces.empty(); });
   };
   return storage_traits(resource.disk).survives_host_loss || !resource.domain_template.empty() ||
-         resource.any_role(names_disk) || resource.any_role(lists_interfaces);
+         resource.any_role(names_disk) || resource.any_role(lists_interfaces) ||
+         resource.limits.network_bandwidth != 0 || resource.any_role(limits_network);
 }
 
 }  // namespace
