@@ -24,7 +24,7 @@ def image_that_survives_s3(cluster):
     boot = virtualization.sidecar(cluster.images / "mini.qcow2")
     image.with_suffix(".qcow2.yaml").write_text(
         f"kernel: {cluster.images}/boot/vmlinuz\ninitrd: {boot['initrd']}\n"
-        "cmdline: console=ttyS0 quiet mitigations=off cryptomgr.notests clearcpuid=erms\n", "utf-8")
+        "cmdline: console=ttyS0 quiet mitigations=off cryptomgr.notests clearcpuid=erms,fsrm\n", "utf-8")
     return str(image)
 
 

@@ -65,7 +65,7 @@ def outer_vm_options(kernel_options, features=""):
         # explicitly: calibration fails on a busy test machine, and other clock sources are slow.
         cpus = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8")
         khz = round(float(re.search(r"cpu MHz\s*: ([0-9.]+)", cpus)[1]) * 1000)
-        kernel_options += (" nokaslr norandmaps clearcpuid=erms,rep_good cryptomgr.notests"
+        kernel_options += (" nokaslr norandmaps clearcpuid=erms,fsrm,rep_good cryptomgr.notests"
                            f" init_on_alloc=0 no_timer_check tsc=reliable tsc_early_khz={khz}")
     return ["-nodefaults", "-display", "none", "-machine", "q35", *processor, "-m", "3072",
             "-device", "virtio-rng-pci", "-append", kernel_options]
