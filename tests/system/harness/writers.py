@@ -9,6 +9,7 @@ import json
 import pathlib
 import shutil
 import socket
+import tempfile
 import threading
 import time
 
@@ -146,7 +147,8 @@ def recorder_images(size=None, tools=()):
     has room for the recorder's raw data behind its file system. `tools` names further C programs
     of this directory for the guest.
     """
-    images = enclosure.scratch() / "recorder-images"
+    images = pathlib.Path(tempfile.mkdtemp(prefix="recorder-", dir=enclosure.scratch())) / "images"
+    images.parent.chmod(0o755)  # QEMU does not run as root.
     (images / "boot").mkdir(parents=True)
     for name in ("mini.qcow2", "mini.qcow2.yaml", "boot/vmlinux", "boot/mini.cpio"):
         shutil.copy(IMAGES / name, images / name)
