@@ -5,6 +5,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/ip_address.hpp"
+#include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 
 namespace cierzo {
@@ -44,6 +45,16 @@ std::string static_address_problem(const std::vector<NetworkConfig>& networks,
 }
 
 }  // namespace
+
+std::vector<std::string> range_addresses(const NetworkConfig& network) {
+  const std::size_t dash = network.range.find('-');
+  const auto first = parse_ipv4(network.range.substr(0, dash));
+  const auto last = parse_ipv4(network.range.substr(dash + 1));
+  std::vector<std::string> all;
+  if (!first || !last || *last - *first >= range_size_max) return all;
+  for (std::uint32_t i = 0; i <= *last - *first; ++i) all.push_back(print_ipv4(*first + i));
+  return all;
+}
 
 const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                 std::string_view address) {

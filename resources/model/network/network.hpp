@@ -43,10 +43,18 @@ struct NetworkConfig {
   bool probe = true;             // The host checks the VMs and the gateway with ARP probes.
   int vlan = 0;                  // The tag of its interfaces on the bridge; 0 means none.
   std::vector<std::string> dhcp_servers{};  // The IPv4 addresses that may answer its guests.
+  std::string range{};      // The IPv4 addresses for new VMs, as "FIRST-LAST". May be empty.
+  bool of_cluster = false;  // It is set for the whole cluster, and not by each host.
+  bool operator==(const NetworkConfig&) const = default;
 
   // Identifies it in NetworkState::cidr.
   [[nodiscard]] const std::string& key() const { return cidr.empty() ? name : cidr; }
 };
+
+inline constexpr std::uint32_t range_size_max = 65536;
+
+// Returns the addresses of the network's `range` in order. Hosts and servers may have some of them.
+[[nodiscard]] std::vector<std::string> range_addresses(const NetworkConfig& network);
 
 // What identifies a host on the network, and so what no guest may use.
 struct HostAddresses {
