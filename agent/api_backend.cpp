@@ -220,7 +220,8 @@ api::HostProblem ApiBackend::problem() const {
   if (parts_.stop->in_progress())
     return {"the agent is shutting down", "start it again: systemctl start agentd"};
   if (!node_.leader()) {
-    return {"no leader: " + explain_no_leader(), "check which hosts are reachable: agentctl hosts"};
+    return {"no leader: " + explain_no_leader(),
+            "check which hosts are reachable: agentctl host list"};
   }
   const election::Member* self = node_.members().find(config_.self);
   if (self != nullptr && self->witness) return {};

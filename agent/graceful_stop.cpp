@@ -46,12 +46,13 @@ void GracefulStop::request_record(Time give_up) {
 void GracefulStop::finish(bool recorded) {
   if (std::exchange(finished_, true)) return;
   if (!recorded) {
-    log::warning(outcome_unknown_
-                     ? "the leader did not confirm this host's stop. The guard will pause its VMs "
-                       "when the host lease expires. Run `agentctl hosts` on another host: the VMs "
-                       "fail over unless this host is listed as stopped."
-                     : "no leader could record this host's stop. The guard will pause its VMs when "
-                       "the host lease expires, and they will fail over.");
+    log::warning(
+        outcome_unknown_
+            ? "the leader did not confirm this host's stop. The guard will pause its VMs "
+              "when the host lease expires. Run `agentctl host list` on another host: the VMs "
+              "fail over unless this host is listed as stopped."
+            : "no leader could record this host's stop. The guard will pause its VMs when "
+              "the host lease expires, and they will fail over.");
   }
   election_.release(recorded);
   process_.agent_stopped();

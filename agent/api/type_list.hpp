@@ -1,4 +1,4 @@
-// Lists the types in the configured directories for `agentctl types`.
+// Lists the types in the configured directories for `agentctl type list`.
 #pragma once
 #include <string>
 #include <vector>

@@ -123,8 +123,8 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
   check_replicas(member, usage, usage.lost && force, result);
   if (!usage.reporting && !usage.lost) {
     result.errors.push_back(member.name + " is unreachable and may still run VMs");
-    result.next =
-        "wait until it is lost, or confirm that it is down: agentctl confirm-lost " + member.name;
+    result.next = "wait until it is lost, or confirm that it is down: agentctl host confirm-lost " +
+                  member.name;
     return;
   }
   if (usage.lost && force) {
@@ -144,7 +144,7 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
   const std::string names = manifests::join(usage.instances, ", ");
   if (usage.lost) {
     result.errors.push_back(member.name + " is lost, but these VMs may still run there: " + names);
-    result.next = "power the host off, then run: agentctl confirm-lost " + member.name;
+    result.next = "power the host off, then run: agentctl host confirm-lost " + member.name;
     return;
   }
   result.errors.push_back(member.name + " still has " + names);
@@ -160,11 +160,11 @@ void check_witness(const election::Member& member, const HostUsage& usage, bool 
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!usage.instances.empty()) {
     result.errors.push_back(member.name + " still has " + manifests::join(usage.instances, ", "));
-    result.next = "run `agentctl drain " + member.name + "`, then `" + again +
+    result.next = "run `agentctl host drain " + member.name + "`, then `" + again +
                   "` again. A stopped VM leaves its disk behind, so start or delete it first";
   } else if (!usage.reachable) {
     result.errors.emplace_back(member.name + " is unreachable and may still run VMs");
-    result.next = "wait until it is online; see: agentctl hosts";
+    result.next = "wait until it is online; see: agentctl host list";
   } else if (!usage.known && !force) {
     result.errors.emplace_back("the hypervisor of " + member.name +
                                " is not responding and may still run VMs");
@@ -226,7 +226,7 @@ void announce_key(const api::HostChange& change, election::Member& member,
   for (const election::Member& other : result.members) {
     if (!usage(other.id).reachable) {
       result.errors.push_back(other.name + " is not online, and would not learn of the new key");
-      result.next = "bring it back, or remove it; see: agentctl hosts";
+      result.next = "bring it back, or remove it; see: agentctl host list";
     } else if (&other != &member && !other.next_key.empty()) {
       result.errors.push_back("the rotation of the key of " + other.name + " is not finished");
       result.next = "run this on that host: agentctl host rotate-key";
@@ -317,7 +317,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
   MemberChange result;
   if (members.changing()) {
     result.errors.emplace_back("another change of the voters is in progress");
-    result.next = "try again in a moment; see: agentctl hosts";
+    result.next = "try again in a moment; see: agentctl host list";
     return result;
   }
   result.members = members.all();

@@ -135,7 +135,7 @@ void JobFollower::pause() {
   throw Refusal{
       exit_failed,
       fmt::format("job {} has not ended within {} s, and continues", job_.id(), timeout_.count()),
-      "see: agentctl jobs"};
+      "see: agentctl job list"};
 }
 
 const api::JobRow& JobFollower::await_end() {

@@ -25,7 +25,7 @@ const Definitions exit_codes = {
     {"1", "Usage error"},
     {"2", "The request was refused, failed or timed out"},
     {"3", "The agent is unreachable"},
-    {"4", "No leader; try again. `status` and `hosts` show the local view"},
+    {"4", "No leader; try again. `status` and `host list` show the local view"},
     {"124", "`exec` only: the command timed out"},
     {"125", "`exec` only: the command did not run, or its result is unknown"}};
 

@@ -35,7 +35,7 @@ constexpr const char* config_header =
     R"(# Configuration of the Cierzo agent on this host. See man agentd.yaml.
 #
 # `hosts` and `timing` apply only to the first start. After that the cluster stores them (see
-# agentctl hosts and agentctl cluster timing). After changing any other key, run:
+# agentctl host list and agentctl cluster timing). After changing any other key, run:
 # agentd --check && systemctl restart agentd
 )";
 

@@ -164,7 +164,7 @@ void EventRecorder::record_images(const ClusterState& cluster) {
     if (difference.empty()) continue;
     differences.insert(difference);
     if (image_differences_.contains(difference)) continue;
-    deps_.events.add("image", image, "warning: " + difference + "; see: agentctl images");
+    deps_.events.add("image", image, "warning: " + difference + "; see: agentctl image list");
   }
   image_differences_ = std::move(differences);
 }

@@ -156,8 +156,9 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
                         "check --address and this host's firewall");
   }
   if (seen.contains(Outcome::silent)) {
-    return api::failure(503, "the cluster did not answer the join request in time",
-                        "check the quorum with agentctl hosts on a cluster host, then try again");
+    return api::failure(
+        503, "the cluster did not answer the join request in time",
+        "check the quorum with agentctl host list on a cluster host, then try again");
   }
   if (seen.contains(Outcome::refused)) {
     return api::failure(

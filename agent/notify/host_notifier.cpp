@@ -60,7 +60,7 @@ void HostNotifier::tick(std::optional<Time> leaderless_since) {
     const std::string title = outlet_.host + " has lost quorum";
     observation.problems.push_back(
         {.text = title + ": " + explain_() + ". Any VMs on it are subject to self-fencing",
-         .hint = "check the other hosts and the network; on this host, run: agentctl hosts",
+         .hint = "check the other hosts and the network; on this host, run: agentctl host list",
          .subjects = {{"quorum/" + outlet_.host, title}},
          .age = age});
   }

@@ -41,7 +41,7 @@ std::string host_advice(const api::HostRow& host) {
   if (host.reason_code() == api::HostReason::rival_cluster) return {};
   if (host.state() == api::HostState::stopped) {
     return "run systemctl start agentd on that host; if it is powered off, run: agentctl "
-           "confirm-lost " +
+           "host confirm-lost " +
            host.name();
   }
   if (host.state() != api::HostState::lost) return {};
@@ -49,7 +49,7 @@ std::string host_advice(const api::HostRow& host) {
       host.fencing_status() == api::Fencing::fenced) {
     return "repair the host, or remove it with: agentctl host remove " + host.name();
   }
-  return "check the host; if it is powered off, run: agentctl confirm-lost " + host.name();
+  return "check the host; if it is powered off, run: agentctl host confirm-lost " + host.name();
 }
 
 // Each fault is a subject of its own, so that a lasting one does not hide the next.
@@ -97,7 +97,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
     if (hosts.size() > listed_hosts_max) {
       found.push_back({counted(hosts.size(), "host") + " are " + state + ": " +
                            abbreviated_list(hosts, &api::HostRow::name),
-                       "see: agentctl hosts", subjects, true});
+                       "see: agentctl host list", subjects, true});
       found.back().remedies = outage_remedies(view);
       continue;
     }

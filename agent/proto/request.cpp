@@ -52,7 +52,7 @@ ApiResponse refused(const std::string& error, const std::vector<std::string>& er
 ApiResponse no_leader(const std::string& why) {
   return failure(
       status_unavailable, "no leader: " + why,
-      "try again when the cluster has quorum; to find the missing voters, run: agentctl hosts");
+      "try again when the cluster has quorum; to find the missing voters, run: agentctl host list");
 }
 
 ApiResponse outcome_unknown(const std::string& why) {

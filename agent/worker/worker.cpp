@@ -222,7 +222,7 @@ CheckSender::Subject Worker::find_checked(const InstanceName& name) const {
       return {local, "its host is changing the VM or its disks"};
   }
   if (local->waits_for_storage(last_poll_.disks.pool.access))
-    return {local, "the VM is waiting for its storage. See: agentctl hosts"};
+    return {local, "the VM is waiting for its storage. See: agentctl host list"};
   return {local};
 }
 

@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: "The cluster has no leader"
           description: >-
-            Without quorum, changes are rejected and VMs do not fail over. Find the missing voters with: agentctl hosts
+            Without quorum, changes are rejected and VMs do not fail over. Find the missing voters with: agentctl host list
       - alert: CierzoAgentDown
         expr: up{job="cierzo"} == 0
         for: 1m
@@ -31,7 +31,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Lost hosts: {{ $value }}"
-          description: "Their VMs fail over to hosts with free capacity. See: agentctl hosts"
+          description: "Their VMs fail over to hosts with free capacity. See: agentctl host list"
       - alert: CierzoLinkDown
         # A host that is down on all links has other alerts.
         expr: >-
@@ -40,7 +40,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Cluster link {{ $labels.link }} is down between some hosts"
-          description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl hosts"
+          description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl host list"
       - alert: CierzoHostDegraded
         expr: max by (host) (cierzo_host_degraded) > 0
         for: 1m
@@ -54,7 +54,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Failover is suspended because too many hosts are unreachable"
-          description: "If the hosts are powered off, run: agentctl confirm-lost HOST..."
+          description: "If the hosts are powered off, run: agentctl host confirm-lost HOST..."
       - alert: CierzoGuardDown
         expr: cierzo_guard_up == 0
         for: 1m
@@ -124,7 +124,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.resource }} has no recent backup"
-          description: "It has missed two backups, or has never had one. See: agentctl backup jobs"
+          description: "It has missed two backups, or has never had one. See: agentctl job list"
       - alert: CierzoBackupNotVerified
         expr: >-
           max by (resource) (cierzo_backup_verify_interval_seconds) unless max by (resource)

@@ -28,7 +28,7 @@ void HostStalls::excuse_timeout(Checks::Result& result, Time sent) const {
   if (result.kind != Checks::Result::Kind::failed || (!is_disk && cpus_stalled_at_ < since)) return;
   result = {Checks::Result::Kind::excused,
             is_disk ? "it timed out while the storage of its host was stalled, so the service is "
-                      "not restarted. See: agentctl hosts"
+                      "not restarted. See: agentctl host list"
                     : "it timed out while the CPUs of its host were overloaded, so the service is "
                       "not restarted. See: agentctl top"};
 }

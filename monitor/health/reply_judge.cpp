@@ -124,7 +124,7 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
   if (circumstances.address_is_contested)
     return excuse("another system may have its address. Give one of the two another address");
   if (is_silent && circumstances.network_is_suspect)
-    return excuse("the network of its host may be the cause. See: agentctl hosts");
+    return excuse("the network of its host may be the cause. See: agentctl host list");
   // A refusal that the guest has not sent comes from the host itself.
   if (circumstances.loss == CheckLoss::reply ||
       (circumstances.loss == CheckLoss::request && (circumstances.address_answers || !is_silent))) {

@@ -112,7 +112,7 @@ enum class FencingStatus {
   lease_expired,   // VMs with local disks, which the guard has paused.
   disks_released,  // Also VMs with shared disks, which the guard has killed.
   // All VMs, even with `on_isolation: ignore`. A fence program, a new boot ID or `agentctl
-  // confirm-lost` has established that.
+  // host confirm-lost` has established that.
   proven,
 };
 

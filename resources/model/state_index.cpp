@@ -14,7 +14,7 @@ std::string wait_for_fencing(const HostView& lost, OnIsolation on_isolation) {
   return on_isolation == OnIsolation::ignore
              ? "host " + lost.name +
                    " is lost but not fenced, and this VM may still run there (on_isolation: "
-                   "ignore). If the host is powered off, run: agentctl confirm-lost " +
+                   "ignore). If the host is powered off, run: agentctl host confirm-lost " +
                    lost.name
              : "host " + lost.name + " is lost; waiting for it to release the shared disk";
 }
@@ -30,7 +30,7 @@ std::string on_stopped_host(const char* what, const HostView& host) {
   if (host.vacated) return "its disk is on " + host.name + ", whose agent has just been stopped";
   return std::string(what) + " is on " + host.name +
          ", whose agent is stopped. Start agentd there, or if the host is powered off, run: "
-         "agentctl confirm-lost " +
+         "agentctl host confirm-lost " +
          host.name;
 }
 
@@ -74,11 +74,11 @@ std::string why_unreachable(const HostView& host) {
   if (host.fencing_due != Time{}) {
     return "host " + host.name +
            " is unreachable and cannot self-fence, because its guard was not running. If the host "
-           "is powered off, run: agentctl confirm-lost " +
+           "is powered off, run: agentctl host confirm-lost " +
            host.name;
   }
   if (host.unjoined) {
-    return "host " + host.name + " has not joined the recovered cluster (see agentctl hosts)";
+    return "host " + host.name + " has not joined the recovered cluster (see agentctl host list)";
   }
   if (host.state == HostState::unreachable)
     return "host " + host.name + " is unreachable but not yet lost";
@@ -366,7 +366,7 @@ void StateIndex::add_release(const HostView* on, Copies& copies) const {
     copies.released_on = on;
     copies.unknown = "its disk is on " + on->name +
                      ", which is lost, and the VM may still run there. Bring the host back, or "
-                     "power it off and run: agentctl confirm-lost " +
+                     "power it off and run: agentctl host confirm-lost " +
                      on->name;
   } else if (copies.unknown.empty()) {
     copies.unknown =

@@ -28,11 +28,11 @@ DiskDecision store_record(DiskRecord record, std::string text) {
 DiskDecision refuse_while_unknown(const InstanceName& name, const Copies& copies) {
   if (const HostView* host = copies.released_on) {
     return {Verdict::refused, name.value + " may still be running on " + host->name,
-            "power off the host, then run: agentctl confirm-lost " + host->name};
+            "power off the host, then run: agentctl host confirm-lost " + host->name};
   }
   return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
           "wait until its host is lost, or if the host is powered off, run: agentctl "
-          "confirm-lost HOST"};
+          "host confirm-lost HOST"};
 }
 
 DiskDecision refuse_during_restore(const InstanceName& name, const DiskRecord& record) {
@@ -130,7 +130,7 @@ DiskDecision refuse_without_replica(const StateIndex& index, const InstanceName&
     return {Verdict::refused,
             "the replica of " + name.value + " on " + index.host_name(replication.replica) +
                 " is unavailable",
-            "bring that host back; see: agentctl hosts"};
+            "bring that host back; see: agentctl host list"};
   }
   return {Verdict::refused, "no online host has a complete replica of " + name.value,
           "list its replicas: agentctl disk list " + name.value};
@@ -186,7 +186,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
     return {Verdict::refused,
             "a paused VM on " + lost->name + " may still have " +
                 instance.external_disks.front().source + " open",
-            "power off the host, then run: agentctl confirm-lost " + lost->name};
+            "power off the host, then run: agentctl host confirm-lost " + lost->name};
   }
   // The instance may continue on an older copy of its disk.
   note_rewind(record, instance, "abandon-" + to_string(record.incarnation));
@@ -292,7 +292,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   }
   if (host->drain != HostDrain::no) {
     return {Verdict::refused, on_host + "is drained",
-            "undrain it first: agentctl undrain " + host->name};
+            "undrain it first: agentctl host undrain " + host->name};
   }
   if (host->maintenance || cluster.maintenance) {
     return {Verdict::refused, on_host + "is in maintenance",
@@ -331,7 +331,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
     std::string advice = "bring that host back";
     if (there && StateIndex::answers(*there)) {
       advice = "move the running VM to " + host->name +
-               " first: limit its `pool` to these two hosts, and run: agentctl drain " + other;
+               " first: limit its `pool` to these two hosts, and run: agentctl host drain " + other;
     } else if (disk.last == Incarnation{}) {  // Volumes can be restored alone; a root disk cannot.
       advice += ", or stop the resource and give up the rest: agentctl disk abandon " + name.value;
     }

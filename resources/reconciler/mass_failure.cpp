@@ -4,7 +4,7 @@
 namespace cierzo {
 namespace {
 
-constexpr std::size_t names_shown_max = 8;  // The rest is in `agentctl hosts`.
+constexpr std::size_t names_shown_max = 8;  // The rest is in `agentctl host list`.
 
 std::string reason_of(const MassFailure& failure, const std::vector<std::string>& names) {
   std::string listed;
@@ -13,7 +13,7 @@ std::string reason_of(const MassFailure& failure, const std::vector<std::string>
   return "mass-failure protection has suspended failover: " + std::to_string(failure.gone) +
          " of " + std::to_string(failure.known) + " hosts are lost or unreachable. If " +
          (names.size() == 1 ? "the host is" : "they are") +
-         " powered off, run: agentctl confirm-lost" + listed;
+         " powered off, run: agentctl host confirm-lost" + listed;
 }
 
 }  // namespace

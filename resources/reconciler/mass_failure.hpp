@@ -3,9 +3,9 @@
 // that VMs do not run twice and the remaining hosts are not overloaded.
 //
 // It depends only on the hosts' states, so a new leader reaches the same result. There is no time
-// window: a host counts until it returns or its loss is confirmed (agentctl confirm-lost). A host
-// that is confirmed during a mass failure fails over, but keeps counting until no other host is
-// away. Otherwise, confirming one of three hosts would also fail over the other two. Pure.
+// window: a host counts until it returns or its loss is confirmed (agentctl host confirm-lost). A
+// host that is confirmed during a mass failure fails over, but keeps counting until no other host
+// is away. Otherwise, confirming one of three hosts would also fail over the other two. Pure.
 #pragma once
 #include <cstddef>
 #include <string>

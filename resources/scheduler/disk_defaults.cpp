@@ -189,7 +189,7 @@ std::string find_image_mismatch(const Instance& instance, const ReplicationPool&
     if (!first) first = host;
     if (is_same_image(*first, *host, instance.image) == true) continue;
     return instance.image + " differs between " + first->name + " and " + host->name +
-           ". Give all hosts the same image (agentctl images)";
+           ". Give all hosts the same image (agentctl image list)";
   }
   return {};
 }

@@ -43,12 +43,12 @@ def measure_patch_share(cluster, mib):
         migrates = vm.primary() is host
         with Traffic(cluster) as traffic:
             with Traffic(types.SimpleNamespace(hosts=[host])) as from_host:
-                agentctl("drain", "--for-reboot", host.name)
+                agentctl("host", "drain", "--for-reboot", host.name)
             cluster.shut_down(host)
             write("change")
             cluster.boot(host)
             cluster.wait_until_online()
-            agentctl("undrain", host.name)
+            agentctl("host", "undrain", host.name)
             vm.wait_until_in_sync()
         sent[host.name] = traffic.bytes
         log(f"patching {host.name}: {traffic.bytes} bytes, {from_host.bytes} from it in its drain")

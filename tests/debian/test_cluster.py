@@ -46,8 +46,8 @@ def set_virtualization(host):
 
 
 def rows(host):
-    """Maps each host's name to its row in `agentctl hosts`."""
-    view = json.loads(agentctl(host, "hosts", "--output", "json"))
+    """Maps each host's name to its row in `agentctl host list`."""
+    view = json.loads(agentctl(host, "host", "list", "--output", "json"))
     return {row["name"]: row for row in view["hosts"]}
 
 

@@ -82,8 +82,8 @@ class Hosts:
         wait_until(lambda: (self.rows()[name]["state"] == "online") == host.powered, 30, what)
 
     def rows(self):
-        """Maps each host's name to its row in `agentctl hosts`."""
-        view = json.loads(self.hosts["node1"].run("agentctl", "hosts", "--output", "json"))
+        """Maps each host's name to its row in `agentctl host list`."""
+        view = json.loads(self.hosts["node1"].run("agentctl", "host", "list", "--output", "json"))
         return {row["name"]: row for row in view["hosts"]}
 
     def type(self, name, command):

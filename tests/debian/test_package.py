@@ -18,7 +18,7 @@ def test_the_package_installs_and_its_programs_run(system):
     system.install()
     for program in ("agentd", "agentctl", "cierzo-front", "cierzo-guard"):
         assert program in system.run(program, "--version")
-    assert "web" in system.run("agentctl", "types")
+    assert "web" in system.run("agentctl", "type", "list")
     assert "agentctl cluster init" in system.run("agentctl", "status", check=False)
     assert "cierzo" in text_of(system.root / "etc/group")
     assert (system.root / "var/lib/cierzo").stat().st_mode & 0o777 == 0o711

@@ -17,7 +17,7 @@ dpkg -i /srv/cierzo.deb
 agentctl cluster init --no-start --name node1 --address 127.0.0.1
 echo '{SETTINGS}' >>/etc/cierzo/agentd.yaml
 systemctl start agentd
-until agentctl hosts; do sleep 0.1; done
+until agentctl host list; do sleep 0.1; done
 for n in 2 3; do
   mkdir /srv/$n
   agentctl host join "$(agentctl host invite)" --no-start --name node$n --address 127.0.0.$n:746$n \\
@@ -68,4 +68,4 @@ def test_a_hung_program_runs_until_root_ends_it(host):
     wait_until(lambda: "still runs" not in host.type(f"{UPGRADE} --dry-run"), 30, "the program has ended")
     install(host, "")
     assert "upgraded 1 host" in host.type(UPGRADE)
-    assert "drained" not in host.type("agentctl hosts")
+    assert "drained" not in host.type("agentctl host list")

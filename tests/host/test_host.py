@@ -184,7 +184,7 @@ def assert_confined(host):
 
 def test_a_vm_that_apparmor_confines_writes_to_its_replica(host):
     host.type(ADD_NODE2)
-    wait_until(lambda: re.search(r"node2 .*online", host.short("agentctl hosts")),
+    wait_until(lambda: re.search(r"node2 .*online", host.short("agentctl host list")),
                REPLICATION_SECONDS, "node2 is online", host.log, poll=3)
     host.type(APPLY)
     wait_for_driver(host, "quorum")
@@ -209,7 +209,7 @@ def test_the_package_raises_the_limit_on_native_aio(host):
 def test_the_replica_survives_a_restart_of_both_agents(host):
     before = host.type(QEMU_PID), host.type(SERVER_PID)
     host.type("systemctl restart agentd2 && systemctl restart agentd")
-    wait_until(lambda: host.short("agentctl hosts").count(" online ") == 2, REPLICATION_SECONDS,
+    wait_until(lambda: host.short("agentctl host list").count(" online ") == 2, REPLICATION_SECONDS,
                "both hosts are online", host.log, poll=3)
     write(host, 2)
     assert_written(host, f"{REPLICA}/disk.qcow2", 2)
@@ -272,7 +272,7 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
 
 def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
     """Follows docs/guides/ceph.md. Ceph runs outside the emulated host."""
-    host.type("agentctl confirm-lost --yes node2")  # Its units do not outlast the reboot.
+    host.type("agentctl host confirm-lost --yes node2")  # Its units do not outlast the reboot.
     host.type("agentctl delete safe --yes")
     run("ip", "address", "add", "10.99.0.1/32", "dev", "lo")
     with Ceph("10.99.0.1") as ceph:

@@ -31,9 +31,9 @@ def migrate(vm, target):
     allows. `agentctl migrate` would fail then, while a drain allows more time at the next attempt.
     """
     cluster, source = vm.cluster, vm.primary()
-    cluster.agentctl(source, "drain", source.name, "--yes", "--no-wait")
+    cluster.agentctl(source, "host", "drain", source.name, "--yes", "--no-wait")
     cluster.wait_until(lambda: vm.hosts() == [target], 120, "the VM has moved", poll=0.5)
-    cluster.agentctl(source, "undrain", source.name)
+    cluster.agentctl(source, "host", "undrain", source.name)
 
 
 def assert_runs_under_kvm(vm, cpus=1):

@@ -71,8 +71,8 @@ def test_a_default_vm_migrates_back_and_forth_with_the_same_cpu(cluster):
     before = identify(vm)
     for source, target in (("node1", "node2"), ("node2", "node1")):
         # Unlike `migrate`, a drain allows a slow destination more time at its next attempt.
-        agentctl(cluster, "drain", source, "--timeout", f"{SECONDS}s")
-        agentctl(cluster, "undrain", source)
+        agentctl(cluster, "host", "drain", source, "--timeout", f"{SECONDS}s")
+        agentctl(cluster, "host", "undrain", source)
         assert vm.row()["host"] == target
         assert identify(vm) == before
 

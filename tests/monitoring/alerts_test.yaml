@@ -43,7 +43,7 @@ tests:
           - exp_labels: {severity: warning, link: "1"}
             exp_annotations:
               summary: "Cluster link 1 is down between some hosts"
-              description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl hosts"
+              description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl host list"
   - name: leader failover
     interval: 10s
     input_series:
@@ -59,7 +59,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: "Lost hosts: 1"
-              description: "Their VMs fail over to hosts with free capacity. See: agentctl hosts"
+              description: "Their VMs fail over to hosts with free capacity. See: agentctl host list"
       - eval_time: 3m
         alertname: CierzoAgentDown
         exp_alerts:
@@ -129,7 +129,7 @@ tests:
           - exp_labels: {severity: critical, resource: never}
             exp_annotations:
               summary: "never has no recent backup"
-              description: "It has missed two backups, or has never had one. See: agentctl backup jobs"
+              description: "It has missed two backups, or has never had one. See: agentctl job list"
   - name: a cloud does not answer
     interval: 1m
     input_series:
@@ -169,4 +169,4 @@ tests:
             exp_annotations:
               summary: "The cluster has no leader"
               description: >-
-                Without quorum, changes are rejected and VMs do not fail over. Find the missing voters with: agentctl hosts
+                Without quorum, changes are rejected and VMs do not fail over. Find the missing voters with: agentctl host list

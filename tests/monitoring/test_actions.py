@@ -155,7 +155,7 @@ def test_a_deletion_shows_its_dry_run(page, cluster):
 def test_the_buttons_of_a_lost_host_follow_its_advice(page, cluster):
     page.go("")
     cluster.host(2).power_cut()
-    page.shows("#wrong", "node2 is lost", "agentctl confirm-lost node2")
+    page.shows("#wrong", "node2 is lost", "agentctl host confirm-lost node2")
     page.begin("confirm_lost")
     page.confirm("node2")
     page.shows("#wrong", "agentctl host remove node2")

@@ -41,12 +41,12 @@ def vms_fixture(cluster):
         run("ld", "--oformat=binary", "-Ttext=0x7c00", "-e", "0x7c00", "-o", disk, f"{disk}.o")
         run("truncate", "--size=4M", disk)
     cluster.start(cluster.directory)
-    cluster.agentctl(cluster.witness, "drain", "node2", "--yes", "--no-wait")
+    cluster.agentctl(cluster.witness, "host", "drain", "node2", "--yes", "--no-wait")
     for number, mount in enumerate(MOUNTS, 1):
         apply(cluster, mount, number, disk="shared", image=f"/mnt/{mount}/{mount}.raw")
     for mount in MOUNTS:
         wait_for_boot(cluster, mount, 1)
-    cluster.agentctl(cluster.witness, "undrain", "node2")
+    cluster.agentctl(cluster.witness, "host", "undrain", "node2")
 
 
 def apply(cluster, name, number, **attributes):

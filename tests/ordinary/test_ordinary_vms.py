@@ -124,13 +124,13 @@ def test_a_drain_moves_the_vms_while_they_run(shop, cluster):
     shop.change()
     boots = shop.boot_ids()
     assert all(shop.hosts_of(guest) == [shop.server] for guest in shop.guests)
-    shop.agentctl("drain", shop.server.name)
+    shop.agentctl("host", "drain", shop.server.name)
     assert not qemu_pids_on(shop.server)
     shop.check()
     assert shop.boot_ids() == boots
 
     # With all VMs back, one power cut hits each of them, the originals and the leader.
-    shop.agentctl("undrain", shop.server.name)
+    shop.agentctl("host", "undrain", shop.server.name)
     shop.change()
     for guest in shop.guests:
         shop.agentctl("migrate", guest.instance, "--to", shop.server.name)

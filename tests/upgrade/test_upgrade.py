@@ -162,7 +162,7 @@ def test_the_other_hosts_are_upgraded_one_at_a_time(cluster):
     install(cluster, cluster.host(2), previous=False)
     install(cluster, cluster.host(3), previous=False)
     check_leader_manages_all_hosts(cluster)
-    assert "VERSION" not in cluster.agentctl(cluster.host(1), "hosts"), "all versions are equal"
+    assert "VERSION" not in cluster.agentctl(cluster.host(1), "host", "list"), "all versions are equal"
 
 
 def test_a_stateful_vm_restarts_on_the_disk_that_the_old_build_created(cluster):

@@ -337,7 +337,7 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
     if (needs_cloud(*desired.resource, instance) || !checked.insert(instance.image).second)
       continue;
     const std::string difference = image_difference(hosts, instance.image);
-    if (!difference.empty()) warnings.push_back(difference + "; see: agentctl images");
+    if (!difference.empty()) warnings.push_back(difference + "; see: agentctl image list");
     std::set<std::string> known;
     if (!is_image_missing(instance, hosts, known)) continue;
     std::string problem = "no eligible host has the image '" + instance.image + "'" +
@@ -455,7 +455,8 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
     made.errors.push_back(
         setting_place(places, disk.role.value) + path_of(*after.resource) + disk.role.value +
         ": it may have RBD disks from before the cluster was recovered, and no host can read the "
-        "Ceph pool. Make the pool readable (see: agentctl hosts), or set `disk` in the manifest: "
+        "Ceph pool. Make the pool readable (see: agentctl host list), or set `disk` in the "
+        "manifest: "
         "rbd uses those disks, and replicated or local does not. If no host has ever had Ceph, set "
         "replicated or local");
   }

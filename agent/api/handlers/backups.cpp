@@ -102,7 +102,8 @@ bool lacks_dry_run(const Call& call, const BackupRequest& request) {
 std::optional<jobs::Status> await_query(const Call& call, Leader& leader, jobs::Task task) {
   std::vector<HostId> hosts = backup_hosts(leader.cluster());
   if (hosts.empty())
-    return call.finish(refused("no host with a hypervisor is online", {}, "see: agentctl hosts"));
+    return call.finish(
+        refused("no host with a hypervisor is online", {}, "see: agentctl host list"));
   // A second attempt to create a repository could leave two.
   hosts.resize(std::min(hosts.size(), task.kind() == jobs::INIT ? 1 : query_hosts_max));
   const std::string id = task.id();
@@ -557,7 +558,7 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
     if (job.backup().repository() != name || has_ended(job.state()) || job.state() == jobs::WAITING)
       continue;
     return call.answer(refused("job " + id + " is using repository " + name, {},
-                               "wait for it, or run: agentctl backup cancel " + id));
+                               "wait for it, or run: agentctl job cancel " + id));
   }
   if (change.action() == "unlock") {
     if (await_success(call, leader, make_query(jobs::UNLOCK, *repository, change.request_id())))

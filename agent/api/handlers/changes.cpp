@@ -39,7 +39,7 @@ WriteDone answer_when_stored(std::string body, const Answer& answer) {
       case WriteOutcome::busy:
         return answer(refused("too many changes are pending", {}, "try again"));
       case WriteOutcome::rejected:
-        return answer(refused(why, {}, "check which hosts are online: agentctl hosts"));
+        return answer(refused(why, {}, "check which hosts are online: agentctl host list"));
     }
   };
 }

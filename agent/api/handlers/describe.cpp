@@ -300,7 +300,7 @@ class Describer {
     view_.set_kind("host");
     if (const api::HostRow* row = find_row(it.name)) host_row(*row);
     if (it.state == HostState::lost && !it.confirmed_lost) {
-      view_.add_hints("if the host is powered off, run: agentctl confirm-lost " + it.name);
+      view_.add_hints("if the host is powered off, run: agentctl host confirm-lost " + it.name);
     }
     if (!it.inventory_known) return std::move(view_);
     fact("", it.disk_health.stalled ? "disk" : "hypervisor",

@@ -34,7 +34,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     if (host->state == cierzo::HostState::online || host->returning) {
       made.errors.push_back(name +
                             " is online and cannot be confirmed lost; to take it out of service, "
-                            "run: agentctl drain " +
+                            "run: agentctl host drain " +
                             name);
       continue;
     }

@@ -189,7 +189,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   const HostFacts* to = find_by(hosts, &HostFacts::name, wanted);
   if (wanted.empty()) {
     to = successor_of(hosts, members, leader.desired().maintenance(), self);
-    if (!to) return call.answer(refused("no other voter is online", {}, "see: agentctl hosts"));
+    if (!to) return call.answer(refused("no other voter is online", {}, "see: agentctl host list"));
   }
   if (!to) return call.answer(no_host(hosts, wanted));
   ApplyAnswer accepted =
@@ -204,7 +204,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   }
   if (to->state != cierzo::HostState::online) {
     return call.answer(refused(to->name + " cannot become the leader because it is not online", {},
-                               "see: agentctl hosts"));
+                               "see: agentctl host list"));
   }
   call.reply(accepted);
   call.host.hand_over(to->id);

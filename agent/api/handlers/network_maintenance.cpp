@@ -47,7 +47,7 @@ void await_lease_acknowledgments(const Call& call, bool on, Time give_up) {
     errors.push_back(call.cluster.members().name(host) + " has not acknowledged it");
   call.answer(refused(std::string(on ? "the start" : "the end") +
                           " of the network maintenance is stored, but not confirmed",
-                      errors, "repeat the command after you have checked: agentctl hosts"));
+                      errors, "repeat the command after you have checked: agentctl host list"));
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std
              "state.db* from the state directory (/var/lib/cierzo) on every host, and start the "
              "agents";
     case election::RecoveryRefusal::has_leader:
-      return "the cluster has a leader and needs no recovery; see: agentctl hosts";
+      return "the cluster has a leader and needs no recovery; see: agentctl host list";
     case election::RecoveryRefusal::had_leader_recently:
       return "this host had a leader, or its agent started, less than one host lease ago; try "
              "again in a few seconds if there is still no leader";
@@ -57,7 +57,7 @@ void recover_from_this_host(const Call& call, const RecoverRequest& request) {
   RecoveryMembers judged = validate_recovery(request, members, call.host.config().name);
   const std::string failed = "recover on " + call.host.config().name + ": nothing was changed";
   if (!judged.errors.empty()) {
-    return call.answer(refused(failed, judged.errors, "see: agentctl hosts"));
+    return call.answer(refused(failed, judged.errors, "see: agentctl host list"));
   }
   if (const auto why = call.host.check_recovery(judged.lost)) {
     std::vector<std::string> voters;

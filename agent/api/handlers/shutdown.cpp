@@ -52,9 +52,9 @@ void shut_down_host(const Call& call, Leader& leader, const HostShutdownRequest&
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   const auto host = std::ranges::find(hosts, request.host(), &HostFacts::name);
   if (host == hosts.end())
-    return call.answer(not_found("there is no host " + request.host(), "see: agentctl hosts"));
+    return call.answer(not_found("there is no host " + request.host(), "see: agentctl host list"));
   if (host->state != cierzo::HostState::online)
-    return call.answer(refused(host->name + " is not online", {}, "see: agentctl hosts"));
+    return call.answer(refused(host->name + " is not online", {}, "see: agentctl host list"));
   const HostShutdownRecord wanted{
       call.cluster.boot_id(host->id),
       std::chrono::seconds(

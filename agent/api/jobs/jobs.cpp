@@ -25,7 +25,7 @@ const jobs::Job* find_job(const Call& call, const Leader& leader) {
   if (found != leader.jobs().records().end()) return &found->second;
   call.answer(
       not_found("there is no job " + call.target.name,
-                "see: agentctl jobs. An operation without an ID cannot be shown or canceled"));
+                "see: agentctl job list. An operation without an ID cannot be shown or canceled"));
   return nullptr;
 }
 
@@ -69,7 +69,7 @@ void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
     return call.answer({200, make_body(job_row(leader, known->second))});
   const auto is_open = [](const auto& entry) { return !has_ended(entry.second.state()); };
   if (std::ranges::count_if(records, is_open) >= open_jobs_max)
-    return call.answer(refused("too many jobs are waiting", {}, "see: agentctl jobs"));
+    return call.answer(refused("too many jobs are waiting", {}, "see: agentctl job list"));
   // Other jobs may have been stored while the handler was planning.
   const jobs::Job newest = leader.jobs().make_job(job.id(), job.kind());
   jobs::Job stored = job;

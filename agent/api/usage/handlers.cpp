@@ -131,7 +131,7 @@ void get_host_usage(const Call& call) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   const HostFacts* host = find_by(hosts, &HostFacts::name, call.target.name);
   if (host == nullptr)
-    return call.answer(not_found("no host '" + call.target.name + "'", "see: agentctl hosts"));
+    return call.answer(not_found("no host '" + call.target.name + "'", "see: agentctl host list"));
   collect_usage_history(call, {*host}, host_series);
 }
 

@@ -24,7 +24,7 @@ std::string until(Duration left) {
 std::string suggest_host(const std::string& name, const std::vector<HostFacts>& hosts) {
   std::vector<std::string> known;
   for (const HostFacts& host : hosts) known.push_back(host.name);
-  return manifests::did_you_mean(name, known, "see: agentctl hosts");
+  return manifests::did_you_mean(name, known, "see: agentctl host list");
 }
 
 api::NetworkRow network_row(const NetworkConfig& network) {
@@ -55,12 +55,12 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
   } else if (maintenance.drained.contains(host)) {
     add_reason(row, api::HostReason::drained,
                upgrade.empty()
-                   ? drained + "; to accept VMs again, run: agentctl undrain " + row.name()
-                   : "drained for its upgrade, job " + upgrade + "; see: agentctl jobs");
+                   ? drained + "; to accept VMs again, run: agentctl host undrain " + row.name()
+                   : "drained for its upgrade, job " + upgrade + "; see: agentctl job list");
   }
   if (maintenance.shutdowns.contains(host) && row.state() == api::HostState::online) {
     add_reason(row, api::HostReason::shutdown,
-               "shutting down; if it stays on, run: agentctl undrain " + row.name());
+               "shutting down; if it stays on, run: agentctl host undrain " + row.name());
   }
   const bool alone = maintenance.maintenance.contains(host);
   row.set_maintenance(alone || maintenance.maintenance.contains(HostId{}));
@@ -82,7 +82,7 @@ std::string describe_network_maintenance(const election::NetworkMaintenanceStatu
   for (const auto& [host, lease] : status.unreachable) {
     text += (text.empty() ? "" : "; ") + members.name(host) +
             " has missed the end of the network maintenance, so its VMs cannot fail over" +
-            until(lease) + "; if it is powered off, run: agentctl confirm-lost " +
+            until(lease) + "; if it is powered off, run: agentctl host confirm-lost " +
             members.name(host);
   }
   return text;
@@ -96,7 +96,7 @@ void add_degradation(api::HostRow& row, const DegradedRecords& degraded) {
   add_reason(row, api::HostReason::degraded,
              "degraded: " + record->measurement + ". It is used again after " +
                  format_duration(quiet_period(*record)) +
-                 " without a fault; after a repair, run: agentctl undrain " + row.name());
+                 " without a fault; after a repair, run: agentctl host undrain " + row.name());
 }
 
 std::string cluster_in_maintenance(Duration left) {
@@ -172,7 +172,7 @@ api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left
     errors.push_back("the disk of " + instance + " is on " + host + ", which is drained");
   }
   return api::refused("the resource would start on other hosts with empty disks", errors,
-                      "undrain the host first: agentctl undrain " + left.begin()->first);
+                      "undrain the host first: agentctl host undrain " + left.begin()->first);
 }
 
 }  // namespace cierzo

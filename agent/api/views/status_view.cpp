@@ -49,7 +49,7 @@ void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report*
     return add_reason(
         row, api::HostReason::not_joined,
         "not seen since the cluster was recovered. Its VMs may still be running, so they do not "
-        "fail over. Start its agent or, if it is powered off, run: agentctl confirm-lost " +
+        "fail over. Start its agent or, if it is powered off, run: agentctl host confirm-lost " +
             host.name);
   }
   const auto add = [&row](const std::string& text) {
@@ -60,7 +60,7 @@ void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report*
                   : "no heartbeat since the last election");
   if (host.state == HostState::unreachable && report != nullptr && !report->guard_error.empty()) {
     add("its guard was not running, so it cannot fence itself; if it is powered off, run: agentctl "
-        "confirm-lost " +
+        "host confirm-lost " +
         host.name);
     row.set_reason_has_advice(true);
   }

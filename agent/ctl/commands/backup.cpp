@@ -68,7 +68,7 @@ api::BackupRequest backup_request(const BackupOptions& options) {
 void finish_job(Context& context, const WaitOptions& options, api::BackupAnswer& answer) {
   api::JobRow& job = *answer.mutable_job();
   if (options.no_wait) {
-    return answer.set_message("job " + job.id() + " was created; see: agentctl backup jobs");
+    return answer.set_message("job " + job.id() + " was created; see: agentctl job list");
   }
   job = JobFollower(context, job, options.timeout).await_success();
   answer.set_message(job.message());
@@ -222,34 +222,6 @@ int run_backup_prune(Context& context, const BackupOptions& given) {
     if (confirmed.empty()) confirmed.emplace_back("none");
   }
   return run_job(context, options, "prune", confirmed);
-}
-
-int run_backup_jobs(Context& context) {
-  auto view = api_get<api::JobsView>(context, "/v1/jobs");
-  erase_rows(*view.mutable_jobs(), [](const api::JobRow& job) { return job.repository().empty(); });
-  std::vector<Row> rows;
-  for (const api::JobRow& job : view.jobs()) {
-    rows.push_back({{job.id()},
-                    {job.kind()},
-                    {job.subject()},
-                    {job.created_at()},
-                    {api::word(job.state())},
-                    {job.user().empty() ? "schedule" : job.user()}});
-    if (job.state() != api::JobState::succeeded && !job.message().empty())
-      rows.push_back({{describe_step(job)}});
-  }
-  return print_answer(
-      context, view,
-      rows.empty()
-          ? "there are no backup jobs\n"
-          : table({{"JOB"}, {"KIND"}, {"RESOURCE"}, {"CREATED"}, {"STATE"}, {"BY"}}, rows));
-}
-
-int run_backup_cancel(Context& context, const BackupOptions& options) {
-  api::BackupAnswer answer;
-  *answer.mutable_job() = cancel_job(context, options.id);
-  answer.set_message(answer.job().message());
-  return print_message(context, answer);
 }
 
 // ---- Repositories
@@ -430,10 +402,6 @@ std::vector<Option> declare_backup_prune(BackupOptions& options) {
                       yes_option(options.yes), dry_run_option(options.dry_run)});
 }
 
-std::vector<Option> declare_backup_cancel(BackupOptions& options) {
-  return {Option("JOB", &options.id, "ID of the job").require()};
-}
-
 std::vector<Option> declare_repo_add(BackupOptions& options) {
   return {Option("NAME", &options.name, "Name for `backup.to` in manifests").require(),
           Option("URL", &options.url, "/PATH, sftp:USER@HOST:/PATH or s3:https://SERVER/BUCKET")
@@ -526,16 +494,6 @@ delete. Needs confirmation.
 )",
      .examples = {"agentctl backup prune myweb --dry-run"}},
     declare_backup_prune, run_backup_prune);
-
-const Registration backup_jobs_subcommand({.name = "backup jobs",
-                                           .summary = "List the current and recent backup jobs",
-                                           .examples = {"agentctl backup jobs"}},
-                                          run_backup_jobs);
-
-const Registration backup_cancel_subcommand({.name = "backup cancel",
-                                             .summary = "Cancel a backup job",
-                                             .examples = {"agentctl backup cancel 3fa9c1d2"}},
-                                            declare_backup_cancel, run_backup_cancel);
 
 const Registration repo_add_subcommand(
     {.name = "backup repo add",

@@ -32,7 +32,7 @@ std::string next_steps(const api::RecoverView& view) {
   std::string out = "Next:\n";
   if (!view.others().empty()) {
     out +=
-        "  agentctl hosts                       wait until the other hosts are online\n"
+        "  agentctl host list                   wait until the other hosts are online\n"
         "  agentctl host set NAME --voter yes   restore their votes, one host at a time\n";
   }
   if (!view.lost().empty()) {

@@ -1,7 +1,7 @@
-// agentctl confirm-lost HOST...: the administrator confirms that hosts are powered off. A timeout
-// cannot prove this for VMs that keep running on an isolated host. A wrong confirmation runs VMs
-// twice, on the same addresses and perhaps the same disks. The subcommand therefore shows what will
-// be started and asks. Without a terminal it needs --yes.
+// agentctl host confirm-lost HOST...: the administrator confirms that hosts are powered off. A
+// timeout cannot prove this for VMs that keep running on an isolated host. A wrong confirmation
+// runs VMs twice, on the same addresses and perhaps the same disks. The subcommand therefore shows
+// what will be started and asks. Without a terminal it needs --yes.
 #include <string>
 
 #include "agent/ctl/api_client.hpp"
@@ -27,7 +27,7 @@ std::string action_lines(const api::ConfirmView& view) {
 
 Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
                   const api::ConfirmView& view) {
-  std::string command = command_hint(context, "confirm-lost --yes");
+  std::string command = command_hint(context, "host confirm-lost --yes");
   for (const std::string& host : options.hosts) command += " " + quote_argument(host);
   std::vector<std::string> details(view.warnings().begin(), view.warnings().end());
   for (const api::ActionRow& action : view.actions()) details.push_back("would " + action.text());
@@ -44,7 +44,7 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
     if (!context.interactive) throw needs_yes(context, options, view);
     print_warnings(context, view.warnings());
     const std::string names = join(options.hosts, ", ");
-    context.err << "confirm-lost " << names << ":\n"
+    context.err << "host confirm-lost " << names << ":\n"
                 << action_lines(view) << confirm_lost_warning << "\n";
     require_confirmation(context, "Have you checked that the power of " + names + " is off?");
     request.set_dry_run(false);
@@ -57,7 +57,7 @@ std::vector<Option> declare_confirm_lost(ConfirmLostOptions& options) {
   return {Option("HOST", &options.hosts, "Host names").require(), yes_option(options.yes)};
 }
 
-const Registration confirm_lost_subcommand({.name = "confirm-lost",
+const Registration confirm_lost_subcommand({.name = "host confirm-lost",
                                             .summary = "Confirm that hosts are powered off",
                                             .description = R"(
 Fails over VMs that wait for fencing or for mass-failure protection. Stateful
@@ -66,7 +66,7 @@ VMs need a replica that is in sync, or they still wait for their disks.
 Check the power first: if a host still
 runs, its VMs run twice and can corrupt data. Needs confirmation.
 )",
-                                            .examples = {"agentctl confirm-lost node2 node3"}},
+                                            .examples = {"agentctl host confirm-lost node2 node3"}},
                                            declare_confirm_lost, run_confirm_lost);
 
 }  // namespace

@@ -1,6 +1,7 @@
-// agentctl drain HOST and agentctl undrain HOST: evacuate a host before it is switched off, and
-// return it to service. If a VM would restart or lose its disk, drain asks first, and without a
-// terminal it needs --yes. Without --yes no other VM restarts, even if its migration fails.
+// agentctl host drain HOST and agentctl host undrain HOST: evacuate a host before it is switched
+// off, and return it to service. If a VM would restart or lose its disk, drain asks first, and
+// without a terminal it needs --yes. Without --yes no other VM restarts, even if its migration
+// fails.
 #include <algorithm>
 #include <map>
 
@@ -21,7 +22,7 @@ constexpr Duration stuck_timeout = std::chrono::seconds(5);
 constexpr Duration sync_report_interval = std::chrono::seconds(10);
 
 std::string drain_words(const DrainOptions& options) {
-  return "drain " + quote_argument(options.host) + (options.for_reboot ? " --for-reboot" : "");
+  return "host drain " + quote_argument(options.host) + (options.for_reboot ? " --for-reboot" : "");
 }
 
 std::string body_of(const DrainOptions& options, bool dry_run) {
@@ -93,14 +94,15 @@ int report_incomplete_drain(Context& context, const api::DrainView& view, const 
     context.err << row.instance() << " " << describe_evacuation(row) << "\n";
   }
   const bool stuck = std::ranges::none_of(view.instances(), is_in_progress);
-  context.err << "drain failed: " << why << "; " << view.host()
+  context.err << "host drain failed: " << why << "; " << view.host()
               << " stays drained and accepts no new VMs\n"
-              << (stuck ? "free capacity on other hosts, or stop the resources of these VMs before "
-                          "you shut down the host; their disks stay on it. A replicated disk gets "
-                          "a second copy only while its VM runs\n"
-                        : "the evacuation continues; to see the progress, run: agentctl drain " +
-                              view.host() + (view.for_reboot() ? " --for-reboot" : "") +
-                              " --dry-run\n");
+              << (stuck
+                      ? "free capacity on other hosts, or stop the resources of these VMs before "
+                        "you shut down the host; their disks stay on it. A replicated disk gets "
+                        "a second copy only while its VM runs\n"
+                      : "the evacuation continues; to see the progress, run: agentctl host drain " +
+                            view.host() + (view.for_reboot() ? " --for-reboot" : "") +
+                            " --dry-run\n");
   print(context, view, {});
   return exit_failed;
 }
@@ -243,11 +245,11 @@ std::vector<Option> declare_drain(DrainOptions& options) {
       timeout_option(options)};
 }
 
-const Registration drain_subcommand({.name = "drain",
+const Registration drain_subcommand({.name = "host drain",
                                      .summary = "Evacuate a host so that it can be shut down",
                                      .description = R"(
 VMs are live-migrated together with their local disks. The host takes no new VMs
-until `agentctl undrain`.
+until `agentctl host undrain`.
 
 A VM that cannot be live-migrated is restarted on another host, after you have
 confirmed that. --yes also covers the VMs whose migrations fail later. A
@@ -264,22 +266,22 @@ the changes when it is back. The command first names the disks that have one
 copy meanwhile. Undrain the host before you drain the next one. A local disk
 still moves without its snapshots, unless you stop its VM first.
 )",
-                                     .examples = {"agentctl drain node2",
-                                                  "agentctl drain node2 --for-reboot"}},
+                                     .examples = {"agentctl host drain node2",
+                                                  "agentctl host drain node2 --for-reboot"}},
                                     declare_drain, run_drain);
 
 std::vector<Option> declare_undrain(DrainOptions& options) {
   return {Option("HOST", &options.host, "Host name").require()};
 }
 
-const Registration undrain_subcommand({.name = "undrain",
+const Registration undrain_subcommand({.name = "host undrain",
                                        .summary = "Let a drained host run VMs again",
                                        .description = R"(
 Evacuated VMs do not return until `agentctl rebalance`.
 
 It also ends the quiet period of a degraded host, and forgets its relapses.
 )",
-                                       .examples = {"agentctl undrain node2"}},
+                                       .examples = {"agentctl host undrain node2"}},
                                       declare_undrain, run_undrain);
 
 }  // namespace

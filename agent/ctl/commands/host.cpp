@@ -55,7 +55,7 @@ Option force_removal_option(HostOptions& options) {
           "disk abandon`"};
 }
 
-const Registration host_group({.name = "host", .summary = "Add, change or remove hosts"});
+const Registration host_group({.name = "host", .summary = "List, add, maintain and remove hosts"});
 
 std::vector<Option> declare_host_add(HostOptions& options) {
   options.change.set_action("add");

@@ -72,7 +72,7 @@ std::string leave_cluster_hint(const std::string& config) {
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
   const std::string clear = "systemctl stop agentd && rm " + quote_argument(config) + " " +
                             quote_argument(state) + "/*.db*";
-  return "see: agentctl hosts. If it is the only host and runs no VMs, run: " + clear +
+  return "see: agentctl host list. If it is the only host and runs no VMs, run: " + clear +
          "; then join again. Otherwise stop its agent, and move " + config + " and all of " +
          state + " away";
 }
@@ -112,7 +112,7 @@ void wait_until_online(Context& context, const api::SetupView& view) {
   } while (waiting.again());
   print_warnings(context, view.warnings());
   throw Refusal{exit_failed, view.name() + " has joined the cluster, but is not online yet",
-                "see: agentctl hosts; journalctl -u agentd"};
+                "see: agentctl host list; journalctl -u agentd"};
 }
 
 // The host has joined whatever the result is, so this only adds warnings.
@@ -139,7 +139,7 @@ std::string describe_voters(std::size_t hosts) {
   return "the cluster now has " + std::to_string(hosts) + " hosts and " +
          (wanted == 1 ? "1 voter; with a third host, all three vote"
                       : std::to_string(wanted) + " voters, once they are online") +
-         "; see: agentctl hosts\n";
+         "; see: agentctl host list\n";
 }
 
 int run_host_join(Context& context, const JoinOptions& options) {

@@ -1,4 +1,4 @@
-// agentctl hosts: shows the state, vote and free capacity of each host.
+// agentctl host list: shows the state, vote and free capacity of each host.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
@@ -13,14 +13,14 @@ int run_hosts(Context& context) {
 }
 
 const Registration hosts_subcommand(
-    {.name = "hosts",
+    {.name = "host list",
      .summary = "Show the state, vote and free capacity of each host",
      .description = R"(
 A host is online, unreachable (no heartbeat), lost (its lease has expired),
 stopped (its agent was stopped, but its VMs still run) or unjoined (not seen
 since a cluster recovery).
 )",
-     .examples = {"agentctl hosts"}},
+     .examples = {"agentctl host list"}},
     run_hosts);
 
 }  // namespace

@@ -72,7 +72,7 @@ Declarations declare_build_vm(const Context& context, const Recipe& recipe,
   const TypesRead types = load_types(type_roots(context));
   const auto generic = types.types.find("generic");
   if (generic == types.types.end())
-    throw Refusal{exit_failed, "the type generic is missing", "see: agentctl types"};
+    throw Refusal{exit_failed, "the type generic is missing", "see: agentctl type list"};
   manifests::Declaration declaration{
       "generic", build_name_prefix(recipe.image) + random_hex(build_id_digits), recipe.vm};
   const Hash role = {{"ip", recipe.ip}, {"image", {recipe.base}}, {"start", {std::string("true")}}};

@@ -108,8 +108,7 @@ std::vector<Option> declare_image_import(ImageImportOptions& options) {
           Option("--sidecar", &options.sidecar, "Also copy the kernel that SOURCE.yaml names")};
 }
 
-const Registration image_group({.name = "image",
-                                .summary = "Import and build guest images; `images` lists them"});
+const Registration image_group({.name = "image", .summary = "Manage guest images"});
 
 const Registration image_import_subcommand(
     {.name = "image import",

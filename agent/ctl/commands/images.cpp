@@ -1,4 +1,4 @@
-// agentctl images: shows which host has which image.
+// agentctl image list: shows which host has which image.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
@@ -11,13 +11,13 @@ int run_images(Context& context) {
   return print_answer(context, answer, show_images);
 }
 
-const Registration images_subcommand({.name = "images",
+const Registration images_subcommand({.name = "image list",
                                       .summary = "List the guest images on each host",
                                       .description = R"(
 Shows sizes, checksums and copies in progress. Cierzo copies an image to other
 hosts when they need it.
 )",
-                                      .examples = {"agentctl images"}},
+                                      .examples = {"agentctl image list"}},
                                      run_images);
 
 }  // namespace

@@ -1,4 +1,4 @@
-// agentctl jobs, and agentctl job show, wait and cancel: the long operations of the cluster.
+// agentctl job list, show, wait and cancel: the long operations of the cluster.
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
 
@@ -65,17 +65,16 @@ std::vector<Option> declare_job_wait(JobOptions& options) {
   return {declare_job_id(options).front(), timeout_option(options).show_default("0")};
 }
 
-const Registration jobs_subcommand({.name = "jobs",
+const Registration jobs_subcommand({.name = "job list",
                                     .summary = "List the current and recent long operations",
                                     .description = R"(
 Shows each job with its user and its progress or error. Live migrations, replica
 syncs, cloud launches and image copies are listed without an ID while they run.
 )",
-                                    .examples = {"agentctl jobs"}},
+                                    .examples = {"agentctl job list"}},
                                    run_jobs);
 
-const Registration job_group({.name = "job",
-                              .summary = "Show, wait for and cancel a job; `jobs` lists them"});
+const Registration job_group({.name = "job", .summary = "List, follow and cancel long operations"});
 
 const Registration job_show_subcommand({.name = "job show",
                                         .summary = "Show a job and the end of its output",

@@ -36,7 +36,7 @@ int run_leader_handover(Context& context, const std::string& host) {
   } while (waiting.again());
   throw Refusal{exit_failed,
                 target + " did not become the leader" + prefixed("; the leader is ", current),
-                "see: agentctl hosts"};
+                "see: agentctl host list"};
 }
 
 const Registration leader_group({.name = "leader", .summary = "Manage leadership"});

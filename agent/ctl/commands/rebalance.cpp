@@ -68,7 +68,7 @@ const Registration rebalance_subcommand(
     {.name = "rebalance",
      .summary = "Move VMs to even out load and satisfy affinity rules",
      .description = R"(
-Moves one VM at a time, in the same way as `agentctl drain`, and fails if a VM
+Moves one VM at a time, as `agentctl host drain` does, and fails if a VM
 does not reach a new host or does not become healthy. The moves are a job, which
 continues after Ctrl-C; `agentctl job cancel` ends it. Needs confirmation.
 )",

@@ -123,7 +123,7 @@ live-migrated if that is possible in time, and are otherwise shut down. They
 then start on other hosts if their data is there.
 
 The command does not power the host off. The host takes VMs again after its
-next boot, or after `agentctl undrain`.
+next boot, or after `agentctl host undrain`.
 )",
      .examples = {"agentctl host shutdown", "agentctl host shutdown --migrate-for 0"}},
     declare_host_shutdown, run_host_shutdown);

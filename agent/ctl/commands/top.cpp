@@ -85,7 +85,7 @@ std::string show_top(const api::UsageView& view, bool color) {
   if (view.local_view()) text += "warning: there is no leader; see: agentctl status\n";
   if (!view.missing().empty()) {
     text += "warning: no figures from " + join(view.missing(), ", ") +
-            ", whose VMs are not listed; see: agentctl hosts\n";
+            ", whose VMs are not listed; see: agentctl host list\n";
   }
   if (!view.hosts().empty()) text += top_table(view.hosts(), false, color) + "\n";
   return text +

@@ -1,5 +1,5 @@
-// agentctl types: lists the types that the agent knows. Without an agent it lists the types on this
-// host, which validate and apply use.
+// agentctl type list: lists the types that the agent knows. Without an agent it lists the types on
+// this host, which validate and apply use.
 #include "agent/api/type_list.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/subcommand.hpp"
@@ -35,13 +35,15 @@ int run_types(Context& context) {
   return print_answer(context, value_or_throw(answer), show_types);
 }
 
-const Registration types_subcommand({.name = "types",
+const Registration type_group({.name = "type", .summary = "Show the resource types"});
+
+const Registration types_subcommand({.name = "type list",
                                      .summary = "List the resource types",
                                      .description = R"(
 Shows the roles and attributes of each type. Without an agent it lists the types
 installed on this host.
 )",
-                                     .examples = {"agentctl types"}},
+                                     .examples = {"agentctl type list"}},
                                     run_types);
 
 }  // namespace

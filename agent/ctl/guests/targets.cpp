@@ -104,7 +104,8 @@ std::string select_one_target(const api::StatusView& status, const std::string& 
 GuestTargets find_targets(const Context& context, const std::string& name) {
   const auto status = api_get<api::StatusView>(context, "/v1/status");
   if (status.local_view()) {
-    throw Refusal{exit_no_leader, status.no_leader(), "see which hosts are online: agentctl hosts"};
+    throw Refusal{exit_no_leader, status.no_leader(),
+                  "see which hosts are online: agentctl host list"};
   }
   return select_targets(status, name);
 }

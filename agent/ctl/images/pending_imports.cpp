@@ -238,7 +238,7 @@ void await_retained_disk(const images::AgentClient& agent, const std::string& in
     if (std::ranges::any_of(view.disks(), is_it)) return;
   }
   throw Refusal{exit_failed, "the leader does not list the copied disks of " + instance,
-                "check this host with `agentctl hosts`, and apply the manifest again"};
+                "check this host with `agentctl host list`, and apply the manifest again"};
 }
 
 }  // namespace

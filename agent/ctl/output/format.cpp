@@ -420,7 +420,8 @@ std::string show_drain(const api::DrainView& view) {
       view.instances(), [](const auto& row) { return row.state() == api::Evacuation::syncing; });
   if (!out.empty() || syncs) return view.host() + ":\n" + out + disks;
   if (view.for_reboot()) {
-    return view.host() + " runs no VMs and can be rebooted; afterward, run: agentctl undrain " +
+    return view.host() +
+           " runs no VMs and can be rebooted; afterward, run: agentctl host undrain " +
            view.host() + "\n" + disks;
   }
   return view.host() + " runs no VMs and can be shut down\n" + disks;

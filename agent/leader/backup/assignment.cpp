@@ -166,7 +166,7 @@ Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
     return may_pass ? wait_for(advice) : give_up(advice);
   }
   if (host->drain != HostDrain::no)
-    return give_up(text + "is drained; undrain it first: agentctl undrain " + name);
+    return give_up(text + "is drained; undrain it first: agentctl host undrain " + name);
   return give_up(text + (host->maintenance ? "is in maintenance; end the maintenance first"
                                            : "cannot take the VM; see: agentctl describe " +
                                                  instance.name.value));

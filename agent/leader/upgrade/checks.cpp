@@ -140,7 +140,7 @@ void warn_of_copies(const api::DrainView& drain, Findings& found) {
     found.warnings.push_back(text + ": " + manifests::join(first, ", "));
     if (names.size() > named_disks_max)
       found.warnings.back() +=
-          " and more; see: agentctl drain --for-reboot --dry-run " + drain.host();
+          " and more; see: agentctl host drain --for-reboot --dry-run " + drain.host();
   };
   warn("these disks have one copy while " + drain.host() + " is down", drain.single_copy());
   warn("these disks are copied in full, because their replicas' hosts cannot take their VMs",

@@ -297,7 +297,7 @@ class Round {
       decision_.drain = DrainOrder{};
       hint += " The host takes VMs again.";
     } else if (host_.is_drained && state_.step() != Upgrade::CHECK) {
-      hint += " The host stays drained (agentctl undrain " + host_.name + ").";
+      hint += " The host stays drained (agentctl host undrain " + host_.name + ").";
     }
     edit().set_state(jobs::FAILED);
     edit().set_message(why);

@@ -52,7 +52,7 @@ void CheckSender::ask_hypervisor(const CheckRequest& request, ReplyJudge::Circum
     ReplyJudge::Circumstances more = before;
     if (!activity || activity->waits_for_storage) {
       more.interruption = activity ? "the VM is waiting for its storage. Check that of its host"
-                                   : "the hypervisor is not responding. See: agentctl hosts";
+                                   : "the hypervisor is not responding. See: agentctl host list";
       return conclude(more);
     }
     const LocalInstance* local = find_(request.instance).local;

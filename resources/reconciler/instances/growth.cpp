@@ -99,7 +99,7 @@ Reason why_disks_wait(Context& ctx, const Subject& s, const ResizeVm& work) {
   };
   const ClusterState& cluster = ctx.cluster;
   if (cluster.backing_up.contains(s.instance.resource))
-    return pending("waiting for the end of a backup; see: agentctl jobs");
+    return pending("waiting for the end of a backup; see: agentctl job list");
   if (cluster.snapshots && cluster.snapshots->busy.contains(s.instance.resource))
     return pending("waiting for the end of a snapshot");
   if (!storage_traits(s.vm->disk).replicated) return {};

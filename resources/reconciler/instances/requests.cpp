@@ -71,7 +71,7 @@ RequestProblem check_start_on(Context& ctx, const Subject& s, const HostView& to
     if (why.empty()) why = ctx.ledger().affinity().against(s.instance, to.id);
   }
   return why.empty() ? RequestProblem{}
-                     : RequestProblem{to.name + " " + why, "see: agentctl hosts"};
+                     : RequestProblem{to.name + " " + why, "see: agentctl host list"};
 }
 
 RequestProblem check_migration(Context& ctx, const Subject& s) {
@@ -87,7 +87,7 @@ RequestProblem check_migration(Context& ctx, const Subject& s) {
   return {std::move(*obstacle),
           can_restart_elsewhere
               ? "to move it with a restart, run: agentctl restart " + s.name.value + " --to HOST"
-              : "see: agentctl hosts"};
+              : "see: agentctl host list"};
 }
 
 // Returns why the instance takes no request at all.

@@ -40,7 +40,7 @@ Decision await_replica_host(Context& ctx, const Subject& s, const HostView* host
       "host " + host->name +
           " has not returned from the full-cluster outage and has its replica; waiting up to " +
           format_duration(outage->until - ctx.cluster.now) +
-          " for it to boot. If it stays down, run: agentctl confirm-lost " + host->name);
+          " for it to boot. If it stays down, run: agentctl host confirm-lost " + host->name);
 }
 
 // The root disks can be compared only if both hosts are known to have the same image.
@@ -73,7 +73,8 @@ Decision inspect_replica(Context& ctx, const Subject& s) {
       (!host->confirmed_lost || host->vacated)) {
     return ctx.block(s.name, ReasonCode::disk_unavailable,
                      disk.start.error + ". Bring back " + host->name +
-                         ", which has its replica, or run: agentctl confirm-lost " + host->name);
+                         ", which has its replica, or run: agentctl host confirm-lost " +
+                         host->name);
   }
   if (!one) return await_replica_host(ctx, s, host);
   if (disk.disk_unfit && one->host->maintenance && one->replica->samples.empty()) {

@@ -50,10 +50,10 @@ std::optional<Leaving> wait_for_replica_host(const Context& ctx, const Subject& 
     if (is_still_reporting(*host, s.instance))
       return entry(Leaving::State::waiting, "has not reported yet");
     if (host->shutdown_at || !StateIndex::answers(*host))
-      return entry(Leaving::State::waiting, "is not available; see: agentctl hosts");
+      return entry(Leaving::State::waiting, "is not available; see: agentctl host list");
     if (host->drained_for_reboot) {
       blocked = entry(Leaving::State::blocked,
-                      "is drained too; after its reboot, run: agentctl undrain " + host->name);
+                      "is drained too; after its reboot, run: agentctl host undrain " + host->name);
     } else if (host->maintenance) {
       blocked = entry(Leaving::State::blocked,
                       "is in maintenance; run: agentctl maintenance off " + host->name);

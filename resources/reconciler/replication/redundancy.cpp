@@ -569,7 +569,7 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
   return {ReasonCode::replica_missing,
           "waiting up to " + format_duration(until - ctx_.cluster.now) + " for " + name +
               ", whose copy needs only the changes. If that host stays down, run: agentctl "
-              "confirm-lost " +
+              "host confirm-lost " +
               name};
 }
 

@@ -53,7 +53,7 @@ class InstanceRollback {
     if (refusal) return *refusal;
     if (std::ranges::all_of(cluster_.hosts, StateIndex::answers))
       return impossible("no disk has the snapshot any more");
-    return impossible("no online host has the snapshot", "see: agentctl hosts");
+    return impossible("no online host has the snapshot", "see: agentctl host list");
   }
 
  private:
@@ -94,7 +94,8 @@ class InstanceRollback {
     }
     if (copy.place == SourcePlace::disk || copy.holder->pooled) return {};
     if (host.drain != HostDrain::no)
-      return impossible(on_host + "is drained", "undrain it first: agentctl undrain " + host.name);
+      return impossible(on_host + "is drained",
+                        "undrain it first: agentctl host undrain " + host.name);
     if (pool_rank(instance_, host)) return {};
     return impossible(on_host + "is not in the instance's pool",
                       "add the host to `pool` in the manifest first");

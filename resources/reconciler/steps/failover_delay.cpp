@@ -43,11 +43,11 @@ Decision delay_failover(Context& ctx, const Subject& s) {
     if (until <= ctx.cluster.now || !may_resume_on(ctx, s, host)) continue;
     ctx.requeue(until);
     const bool is_grace = until == quorum_grace_end(ctx, s, host);
-    return ctx.wait(s.name, ReasonCode::host_unreachable,
-                    "waiting up to " + format_duration(until - ctx.cluster.now) + " for " +
-                        host.name + " to return " +
-                        (is_grace ? "after the loss of quorum" : "(failover_delay)") +
-                        ". If the host is powered off, run: agentctl confirm-lost " + host.name);
+    return ctx.wait(
+        s.name, ReasonCode::host_unreachable,
+        "waiting up to " + format_duration(until - ctx.cluster.now) + " for " + host.name +
+            " to return " + (is_grace ? "after the loss of quorum" : "(failover_delay)") +
+            ". If the host is powered off, run: agentctl host confirm-lost " + host.name);
   }
   return Decision::pass();
 }

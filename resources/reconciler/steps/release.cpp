@@ -149,10 +149,10 @@ Decision await_released_addresses(Context& ctx, const Instance& instance) {
         other->instance.value + " may still use the address " + address + " on " + host.name;
     if (host.state == HostState::online)
       return ctx.wait(instance.name, ReasonCode::waiting_for_report, text);
-    return ctx.block(instance.name, ReasonCode::host_unreachable,
-                     text +
-                         ". Bring that host back, or power it off and run: agentctl confirm-lost " +
-                         host.name);
+    return ctx.block(
+        instance.name, ReasonCode::host_unreachable,
+        text + ". Bring that host back, or power it off and run: agentctl host confirm-lost " +
+            host.name);
   }
   return Decision::pass();
 }

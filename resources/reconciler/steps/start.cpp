@@ -330,7 +330,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
             (was_shut_down ? " is stopped and has"
                            : " has not returned from the full-cluster outage and may have") +
             " its disk; waiting up to " + format_duration(until - ctx.cluster.now) +
-            " for it to boot. If it stays down, run: agentctl confirm-lost " + late->name);
+            " for it to boot. If it stays down, run: agentctl host confirm-lost " + late->name);
   }
   const Observed& disk = choose_disk(ctx, s);
   // The other disk is removed once the VM serves. If it may have data, an administrator decides.

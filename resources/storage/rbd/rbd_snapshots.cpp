@@ -70,7 +70,7 @@ Index RbdSnapshots::begin_rollback(const Index& before, const InstanceName& name
     if (work.takes_over || hosts_rolling_back(index, disks).size() == 1) return;
     refuse("another host has begun a rollback of " + name.value +
            " and may still continue it; bring back the offline hosts, or power them off and run: "
-           "agentctl confirm-lost HOST");
+           "agentctl host confirm-lost HOST");
   });
   if (!allowed.ok() && !hosts_rolling_back(before, disks).contains(host))
     storage_.unset(rollback_note_key(disks, host));

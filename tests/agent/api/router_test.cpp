@@ -566,7 +566,7 @@ TEST_F(RouterTest, ShowsMassFailureProtection) {
     const auto view = std::get<api::StatusView>(api::from_json<api::StatusView>(status->body));
     EXPECT_EQ(view.mass_failure(),
               "mass-failure protection has suspended failover: 2 of 3 hosts are lost or "
-              "unreachable. If they are powered off, run: agentctl confirm-lost node2 node3");
+              "unreachable. If they are powered off, run: agentctl host confirm-lost node2 node3");
   }
 }
 

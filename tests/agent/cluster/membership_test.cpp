@@ -133,7 +133,7 @@ TEST_F(MembershipTest, AHostWithVmsCannotBecomeAWitness) {
   usage_[HostId{3}] = {true, false, {"web-server-1"}, true, true};
   MemberChange result = validate(change);
   ASSERT_EQ(result.errors, std::vector<std::string>{"node3 still has web-server-1"});
-  EXPECT_NE(result.next.find("agentctl drain node3"), std::string::npos);
+  EXPECT_NE(result.next.find("agentctl host drain node3"), std::string::npos);
   usage_[HostId{3}] = {false, true, {}, false, false};
   EXPECT_EQ(validate(change).errors.size(), 1U) << "a lost host may return with its VMs";
   usage_[HostId{3}] = {true, false, {}, true, true};

@@ -7,12 +7,12 @@
 namespace cierzo::ctl::backup_test {
 namespace {
 
-TEST_F(Ctl, BackupCancelFailsIfTheJobHasTakenEffect) {
+TEST_F(Ctl, JobCancelFailsIfTheJobHasTakenEffect) {
   script("POST /v1/jobs/a/cancel", message<api::JobRow>("id: 'a' state: running"));
   script("GET /v1/jobs/a", message<api::JobRow>("id: 'a' state: failed"));
-  EXPECT_EQ(run({"backup", "cancel", "a"}), exit_done);
+  EXPECT_EQ(run({"job", "cancel", "a"}), exit_done);
   script("GET /v1/jobs/a", message<api::JobRow>("id: 'a' state: succeeded"));
-  EXPECT_EQ(run({"backup", "cancel", "a"}), exit_failed);
+  EXPECT_EQ(run({"job", "cancel", "a"}), exit_failed);
 }
 
 TEST_F(Ctl, BackupListNamesEachOtherCluster) {

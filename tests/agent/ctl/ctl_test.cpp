@@ -65,7 +65,7 @@ TEST_F(Ctl, StatusShowsProblemsWithHints) {
             "\n"
             "2 problems:\n"
             "- node2 is lost: no report for 12 s\n"
-            "    => check the host; if it is powered off, run: agentctl confirm-lost node2\n"
+            "    => check the host; if it is powered off, run: agentctl host confirm-lost node2\n"
             "- mine-other-1 is absent: no host can take it: node1 full\n"
             "    => see: agentctl describe mine-other-1\n"
             "\n"
@@ -114,7 +114,7 @@ TEST_F(Ctl, WithoutALeaderTheLocalViewIsShown) {
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"status"}), exit_no_leader);
   EXPECT_EQ(out_.rfind("no leader: 1 of 2 voters reachable, 2 needed; missing: node2\n", 0), 0u);
-  EXPECT_EQ(run({"hosts"}), exit_no_leader);
+  EXPECT_EQ(run({"host", "list"}), exit_no_leader);
   EXPECT_EQ(out_.rfind("no leader: 1 of 2 voters", 0), 0u);
 }
 
@@ -123,7 +123,7 @@ TEST_F(Ctl, HostsShowsRolesAndFreeCapacity) {
   view.mutable_hosts(0)->set_disk_total_bytes(100.0 * (1 << 30));
   view.mutable_hosts(0)->set_disk_free_bytes(42.5 * (1 << 30));
   script("GET /v1/hosts", view);
-  EXPECT_EQ(run({"hosts"}), exit_done);
+  EXPECT_EQ(run({"host", "list"}), exit_done);
   EXPECT_EQ(out_,
             "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE  DISK FREE\n"
             "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     42.5 GiB of "
@@ -136,11 +136,11 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
   api::StatusView view = cluster("running", "running", "running");
   for (api::HostRow& host : *view.mutable_hosts()) host.set_version("0.2.0");
   script("GET /v1/hosts", view);
-  EXPECT_EQ(run({"hosts"}), exit_done);
+  EXPECT_EQ(run({"host", "list"}), exit_done);
   EXPECT_EQ(out_.find("0.2.0"), std::string::npos);
   view.mutable_hosts(1)->set_version("0.1.0");
   script("GET /v1/hosts", view);
-  EXPECT_EQ(run({"hosts"}), exit_done);
+  EXPECT_EQ(run({"host", "list"}), exit_done);
   EXPECT_TRUE(out_.starts_with(
       "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE  DISK FREE  VERSION\n"
       "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     -          0.2.0\n"
@@ -388,8 +388,8 @@ TEST_F(Ctl, MassFailureNoticeComesFirst) {
   view.set_mass_failure("mass-failure protection: 2 of 3 hosts are offline");
   script("GET /v1/status", view);
   script("GET /v1/hosts", view);
-  for (const char* subcommand : {"status", "hosts"}) {
-    EXPECT_EQ(run({subcommand}), exit_done);
+  for (const auto& words : {std::vector<std::string>{"status"}, {"host", "list"}}) {
+    EXPECT_EQ(run(words), exit_done);
     EXPECT_TRUE(out_.starts_with("mass-failure protection: 2 of 3 hosts are offline\n\n")) << out_;
   }
 }
@@ -512,7 +512,7 @@ TEST_F(Ctl, TypesAndVersion) {
                      attributes: "port"
                    })pb");
   script("GET /v1/types", view);
-  EXPECT_EQ(run({"types"}), exit_done);
+  EXPECT_EQ(run({"type", "list"}), exit_done);
   EXPECT_EQ(
       out_,
       "TYPE  SUMMARY\nweb   A cluster\n  roles: database 1, server 1..\n  attributes: port\n");
@@ -527,7 +527,7 @@ TEST_F(Ctl, AMissingAgentIsReported) {
   EXPECT_EQ(err_.rfind("status failed: no agent: " + none + " does not exist\n", 0), 0u) << err_;
   EXPECT_EQ(run_bare({"agentctl", "version", "--socket", none}), exit_done);
   ::setenv("CIERZO_SOCKET", none.c_str(), 1);
-  EXPECT_EQ(run_bare({"agentctl", "hosts", "--output", "json"}), exit_unreachable);
+  EXPECT_EQ(run_bare({"agentctl", "host", "list", "--output", "json"}), exit_unreachable);
   ::unsetenv("CIERZO_SOCKET");
   EXPECT_EQ(out_.rfind("{\"error\":\"no agent: ", 0), 0u) << out_;
 }
@@ -589,9 +589,9 @@ TEST_F(Ctl, VersionAndHelpNeedNoAgent) {
 }
 
 TEST_F(Ctl, TypesWithoutAnAgentListsLocalTypes) {
-  EXPECT_EQ(
-      run_bare({"agentctl", "types", "--socket", directory_.path + "/none", "--types", types()}),
-      exit_done);
+  EXPECT_EQ(run_bare({"agentctl", "type", "list", "--socket", directory_.path + "/none", "--types",
+                      types()}),
+            exit_done);
   EXPECT_NE(out_.find("pair      Two of something\n"), std::string::npos) << out_;
   EXPECT_NE(out_.find("web "), std::string::npos) << out_;
   EXPECT_NE(err_.find("showing the types installed on this host\n"), std::string::npos) << err_;
@@ -679,7 +679,7 @@ TEST_F(Ctl, UsageErrorsExitWithOne) {
   EXPECT_EQ(run({"apply", "x", "--timeout", "-1"}), exit_usage);
   EXPECT_EQ(run({"--help"}), exit_done);
   EXPECT_NE(out_.find("Examples:"), std::string::npos);
-  EXPECT_NE(out_.find("\nMaintain hosts:\n  drain "), std::string::npos) << out_;
+  EXPECT_NE(out_.find("\nMaintain hosts:\n  host drain "), std::string::npos) << out_;
   EXPECT_EQ(run({"apply", "--help"}), exit_done);
   EXPECT_NE(out_.find("agentctl apply --timeout 5m web.yaml"), std::string::npos);
 }

@@ -159,11 +159,12 @@ std::vector<std::vector<std::string>> commands(const std::string& code) {
 
 TEST(Documents, FencedAndIndentedBlocksAreFound) {
   const Markdown page = split_markdown(
-      "# Title\n\n    agentctl hosts\ntext\n  ```console\n  # agentctl drain node2\n  done\n  "
+      "# Title\n\n    agentctl host list\ntext\n  ```console\n  # agentctl host drain node2\n  "
+      "done\n  "
       "```\n");
-  ASSERT_EQ(page.blocks,
-            (std::vector<std::string>{"agentctl hosts\n", "# agentctl drain node2\ndone\n"}));
-  EXPECT_EQ(manifests::join(commands(page.blocks[1]).at(0), " "), "agentctl drain node2");
+  ASSERT_EQ(page.blocks, (std::vector<std::string>{"agentctl host list\n",
+                                                   "# agentctl host drain node2\ndone\n"}));
+  EXPECT_EQ(manifests::join(commands(page.blocks[1]).at(0), " "), "agentctl host drain node2");
   EXPECT_EQ(page.prose.find("drain"), std::string::npos);
 }
 

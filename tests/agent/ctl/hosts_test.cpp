@@ -25,23 +25,23 @@ TEST_F(Ctl, ConfirmLostNeedsConfirmation) {
     const auto sent = api::from_json<api::ConfirmRequest>(last_request().body);
     return std::get<api::ConfirmRequest>(sent).dry_run();
   };
-  EXPECT_EQ(run({"confirm-lost", "node2", "node3"}), exit_failed);
+  EXPECT_EQ(run({"host", "confirm-lost", "node2", "node3"}), exit_failed);
   EXPECT_NE(err_.find("confirm-lost --yes node2 node3\n"), std::string::npos) << err_;
   EXPECT_NE(err_.find("start mine-one-1 on node1"), std::string::npos) << err_;
   EXPECT_NE(err_.find("run twice"), std::string::npos) << err_;
   EXPECT_TRUE(dry_run());
-  EXPECT_EQ(run({"confirm-lost", "node2", "node3"}, "n\n", true), exit_failed);
+  EXPECT_EQ(run({"host", "confirm-lost", "node2", "node3"}, "n\n", true), exit_failed);
   EXPECT_TRUE(dry_run());
-  EXPECT_EQ(run({"confirm-lost", "node2", "node3"}, "y\n", true), exit_done);
+  EXPECT_EQ(run({"host", "confirm-lost", "node2", "node3"}, "y\n", true), exit_done);
   EXPECT_FALSE(dry_run());
   EXPECT_NE(err_.find("warning: node2 is stopped"), std::string::npos) << err_;
   EXPECT_EQ(out_,
             "node2: confirmed lost\nnode3: already confirmed lost\nwarning: node2 is stopped\n"
             "start mine-one-1 on node1: host node2 lost\n");
-  EXPECT_EQ(run({"confirm-lost", "--yes", "node2", "--output", "json"}), exit_done);
+  EXPECT_EQ(run({"host", "confirm-lost", "--yes", "node2", "--output", "json"}), exit_done);
   EXPECT_FALSE(dry_run());
   EXPECT_NE(out_.find("\"change\":\"confirmed\""), std::string::npos) << out_;
-  EXPECT_EQ(run({"confirm-lost"}), exit_usage);
+  EXPECT_EQ(run({"host", "confirm-lost"}), exit_usage);
 }
 
 // The subcommand shows the effect on every host before it asks.
@@ -68,7 +68,7 @@ TEST_F(Ctl, ClusterRecoverNeedsTheHostNameTyped) {
   EXPECT_FALSE(sent().dry_run());
   EXPECT_EQ(join(sent().lost(), " "), "node2 node4");
   EXPECT_EQ(join(sent().addresses(), " "), "node3=10.0.0.3");
-  EXPECT_NE(out_.find("Next:\n  agentctl hosts "), std::string::npos) << out_;
+  EXPECT_NE(out_.find("Next:\n  agentctl host list "), std::string::npos) << out_;
   EXPECT_NE(out_.find("start on an older disk"), std::string::npos) << out_;
   EXPECT_EQ(run({"cluster", "recover", "--yes"}), exit_done);
   EXPECT_FALSE(sent().dry_run());
@@ -123,7 +123,7 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
                                   api::no_leader("missing: node3"),
                                   {200, api::to_json(draining({next}))},
                                   {200, api::to_json(draining({}))}});
-  EXPECT_EQ(run({"drain", "node2"}), exit_done) << err_;
+  EXPECT_EQ(run({"host", "drain", "node2"}), exit_done) << err_;
   EXPECT_EQ(out_,
             "   0 s  web-1 is moving\n   0 s  web-2 is waiting to move: its turn\n"
             "   0 s  no leader: missing: node3; waiting\n   0 s  web-1 has left node2\n"
@@ -137,13 +137,13 @@ TEST_F(Ctl, DrainWaitsForASyncAndNamesTheDisksWithoutRedundancy) {
       200, api::to_json(draining({row("instance: 'db-1' state: syncing reason: '40 %'"), alone}))};
   script("POST /v1/hosts/drain",
          {syncing, syncing, syncing, syncing, {200, api::to_json(draining({alone}))}});
-  EXPECT_EQ(run({"drain", "node2"}), exit_done) << err_;
+  EXPECT_EQ(run({"host", "drain", "node2"}), exit_done) << err_;
   EXPECT_EQ(out_,
             "   0 s  db-1 is waiting for its replica: 40 %\n   0 s  db-1 is in sync\n"
             "node2 runs no VMs and can be shut down\n"
             "  db-2 is left without a replica and cannot fail over: node2 is drained\n");
   script("POST /v1/hosts/drain", {syncing});
-  EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"host", "drain", "node2", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("disks are still syncing after 1 s"), std::string::npos) << err_;
 }
 
@@ -156,13 +156,13 @@ TEST_F(Ctl, DrainRestartsNoVmWithoutConfirmation) {
     return std::get<api::DrainRequest>(api::from_json<api::DrainRequest>(last_request().body));
   };
   answer("restart: 'its CPU differs'");
-  EXPECT_EQ(run({"drain", "node2", "--no-wait"}), exit_failed);
+  EXPECT_EQ(run({"host", "drain", "node2", "--no-wait"}), exit_failed);
   EXPECT_TRUE(last().dry_run());
-  EXPECT_EQ(run({"drain", "node2", "--no-wait", "--yes"}), exit_done);
+  EXPECT_EQ(run({"host", "drain", "node2", "--no-wait", "--yes"}), exit_done);
   EXPECT_NE(err_.find("restarts db, because its CPU differs"), std::string::npos) << err_;
   EXPECT_FALSE(last().limit_restarts());
   answer("live: true");
-  EXPECT_EQ(run({"drain", "node2", "--no-wait"}), exit_done);
+  EXPECT_EQ(run({"host", "drain", "node2", "--no-wait"}), exit_done);
   EXPECT_TRUE(last().limit_restarts() && last().restarts().empty());
 }
 
@@ -171,9 +171,9 @@ TEST_F(Ctl, DrainReportsATimeout) {
       200, api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"
                                                                    state: in_progress)pb")}))};
   script("POST /v1/hosts/drain", {first, first, api::no_leader("missing: node3")});
-  EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"host", "drain", "node2", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("not empty after 1 s; node2 stays drained"), std::string::npos) << err_;
-  EXPECT_NE(err_.find("agentctl drain node2 --dry-run"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("agentctl host drain node2 --dry-run"), std::string::npos) << err_;
 }
 
 TEST_F(Ctl, RebalanceFollowsItsJobThroughALeaderChange) {
@@ -245,7 +245,7 @@ TEST_F(Ctl, DrainForARebootNamesTheDisksWithOneCopyBeforeItBegins) {
   view.set_for_reboot(true);
   view.add_single_copy("db-1");
   script("POST /v1/hosts/drain", {{200, api::to_json(view)}, api::refused("not now", {})});
-  EXPECT_EQ(run({"drain", "node2", "--for-reboot"}), exit_failed);
+  EXPECT_EQ(run({"host", "drain", "node2", "--for-reboot"}), exit_failed);
   EXPECT_NE(err_.find("while node2 is down: db-1"), std::string::npos) << err_;
   EXPECT_NE(last_request().body.find(R"("for_reboot":true)"), std::string::npos);
 }
@@ -254,7 +254,7 @@ TEST_F(Ctl, DrainDoesNotTakeAHostWithoutAReportForEmpty) {
   api::DrainView view = draining({});
   view.set_unreported(true);
   script("POST /v1/hosts/drain", view);
-  EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"host", "drain", "node2", "--timeout", "1s"}), exit_failed);
   EXPECT_EQ(out_.find("can be shut down"), std::string::npos) << out_;
   EXPECT_NE(last_request().body.find(R"("keep_disks":true)"), std::string::npos);
 }
@@ -262,7 +262,7 @@ TEST_F(Ctl, DrainDoesNotTakeAHostWithoutAReportForEmpty) {
 // An older agent would refuse a field that it does not know.
 TEST_F(Ctl, ARequestOmitsTheFieldsThatItDoesNotUse) {
   script("POST /v1/hosts/drain", api::DrainView{});
-  EXPECT_EQ(run({"undrain", "node2"}), exit_done);
+  EXPECT_EQ(run({"host", "undrain", "node2"}), exit_done);
   EXPECT_EQ(last_request().body, R"({"host":"node2","undo":true})");
 }
 

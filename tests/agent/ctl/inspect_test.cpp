@@ -68,7 +68,7 @@ TEST(Status, StaysShortForALargeCluster) {
             "3 problems:\n"
             "- node4 is lost: no heartbeat for 42 s. Its lease has expired, so its VMs on\n"
             "    local disks are fenced.\n"
-            "    => check the host; if it is powered off, run: agentctl confirm-lost node4\n"
+            "    => check the host; if it is powered off, run: agentctl host confirm-lost node4\n"
             "- myweb-server-7 has failed on node1: start of server failed 4 times: exit\n"
             "    status 1: port 80 is in use\n"
             "    => see: agentctl logs myweb-server-7\n"

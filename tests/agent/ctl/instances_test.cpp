@@ -103,7 +103,7 @@ TEST_F(Ctl, DrainEndsWhenItsHostIsUndrained) {
   view.set_not_drained(true);
   const ApiResponse undrained{200, api::to_json(view)};
   script("POST /v1/hosts/drain", {undrained, drained, drained, undrained});
-  EXPECT_EQ(run({"drain", "node2", "--timeout", "5s"}), exit_failed);
+  EXPECT_EQ(run({"host", "drain", "node2", "--timeout", "5s"}), exit_failed);
   EXPECT_NE(err_.find("node2 was undrained in the meantime"), std::string::npos) << err_;
 }
 

@@ -180,7 +180,7 @@ TEST(CompletionTest, OffersSubcommandsOptionsValuesAndNames) {
   EXPECT_EQ(candidates({"host", "set", "node2", "--vo"}), Words{"--voter"});
   EXPECT_EQ(candidates({"host", "set", "node2", "--voter", ""}), (Words{"no", "yes"}));
   EXPECT_EQ(candidates({"host", "remove", ""}), (Words{"node1", "node2"}));
-  EXPECT_EQ(candidates({"confirm-lost", "node1", "node"}), (Words{"node1", "node2"}));
+  EXPECT_EQ(candidates({"host", "confirm-lost", "node1", "node"}), (Words{"node1", "node2"}));
   EXPECT_EQ(candidates({"apply", "web"}), Words{":files"});
   EXPECT_EQ(candidates({"stop", "myweb", ""}), Words{}) << "stop takes one name";
 }

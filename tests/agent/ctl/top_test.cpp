@@ -12,7 +12,7 @@ TEST_F(Ctl, TopSortsAndSelectsVmsAndTellsUnknownFromZero) {
       missing: "node3")"));
   EXPECT_EQ(run({"top"}), 0);
   EXPECT_EQ(out_,
-            "warning: no figures from node3, whose VMs are not listed; see: agentctl hosts\n"
+            "warning: no figures from node3, whose VMs are not listed; see: agentctl host list\n"
             "INSTANCE  HOST   CPU       MEMORY  READ/S   WRITE/S  NET IN/S  NET OUT/S\n"
             "b         node2  7 % of 2  -       0 B      -        -         -\n"
             "a         node1  -         -       2.0 KiB  -        -         -\n");

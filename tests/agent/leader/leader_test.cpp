@@ -327,7 +327,7 @@ TEST_F(LeaderTest, ReportsMassFailureProtectionOnce) {
   };
   EXPECT_EQ(
       event_count("2 of 3 hosts are lost or unreachable. If they are powered off, run: agentctl "
-                  "confirm-lost node2 node3"),
+                  "host confirm-lost node2 node3"),
       1);
   EXPECT_FALSE(leader_->mass_failure().reason.empty());
   EXPECT_EQ(event_count("protection has ended"), 0);
@@ -351,7 +351,7 @@ TEST_F(LeaderTest, MassFailureProtectionCoversHostsItNeverSaw) {
   executor_.run_for(60s);
   EXPECT_TRUE(starts().empty());
   const Plan without = plan(assume_confirmed_lost(leader_->cluster(), {HostId{2}, HostId{3}}));
-  EXPECT_EQ(without.actions.size(), 1U) << "the preview of agentctl confirm-lost";
+  EXPECT_EQ(without.actions.size(), 1U) << "the preview of agentctl host confirm-lost";
   EXPECT_TRUE(starts().empty()) << "a preview has no effect";
   for (HostFacts& host : hosts_) {
     if (host.id == HostId{1}) continue;

@@ -162,7 +162,7 @@ class RandomRunner {
     if (stored) ++end_.acknowledged;
     if (stored || answer->status == 404) return;  // 404: an earlier attempt removed it.
     // A start that would need new disks is refused. Follow the refusal's advice.
-    constexpr std::string_view hint = "agentctl undrain node";
+    constexpr std::string_view hint = "agentctl host undrain node";
     if (const std::size_t at = answer->body.find(hint); at != std::string::npos) {
       const auto host = std::stoul(answer->body.substr(at + hint.size()));
       operator_.drain(HostId{static_cast<std::uint32_t>(host)}, false);

@@ -63,7 +63,7 @@ struct ReleasedLedger {
   }
   void abandon() { ask("POST", "/v1/disks/abandon", test::json<api::DiskRequest>(vm.value)); }
   void follow_advice() {
-    expect(cluster.open_plan().find("agentctl confirm-lost node1") != std::string::npos,
+    expect(cluster.open_plan().find("agentctl host confirm-lost node1") != std::string::npos,
            "the plan does not name the next step: " + cluster.open_plan());
     cluster.inject(fault::PowerCut{home});
     ask("POST", "/v1/confirm-lost", test::json<api::ConfirmRequest>(test::Texts{"node1"}, false));

@@ -92,7 +92,8 @@ def test_a_backup_continues_under_a_new_leader(cluster, store):
 def test_the_backup_after_a_canceled_one_has_all_changes(cluster, store):
     backup(cluster, "create", "db")
     store.shell("echo unsaved >/store/note; sync")
-    backup(cluster, "cancel", begin(cluster, *SLOW, step="storing the root disk"))
+    job_id = begin(cluster, *SLOW, step="storing the root disk")
+    cluster.agentctl(cluster.leader(), "job", "cancel", job_id, seconds=backups.SECONDS)
     cluster.wait_until(lambda: backups.leftovers(cluster) == [], 30, "the capture has ended")
     assert "full" not in backups.create(cluster, "db")["notes"]
     backup(cluster, "extract", "db", "/store/note", copy := cluster.directory / "note")
@@ -111,8 +112,8 @@ def test_a_backup_is_canceled_for_a_degrading_replica(cluster, store):
 def test_a_backup_is_canceled_for_a_live_migration(cluster, store):
     source, boot = store.primary(), store.shell("cat /proc/sys/kernel/random/boot_id")
     job_id = begin(cluster, *SLOW, step="storing the root disk")
-    cluster.agentctl(cluster.leader(), "drain", source.name, "--yes", seconds=backups.SECONDS)
-    cluster.agentctl(cluster.leader(), "undrain", source.name)
+    cluster.agentctl(cluster.leader(), "host", "drain", source.name, "--yes", seconds=backups.SECONDS)
+    cluster.agentctl(cluster.leader(), "host", "undrain", source.name)
     assert_interrupted(cluster, job_id, "was canceled because of")
     assert store.primary() is not source
     assert store.shell("cat /proc/sys/kernel/random/boot_id") == boot

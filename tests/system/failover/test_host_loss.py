@@ -74,7 +74,7 @@ def host_row(cluster, name):
 
 
 def confirm(cluster, *names):
-    return json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "confirm-lost",
+    return json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "host", "confirm-lost",
                                        "--yes",
                                        *names))
 
@@ -97,16 +97,16 @@ def test_failover_waits_for_the_fencing_status_that_each_vm_requires(cluster):
         assert host_row(cluster, "node4")["fencing_status"] == "disks_released"
         # A VM with `on_isolation: ignore` never fails over on a timeout.
         row = instances(cluster, "iso")["iso-node-1"]
-        assert row["state"] == "unknown" and "agentctl confirm-lost node4" in row["reason"], row
+        assert row["state"] == "unknown" and "agentctl host confirm-lost node4" in row["reason"], row
         assert "iso-node-1" not in qemu_pids()
         assert watch.duplicates == []
 
 
 def test_confirm_lost_requires_an_unreachable_host_and_a_confirmation(cluster):
     leader = cluster.leader()
-    failed = expect_failure(cluster, leader, "confirm-lost", "--yes", "node4", leader.name)
+    failed = expect_failure(cluster, leader, "host", "confirm-lost", "--yes", "node4", leader.name)
     assert failed.status == 2 and f"{leader.name} is online" in failed.errors
-    failed = expect_failure(cluster, leader, "confirm-lost", "node4")  # There is no terminal for the prompt.
+    failed = expect_failure(cluster, leader, "host", "confirm-lost", "node4")  # There is no terminal for the prompt.
     assert "confirm-lost --yes node4\n" in failed.errors and "run twice" in failed.errors
     assert "start iso-node-1" in failed.errors, "the prompt must list the VMs that will start"
     assert "iso-node-1" not in qemu_pids(), "nothing may start without the confirmation"
@@ -142,7 +142,7 @@ def test_a_returning_host_clears_its_confirmation(cluster):
             wait_for_state(cluster, name, "running")
         assert qemu_pids() == elsewhere and watch.duplicates == []
     # A second confirmation again requires that the host is unreachable.
-    failed = expect_failure(cluster, cluster.leader(), "confirm-lost", "--yes", "node4")
+    failed = expect_failure(cluster, cluster.leader(), "host", "confirm-lost", "--yes", "node4")
     assert "node4 is online" in failed.errors
 
 
@@ -162,14 +162,14 @@ def test_mass_failure_protection_blocks_failover_until_the_hosts_are_confirmed_l
         view = cluster.status()
         assert view["mass_failure"] == (
             "mass-failure protection has suspended failover: 2 of 4 hosts are lost or unreachable. "
-            "If they are powered off, run: agentctl confirm-lost node3 node4")
+            "If they are powered off, run: agentctl host confirm-lost node3 node4")
         cluster.wait_until(lambda: all(host_row(cluster, name)["state"] == "lost"
                                        for name in ("node3", "node4")), 20, "both hosts are lost")
         for name in ("many-node-1", "many-node-2"):
             assert instances(cluster, "many")[name]["reason"] == view["mass_failure"]
         assert cluster.agentctl(cluster.leader(), "status").startswith(
             "mass-failure protection has suspended failover: 2 of 4 hosts")
-        assert cluster.agentctl(cluster.leader(), "hosts").startswith(
+        assert cluster.agentctl(cluster.leader(), "host", "list").startswith(
             "mass-failure protection has suspended failover: 2 of 4 hosts")
         # A new leader must reach the same decision.
         cluster.restart_agent(cluster.leader())

@@ -82,7 +82,7 @@ def test_a_wrong_address_is_refused(cluster):
     failed = samples.expect_failure(cluster, leader, "host", "set", leader.name,
                                     "--address", "typo.invalid")
     assert "cannot reach the agent" in failed.errors
-    assert leader.address in cluster.agentctl(leader, "hosts")
+    assert leader.address in cluster.agentctl(leader, "host", "list")
 
 
 def test_a_link_is_added_while_the_cluster_runs(cluster):
@@ -104,7 +104,7 @@ def test_a_switch_fails(cluster, link, states):
         assert link_states(cluster) == [states] * 3
         assert f"{link} down on 3 hosts" in cluster.agentctl(cluster.host(3), "status")
         assert f'cierzo_link_up{{peer="node1",link="{link}"}} 0' in metrics(cluster.host(3))
-        cluster.agentctl(cluster.host(3), "drain", "node3", "--dry-run")
+        cluster.agentctl(cluster.host(3), "host", "drain", "node3", "--dry-run")
     finally:
         cluster.switch.heal()
     wait_for_links(cluster, "up up", "up up", "up up")
@@ -149,10 +149,10 @@ def test_migration_and_replication_use_their_link(cluster):
                 if line.startswith("ESTAB")]
 
     before = total()
-    cluster.agentctl(cluster.host(1), "drain", "node3", "--yes", seconds=120)
+    cluster.agentctl(cluster.host(1), "host", "drain", "node3", "--yes", seconds=120)
     first, second = (now - then for now, then in zip(total(), before))
     assert second > 10 * MIB > first
-    cluster.agentctl(cluster.host(1), "undrain", "node3")
+    cluster.agentctl(cluster.host(1), "host", "undrain", "node3")
 
     samples.apply(cluster, cluster.leader(),
                   samples.manifest("bare", "safe", {"node": "10.77.9.9"}, disk="replicated"))

@@ -21,7 +21,7 @@ def test_a_stateful_vm_with_a_local_disk_runs_through_an_isolation(cluster):
     cluster.switch.link(victim.number, False)
     cluster.wait_until(lambda: paused(pids[CONTROL]), 30, "the guard has paused the stateless VM")
     cluster.wait_until(
-        lambda: f"agentctl confirm-lost {victim.name}" in instances(cluster, "kept")[KEPT]["reason"],
+        lambda: f"agentctl host confirm-lost {victim.name}" in instances(cluster, "kept")[KEPT]["reason"],
         30, "the status names the next step")
     expect_failure(cluster, leader, "disk", "abandon", KEPT, "--yes")
     assert runs(pids[KEPT])

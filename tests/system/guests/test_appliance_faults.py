@@ -103,7 +103,7 @@ def test_a_verification_does_not_take_the_production_vm_for_its_test_vm(cluster)
 def test_an_appliance_that_hangs_as_it_migrates_is_reset_once_and_may_boot_slowly(cluster):
     source = home(cluster)
     boot = appliances.boot_id(WIN)
-    cluster.agentctl(cluster.leader(), "drain", source.name, seconds=120)
+    cluster.agentctl(cluster.leader(), "host", "drain", source.name, seconds=120)
     appliances.hang(FW)
     # Sooner than boot_timeout, because the new host knows that the guest had booted.
     cluster.wait_until(lambda: appliances.resets(cluster), 35, "the VM is reset", poll=0.3)

@@ -116,11 +116,11 @@ def test_a_guest_that_hangs_before_its_migration_is_reset_on_its_new_host(cluste
         run_detached(vm, PANIC)
         cluster.wait_until(lambda: "Kernel panic" in samples.console(cluster, NAME)[-4000:], 10,
                            "the kernel panics")
-        cluster.agentctl(cluster.leader(), "drain", home.name, "--no-wait")
+        cluster.agentctl(cluster.leader(), "host", "drain", home.name, "--no-wait")
         cluster.wait_until(lambda: len(resets(cluster)) > before, 60, "the guest is reset", poll=1)
         assert writer.missing() == []
     assert f" on {home.name}" not in resets(cluster)[-1]
-    cluster.agentctl(cluster.leader(), "undrain", home.name)
+    cluster.agentctl(cluster.leader(), "host", "undrain", home.name)
 
 
 def test_a_slow_shutdown_is_not_cut_off(cluster):

@@ -20,7 +20,7 @@ def cluster_without_images():
 
 def has_installer(vm):
     """True if a host has the ISO image. The row of a failed copy has no digest."""
-    rows = json.loads(vm.agentctl("--output", "json", "images"))["images"]
+    rows = json.loads(vm.agentctl("--output", "json", "image", "list"))["images"]
     return any(row["image"] == disks.INSTALLER and row.get("sha256") for row in rows)
 
 

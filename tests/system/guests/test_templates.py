@@ -63,12 +63,12 @@ def test_the_identity_survives_a_restart_on_another_host(cluster, disk):
                   disk=disk)
     before, home = cluster.in_guest("same", IDENTITY), cluster.instance("same")["host"]
     assert len(set(before.split())) == 3
-    cluster.agentctl(cluster.leader(), "drain", home, "--yes", seconds=120)
+    cluster.agentctl(cluster.leader(), "host", "drain", home, "--yes", seconds=120)
     cluster.agentctl(cluster.leader(), "stop", "same", seconds=90)
     cluster.agentctl(cluster.leader(), "start", "same", seconds=120)
     assert cluster.instance("same")["host"] != home
     assert cluster.in_guest("same", IDENTITY) == before
-    cluster.agentctl(cluster.leader(), "undrain", home)
+    cluster.agentctl(cluster.leader(), "host", "undrain", home)
     delete(cluster, "same")
 
 

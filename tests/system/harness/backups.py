@@ -43,9 +43,16 @@ def listed(cluster, *words):
     return backup(cluster, "list", *words)["backups"]
 
 
+def jobs(cluster, host=None):
+    """The rows of `agentctl job list` that use a repository."""
+    view = cluster.agentctl(host or cluster.leader(), "--output", "json", "job", "list",
+                            seconds=SECONDS)
+    return [row for row in json.loads(view)["jobs"] if row["repository"]]
+
+
 def job(cluster, job_id):
-    """A job's row in `agentctl backup jobs`."""
-    return next(row for row in backup(cluster, "jobs")["jobs"] if row["id"] == job_id)
+    """A job's row in `agentctl job list`."""
+    return next(row for row in jobs(cluster) if row["id"] == job_id)
 
 
 def begin(cluster, *words, step):

@@ -30,7 +30,7 @@ def test_a_leader_with_a_slow_disk_is_named_and_relieved():
                 metrics = leader.run("curl", "-fsS", "--unix-socket", SOCKET, "http://agent/metrics")
                 assert f'cierzo_host_degraded{{host="{slow.name}",fault="slow_disk"' in metrics
                 assert titles == [f"{slow.name}: degraded"]
-            cluster.agentctl(leader, "undrain", slow.name)
+            cluster.agentctl(leader, "host", "undrain", slow.name)
             assert cluster.status()["problems"] == []
             assert safe.pid() == pid
             assert writer.missing() == []

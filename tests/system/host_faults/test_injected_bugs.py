@@ -130,16 +130,16 @@ def test_a_bug_in_the_front_ends_its_connection(cluster, client, bug):
 
 
 @pytest.mark.parametrize("bug, command, route", [
-    ("exception", "images", "GET /v1/images"), ("abort", "images", "GET /v1/images"),
-    ("loop", "jobs", "GET /v1/jobs")])
+    ("exception", "image", "GET /v1/images"), ("abort", "image", "GET /v1/images"),
+    ("loop", "job", "GET /v1/jobs")])
 def test_a_bug_in_a_handler_fails_its_requests(cluster, client, bug, command, route):
     host = cluster.leader()
     with unharmed(cluster, client, deaths=0 if bug == "exception" else 1):
         inject(f"handler {bug} {route}")
-        samples.expect_failure(cluster, host, command)
+        samples.expect_failure(cluster, host, command, "list")
         cluster.wait_until_online()
         for other in cluster.hosts:
-            assert "internal error" in str(samples.expect_failure(cluster, other, command))
+            assert "internal error" in str(samples.expect_failure(cluster, other, command, "list"))
     assert bug == "exception" or f"(handler: {route}); stack trace" in log_of(host)
 
 
@@ -152,7 +152,7 @@ def test_agents_that_keep_dying_enter_safe_mode(cluster, client):
         cluster.wait_until(lambda: not cluster.status(host)["local_view"], 30, "it has a leader")
 
     def is_safe():
-        return "safe mode" in cluster.agentctl(host, "hosts")
+        return "safe mode" in cluster.agentctl(host, "host", "list")
     cluster.wait_until(is_safe, 10, "the status says so")
     client.wait_for_writes()
     cluster.wait_until(lambda: not is_safe(), 30, "normal work is tried again")

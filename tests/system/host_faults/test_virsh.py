@@ -76,12 +76,12 @@ def test_an_edited_vm_migrates_with_its_disk(cluster):
     host = where(cluster)
     edit(host)
     host.run("virsh", "snapshot-create-as", NAME, "before")
-    cluster.agentctl(cluster.leader(), "drain", "--yes", "--no-wait", host.name)
+    cluster.agentctl(cluster.leader(), "host", "drain", "--yes", "--no-wait", host.name)
     forget = f"virsh snapshot-delete --metadata {NAME}"
     cluster.wait_until(lambda: forget in instances(cluster, "mine")[NAME]["reason"], 60,
                        "status suggests deleting the snapshot metadata")
     host.run(*forget.split(), "before")
-    cluster.agentctl(cluster.leader(), "drain", "--yes", host.name, seconds=120)
+    cluster.agentctl(cluster.leader(), "host", "drain", "--yes", host.name, seconds=120)
     wait_for_state(cluster, "mine", "running")
     assert where(cluster) not in (host, None)
     assert guest(cluster).shell("cat /data/mark") == (0, "precious\n")

@@ -182,17 +182,17 @@ def test_isolation_survives_live_migration_and_the_loss_of_a_host(cluster):
     moved = next(user for user, host in hosts(cluster).items() if host == source.name)
     boot = ("exec", f"class-vm-{moved}", "--", "cat", "/proc/sys/kernel/random/boot_id")
     before = ctl(cluster, *boot)
-    ctl(cluster, "drain", "--yes", source.name)
+    ctl(cluster, "host", "drain", "--yes", source.name)
     samples.wait_for_state(cluster, "class", "running")
     assert hosts(cluster)[moved] != source.name and ctl(cluster, *boot) == before
     assert reachable(cluster) == {user: {GATEWAY} for user in ("ana", "ben", "carl")}
 
     # A seat whose disk is on a lost host waits for it, until the teacher resets the seat.
-    ctl(cluster, "undrain", source.name)
+    ctl(cluster, "host", "undrain", source.name)
     lost = cluster.host(hosts(cluster)[moved])
     lost.power_cut()
     samples.wait_until_blocked_on_disk(cluster, "class-vm-ana", lost)
-    ctl(cluster, "confirm-lost", "--yes", lost.name)
+    ctl(cluster, "host", "confirm-lost", "--yes", lost.name)
     ctl(cluster, "lab", "reset", "--yes", "class", "ana")
     assert ssh(cluster, cards(cluster)["ana"], "whoami") == "ana"
     assert hosts(cluster) == {"ana": source.name, "ben": "", "carl": ""}

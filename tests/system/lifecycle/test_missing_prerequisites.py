@@ -111,7 +111,7 @@ def test_a_host_without_libvirtd_is_reported_and_used_when_it_returns(lacking):
     host = lacking.host(3)
     host.stop("libvirtd", signal.SIGKILL)
     leader = lacking.leader()
-    lacking.wait_until(lambda: "hypervisor is not responding" in lacking.agentctl(leader, "hosts"),
+    lacking.wait_until(lambda: "hypervisor is not responding" in lacking.agentctl(leader, "host", "list"),
                        30, "status reports the libvirtd failure")
     apply(lacking, leader, bare("late", "10.77.6.41", pool=["node3"]), "--no-wait")
     lacking.wait_until(lambda: "node3 has an unresponsive hypervisor"

@@ -149,7 +149,7 @@ def observable(cluster):
         for file in sorted((host.directory / "log").rglob("*")):
             if file.is_file():
                 yield file, file.read_bytes()
-        for subcommand in (("status",), ("events",), ("plan",), ("types",), ("hosts",)):
+        for subcommand in (("status",), ("events",), ("plan",), ("type", "list"), ("host", "list")):
             for form in ("json", "yaml", "table"):
                 try:
                     output = cluster.agentctl(host, "--output", form, *subcommand)

@@ -26,9 +26,9 @@ def cluster():
 
 
 def rows(cluster):
-    """Maps each host's name to its row in `agentctl hosts`."""
+    """Maps each host's name to its row in `agentctl host list`."""
     asked = cluster.leader()
-    view = json.loads(cluster.agentctl(asked, "--output", "json", "hosts"))
+    view = json.loads(cluster.agentctl(asked, "--output", "json", "host", "list"))
     return {row["name"]: row for row in view["hosts"]}
 
 
@@ -104,7 +104,7 @@ def test_a_timing_change_reaches_every_host_and_affects_no_vm(cluster):
 def test_a_host_with_vms_cannot_become_a_witness(cluster):
     busy = next(row["host"] for row in instances(cluster, "all").values())
     output = host_command_errors(cluster, "set", busy, "--witness")
-    assert "still has all-node-" in output and f"agentctl drain {busy}" in output
+    assert "still has all-node-" in output and f"agentctl host drain {busy}" in output
 
 
 def test_a_host_with_vms_cannot_be_removed(cluster):

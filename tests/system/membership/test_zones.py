@@ -26,7 +26,7 @@ def test_a_replica_leaves_the_zone_of_its_vm(cluster):
     process = qemu_pids_on(cluster.host(1))[NAME]
     for host, zone in (("node3", "east"), ("node1", "west"), ("node2", "west")):
         cluster.agentctl(leader, "host", "set", host, "--zone", zone)
-    assert "ZONE" in cluster.agentctl(leader, "hosts")
+    assert "ZONE" in cluster.agentctl(leader, "host", "list")
     wait_for_replica("node3")
     assert qemu_pids_on(cluster.host(1))[NAME] == process
 
@@ -45,7 +45,7 @@ def test_a_host_that_joins_in_a_third_zone_takes_over_a_vote(tmp_path_factory, r
         request.addfinalizer(agent.stop)
 
     def voting_zones():
-        hosts = json.loads(first.agentctl("--output", "json", "hosts"))["hosts"]
+        hosts = json.loads(first.agentctl("--output", "json", "host", "list"))["hosts"]
         return sorted(host["zone"] for host in hosts if host["voter"])
 
     first.agentctl("host", "set", "node1", "--zone", "a")

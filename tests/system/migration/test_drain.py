@@ -22,16 +22,16 @@ def running(cluster):
     assert "safe-store-1" in qemu_pids_on(cluster.host(1))
 
     def images():
-        return json.loads(cluster.agentctl(cluster.host(2), "images", "--output", "json"))["images"]
+        return json.loads(cluster.agentctl(cluster.host(2), "image", "list", "--output", "json"))["images"]
     # Hosts read their images in the background. Until then a dry run cannot promise a live migration.
     cluster.wait_until(lambda: all(row["sha256"] for row in images()), 120, "all images are read")
     return cluster
 
 
 def drain(cluster, *options):
-    """Runs `agentctl drain node1` on node2, and returns its exit status and output."""
+    """Runs `agentctl host drain node1` on node2, and returns its exit status and output."""
     try:
-        return 0, cluster.agentctl(cluster.host(2), "drain", "node1", *options, seconds=150)
+        return 0, cluster.agentctl(cluster.host(2), "host", "drain", "node1", *options, seconds=150)
     except CommandFailed as failed:
         return failed.status, failed.output + failed.errors
 
@@ -70,9 +70,9 @@ def test_rebooting_a_drained_host_affects_no_vm(running):
 
 
 def test_an_undrained_host_runs_its_stateful_vm_on_the_old_disk(running):
-    host = json.loads(running.agentctl(running.host(2), "--output", "json", "hosts"))["hosts"][0]
+    host = json.loads(running.agentctl(running.host(2), "--output", "json", "host", "list"))["hosts"][0]
     assert host["drain"] == "all", "the drain must survive the reboot"
-    running.agentctl(running.host(2), "undrain", "node1")
+    running.agentctl(running.host(2), "host", "undrain", "node1")
     running.agentctl(running.host(2), "start", "safe", seconds=60)
     wait_for_state(running, "safe", "running")
     row = instances(running, "safe")["safe-store-1"]

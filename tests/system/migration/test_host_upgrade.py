@@ -77,7 +77,7 @@ def test_nothing_begins_without_confirmation_or_with_the_program_of_another_user
     cluster.wait_until(lambda: "must belong to root" in refusal(cluster), 10, "the program is refused")
     assert "node3 cannot run its upgrade program" in refusal(cluster, "--dry-run")
     os.chown(program, 0, 0)
-    assert "no jobs" in cluster.agentctl(cluster.host(1), "jobs")
+    assert "no jobs" in cluster.agentctl(cluster.host(1), "job", "list")
 
 
 def test_a_failed_program_stops_the_upgrade_and_says_how_to_go_on(cluster):
@@ -88,7 +88,7 @@ def test_a_failed_program_stops_the_upgrade_and_says_how_to_go_on(cluster):
     assert "on node2 exited with status 100" in output and "E: broken packages" in output
     assert "agentctl host upgrade node2 node3 node1" in output
     assert drained(cluster) == ["node2"]
-    assert "its upgrade has stopped" in cluster.agentctl(cluster.host(1), "hosts")
+    assert "its upgrade has stopped" in cluster.agentctl(cluster.host(1), "host", "list")
 
 
 def test_no_write_is_lost_through_restarts_reboots_and_a_power_cut(cluster):
@@ -124,7 +124,8 @@ def test_no_write_is_lost_through_restarts_reboots_and_a_power_cut(cluster):
 
         third.power_cut()
         second.run("touch", "/run/go-on")
-        cluster.wait_until(lambda: "quorum without node2, because node3 is lost" in cluster.agentctl(first, "jobs"),
+        cluster.wait_until(lambda: "quorum without node2, because node3 is lost"
+                           in cluster.agentctl(first, "job", "list"),
                            30, "the reboot is held back")
         writer.wait_for_writes()
         assert not has(second, "rebooting")

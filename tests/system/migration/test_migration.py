@@ -100,7 +100,7 @@ def counting(cluster):
 def drain(cluster, host):
     """Drains a host, and returns the output of agentctl."""
     other = next(one for one in cluster.hosts if one is not host)
-    return cluster.agentctl(other, "drain", host.name, "--yes", seconds=240)
+    return cluster.agentctl(other, "host", "drain", host.name, "--yes", seconds=240)
 
 
 def count(cluster):
@@ -128,14 +128,14 @@ def test_drain_live_migrates_a_running_vm_with_its_disk(counting):
     assert boot_after == boot and after > before, "the guest must keep running"
     lines = ManagedVm(current_host(counting), NAME).shell("awk '$1 != NR' /data/count | wc -l")
     assert lines == (0, "0\n"), "the counter on the disk has gaps"
-    counting.agentctl(counting.leader(), "undrain", source.name)
+    counting.agentctl(counting.leader(), "host", "undrain", source.name)
 
 
 def test_a_migration_to_an_isolated_host_is_retried_on_another_host(counting):
     source = current_host(counting)
     before, boot = count(counting)
     source.virsh("migrate-setspeed", NAME, "8")  # MiB/s, so that the cut comes first.
-    counting.agentctl(source, "drain", source.name, "--yes", "--no-wait")
+    counting.agentctl(source, "host", "drain", source.name, "--yes", "--no-wait")
     there = counting.wait_until(lambda: migration_target(counting, source), 60,
                                 "the migration has started",
                                 poll=0.02)
@@ -153,7 +153,7 @@ def test_a_migration_to_an_isolated_host_is_retried_on_another_host(counting):
     assert running_on(counting) == [left_for]
     after, boot_after = count(counting)
     assert boot_after == boot and after > before, "the guest must keep running"
-    counting.agentctl(counting.leader(), "undrain", source.name)
+    counting.agentctl(counting.leader(), "host", "undrain", source.name)
 
 
 def test_self_fencing_during_a_migration_only_pauses_the_vm(counting):
@@ -162,7 +162,7 @@ def test_self_fencing_during_a_migration_only_pauses_the_vm(counting):
     before, boot = count(counting)
     process = qemu_pids_on(source)[NAME]
     source.virsh("migrate-setspeed", NAME, "8")  # MiB/s, to outlast several host leases.
-    counting.agentctl(source, "drain", source.name, "--yes", "--no-wait")
+    counting.agentctl(source, "host", "drain", source.name, "--yes", "--no-wait")
     counting.wait_until(lambda: "Memory processed" in source.virsh("domjobinfo", NAME), 60,
                         "the memory transfer has started")
     for host in counting.hosts:

@@ -152,7 +152,7 @@ def test_a_migration_that_does_not_end_is_canceled(cluster, db):
         cluster.agentctl(leader, "migrate", db.name, "--no-wait")
         cluster.wait_until(lambda: "Data processed" in source.virsh("domjobinfo", db.name), 60,
                            "the migration is sending")
-        jobs = json.loads(cluster.agentctl(leader, "--output", "json", "jobs"))["jobs"]
+        jobs = json.loads(cluster.agentctl(leader, "--output", "json", "job", "list"))["jobs"]
         job, = (row["id"] for row in jobs if (row["kind"], row["state"]) == ("migrate", "running"))
         cluster.agentctl(leader, "job", "cancel", job, seconds=20)
         assert f"it is running on {source.name}" in cluster.agentctl(leader, "job", "show", job)
@@ -169,7 +169,7 @@ def test_a_migration_that_does_not_end_is_canceled(cluster, db):
 def test_a_drain_survives_a_fault_of_its_migration(cluster, db, disk, fault):
     source = db.primary()
     cluster.make_leader(source)
-    cluster.agentctl(source, "drain", source.name, "--yes", "--no-wait")
+    cluster.agentctl(source, "host", "drain", source.name, "--yes", "--no-wait")
     try:
         others = [host for host in cluster.hosts if host is not source]
         target = await_listener(cluster, db, others, "d" if disk == "local" else "m")
@@ -177,4 +177,4 @@ def test_a_drain_survives_a_fault_of_its_migration(cluster, db, disk, fault):
         cluster.wait_until(lambda: len(hosts := db.hosts()) == 1 and hosts != [source], 75,
                            "the VM has left the drained host")
     finally:
-        cluster.agentctl(cluster.leader(), "undrain", source.name)
+        cluster.agentctl(cluster.leader(), "host", "undrain", source.name)

@@ -172,9 +172,9 @@ def test_a_local_user_cannot_enter_the_migration_tunnel(cluster):
     thieves = [subprocess.Popen([*host.enter, "/usr/bin/python3", "-c", TUNNEL_THIEF], text=True,
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE)
                for host in cluster.hosts[:3]]
-    cluster.agentctl(cluster.leader(), "drain", source.name, "--yes", seconds=180)
+    cluster.agentctl(cluster.leader(), "host", "drain", source.name, "--yes", seconds=180)
     results = [json.loads(thief.communicate(timeout=30)[0]) for thief in thieves]
-    cluster.agentctl(cluster.leader(), "undrain", source.name)
+    cluster.agentctl(cluster.leader(), "host", "undrain", source.name)
     assert any(seen for seen, _ in results)
     assert [entered for _, entered in results] == [[], [], []]
 

@@ -220,7 +220,7 @@ def test_a_guest_cannot_read_a_file_of_its_host_through_its_disk(cluster, disk):
 def test_the_filter_follows_a_live_migration(cluster):
     source = host_of(cluster, EVIL)
     in_guest(cluster, EVIL, "touch /run/before")
-    cluster.agentctl(cluster.leader(), "drain", source.name, "--yes", seconds=120)
+    cluster.agentctl(cluster.leader(), "host", "drain", source.name, "--yes", seconds=120)
     assert host_of(cluster, EVIL) is not source
     in_guest(cluster, EVIL, "test -e /run/before")
     assert pings_from(cluster, EVIL, VIRTUAL)

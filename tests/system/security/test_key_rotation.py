@@ -47,7 +47,7 @@ def test_every_host_gets_a_new_key_and_no_vm_is_paused(cluster, vms):
 
 def test_a_rotation_during_a_live_migration_loses_no_vm(cluster, vms):
     source = cluster.host(1)
-    with subprocess.Popen(cluster.agentctl_command(source, "drain", source.name, "--yes")) as drain:
+    with subprocess.Popen(cluster.agentctl_command(source, "host", "drain", source.name, "--yes")) as drain:
         cluster.wait_until(lambda: any("-incoming" in arguments(pid) for pid in processes()
                                        if domain_of(pid)), 60, "the migration has begun", poll=0.01)
         cluster.agentctl(source, "host", "rotate-key")

@@ -267,11 +267,11 @@ def vm_with_volume(cluster, name, role, backing_files):
 def drain_and_undrain(cluster):
     """Drains SOURCE and puts it back into service. Returns the exit status and output of `drain`."""
     try:
-        return 0, agentctl(cluster, "drain", "--yes", SOURCE, "--timeout", "90s")
+        return 0, agentctl(cluster, "host", "drain", "--yes", SOURCE, "--timeout", "90s")
     except CommandFailed as failed:
         return failed.status, failed.output + failed.errors
     finally:
-        agentctl(cluster, "undrain", SOURCE)
+        agentctl(cluster, "host", "undrain", SOURCE)
 
 
 def test_a_vm_with_a_volume_that_both_hosts_share_is_live_migrated(cluster):
@@ -306,7 +306,7 @@ def names_other_storage(text, instance):
 
 def test_drain_leaves_a_vm_with_a_per_host_volume_in_place(cluster, pinned):
     process = qemu_pids()[pinned]
-    preview = agentctl(cluster, "drain", "--dry-run", SOURCE)
+    preview = agentctl(cluster, "host", "drain", "--dry-run", SOURCE)
     status, output = drain_and_undrain(cluster)
     assert read_volume(cluster, pinned) == "precious", output
     assert qemu_pids_on(cluster.host(SOURCE))[pinned] == process
@@ -344,7 +344,7 @@ class TestHostFailure:
 
     def test_a_stateful_vm_waits_until_its_disk_is_abandoned(self, cluster):
         samples.wait_until_blocked_on_disk(cluster, self.STATEFUL, cluster.host(SOURCE))
-        agentctl(cluster, "confirm-lost", cluster.host(SOURCE).name, "--yes")
+        agentctl(cluster, "host", "confirm-lost", cluster.host(SOURCE).name, "--yes")
         samples.expect_failure(cluster, cluster.leader(), "disk", "abandon", self.STATEFUL)  # It needs --yes.
         assert host_of(cluster, self.STATEFUL) is None
         agentctl(cluster, "disk", "abandon", self.STATEFUL, "--yes")

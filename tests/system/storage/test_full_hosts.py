@@ -66,7 +66,7 @@ def test_a_drain_migrates_a_vm_that_is_paused_for_space():
             os.posix_fallocate(filler.fileno(), 0, space.f_bavail * space.f_frsize - 50 * MIB)
             finish = write(log, 60)
             await_pause(own, log)
-            own.agentctl(own.leader(), "drain", "node1", seconds=40)
+            own.agentctl(own.leader(), "host", "drain", "node1", seconds=40)
             finish()
         assert log.row()["host"] == "node2"
         assert (log.shell("dd if=/dev/vdb bs=1M count=60 2>/dev/null | md5sum")

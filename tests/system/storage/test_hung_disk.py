@@ -25,7 +25,7 @@ def test_a_vm_fails_over_from_a_hung_disk():
             primary = safe.primary()
 
             def hosts():
-                text = cluster.agentctl(replica, "hosts")
+                text = cluster.agentctl(replica, "host", "list")
                 assert "libvirtd" not in text
                 return text
 

@@ -43,8 +43,8 @@ def begin_slow_build(cluster, host, image="slow.qcow2", steps=None):
 
 
 def last_job(cluster):
-    """The row of the newest job in `agentctl jobs`."""
-    rows = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "jobs"))["jobs"]
+    """The row of the newest job in `agentctl job list`."""
+    rows = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "job", "list"))["jobs"]
     return [row for row in rows if row["id"]][-1]
 
 
@@ -102,7 +102,7 @@ def test_a_download_is_verified_and_fetched_only_once(cluster):
                                            url + "x").errors
     samples.expect_failure(cluster, host, "image", "import", "--sha256", digest,
                            "http://me:secret@127.0.0.1:8099/secret/web.vdi?secret")
-    shown = cluster.agentctl(host, "jobs", "--output", "json") + cluster.agentctl(host, "events")
+    shown = cluster.agentctl(host, "job", "list", "--output", "json") + cluster.agentctl(host, "events")
     assert "127.0.0.1:8099/.../web.vdi" in shown and "secret" not in shown
     assert "imported on node2" in cluster.agentctl(host, "image", "import", "--sha256", digest, url)
     host.stop("www", signal.SIGKILL)

@@ -36,8 +36,8 @@ def cluster_with_separate_images():
 
 
 def rows(cluster):
-    """Maps each host to its row for the image in `agentctl images`."""
-    output = json.loads(cluster.agentctl(cluster.host(1), "--output", "json", "images"))["images"]
+    """Maps each host to its row for the image in `agentctl image list`."""
+    output = json.loads(cluster.agentctl(cluster.host(1), "--output", "json", "image", "list"))["images"]
     return {row["host"]: row for row in output if row["image"] == IMAGE}
 
 

@@ -75,10 +75,10 @@ def test_a_server_that_is_killed_with_unflushed_writes_catches_up(cluster, db):
 def test_a_drain_swaps_the_roles(cluster, db):
     boot, primary = db.shell(BOOT_ID), db.primary()
     with resync(cluster, db) as replica:
-        assert "keeps its replica on this host" in agentctl(cluster, "drain", primary.name)
+        assert "keeps its replica on this host" in agentctl(cluster, "host", "drain", primary.name)
     assert (db.primary(), db.wait_until_in_sync().host) == (replica.host, primary)
     assert db.shell(BOOT_ID) == boot
-    agentctl(cluster, "undrain", primary.name)
+    agentctl(cluster, "host", "undrain", primary.name)
 
 
 def test_a_restart_sends_only_the_changes(cluster, db):
@@ -91,11 +91,11 @@ def test_a_stopped_vm_starts_on_its_replica_and_the_old_disk_catches_up(cluster,
     primary = db.primary()
     with resync(cluster, db) as replica:
         agentctl(cluster, "stop", "db")
-        agentctl(cluster, "drain", primary.name)
+        agentctl(cluster, "host", "drain", primary.name)
         agentctl(cluster, "start", "db")
     assert db.primary() is replica.host
     assert "needs only the blocks that differ" not in agentctl(cluster, "events")
-    agentctl(cluster, "undrain", primary.name)
+    agentctl(cluster, "host", "undrain", primary.name)
 
 
 def test_a_host_that_returns_with_the_replica_catches_up(cluster, db):

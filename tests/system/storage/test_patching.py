@@ -50,12 +50,12 @@ def check_copies(cluster, store):
 
 def test_each_host_is_drained_without_waiting_for_the_last(cluster, store):
     for host in cluster.hosts:
-        view = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "drain", host.name,
+        view = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "host", "drain", host.name,
                                            "--for-reboot", seconds=samples.BOOT_SECONDS))
         assert view["single_copy"] == ([] if host.name == "node3" else [store.name])
         assert view["snapshots_weakened"] == view["full_copy"] == []
         reboot(cluster, store, host)
-        cluster.agentctl(cluster.leader(), "undrain", host.name)
+        cluster.agentctl(cluster.leader(), "host", "undrain", host.name)
     check_copies(cluster, store)
 
 
@@ -68,10 +68,10 @@ def test_the_snapshot_is_rolled_back(cluster, store):
 def test_a_local_disk_keeps_its_snapshot_only_if_the_vm_is_stopped(cluster):
     local = Store(cluster, "single").apply("10.77.8.2", disk="local", pool=["node3", "node2"])
     snapshot(cluster, "create", "single", "precious")
-    leader, drain = cluster.leader(), ("drain", "node3", "--for-reboot")
+    leader, drain = cluster.leader(), ("host", "drain", "node3", "--for-reboot")
     errors = samples.expect_failure(cluster, leader, *drain).errors
     assert "expires: precious; to keep them, stop the VM" in errors
     assert local.primary().name == "node3"
-    for words in (("stop", "single"), drain, ("undrain", "node3"), ("start", "single")):
+    for words in (("stop", "single"), drain, ("host", "undrain", "node3"), ("start", "single")):
         cluster.agentctl(leader, *words, seconds=samples.BOOT_SECONDS)
     assert places(cluster, "single", "precious") == {("disk", "node3")}

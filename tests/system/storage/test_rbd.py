@@ -186,8 +186,8 @@ def test_a_live_migration_copies_no_disk(cluster):
     guest = find_guest(cluster)
     boot = shell(guest, "cat /proc/sys/kernel/random/boot_id")
     images, entries = cluster.ceph.images(), blocklist(cluster)
-    agentctl(cluster, "drain", guest.host.name)
-    agentctl(cluster, "undrain", guest.host.name)
+    agentctl(cluster, "host", "drain", guest.host.name)
+    agentctl(cluster, "host", "undrain", guest.host.name)
     assert shell(find_guest(cluster, guest.host), "cat /proc/sys/kernel/random/boot_id") == boot
     assert (cluster.ceph.images(), blocklist(cluster)) == (images, entries)
     assert not list(cluster.directory.glob("*/cierzo/state/disks/**/*.qcow2"))

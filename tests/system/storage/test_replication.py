@@ -120,7 +120,7 @@ def test_a_drain_migrates_the_vm_and_moves_the_replica(cluster, safe):
     primary = safe.primary()
     boot = "cat /proc/sys/kernel/random/boot_id"
     before = samples.ManagedVm(primary, NAME).shell(boot)
-    cluster.agentctl(cluster.leader(), "drain", primary.name, seconds=120)
+    cluster.agentctl(cluster.leader(), "host", "drain", primary.name, seconds=120)
     assert safe.primary() is not primary and safe.wait_until_in_sync() is not primary
     assert samples.ManagedVm(safe.primary(), NAME).shell(boot) == before
     safe.wait_for_writes()

@@ -79,7 +79,7 @@ def replica(cluster, safe, writer):
         cluster.start_agents()
         cluster.wait_until_online()
         for host in cluster.hosts[:2]:
-            agentctl(cluster, "undrain", host.name)
+            agentctl(cluster, "host", "undrain", host.name)
         assert writer.missing() == []
         safe.wait_until_in_sync()
     assert watch.duplicates == []
@@ -251,7 +251,7 @@ def test_an_external_snapshot_does_not_end_the_replication(cluster, safe, writer
 def test_a_drained_host_can_be_powered_off(cluster, safe, writer, replica, side):
     boot = safe.shell(BOOT_ID)
     drained = safe.primary() if side == "primary" else replica.host
-    agentctl(cluster, "drain", "--yes", drained.name)
+    agentctl(cluster, "host", "drain", "--yes", drained.name)
     drained.power_cut()
     assert writer.missing() == []
     assert safe.shell(BOOT_ID) == boot, "the VM must keep running"

@@ -84,7 +84,7 @@ def client_fixture(cluster, db):
                 cluster.boot(host)
         cluster.wait_until_online()
         for host in cluster.hosts[:3]:
-            agentctl(cluster, "undrain", host.name)
+            agentctl(cluster, "host", "undrain", host.name)
         assert client.missing() == []
     assert watch.duplicates == []
     assert db.compare_copies() >= 2
@@ -99,17 +99,17 @@ def third_host(cluster, db):
 def test_a_replica_moves_by_adding_the_new_one_first(cluster, db):
     old, new = db.wait_until_in_sync().host, third_host(cluster, db)
     with RandomWriter(cluster, ADDRESS, 4), SingleCopyTime(db) as single:
-        agentctl(cluster, "drain", old.name)
+        agentctl(cluster, "host", "drain", old.name)
         assert db.disk()["in_sync"] == [new.name]
     assert single.seconds == 0
 
 
 def test_the_vm_survives_the_loss_of_its_host_while_its_replica_moves(cluster, db, client):
     first, second, third = db.primary(), db.wait_until_in_sync().host, third_host(cluster, db)
-    agentctl(cluster, "drain", "--no-wait", first.name)
+    agentctl(cluster, "host", "drain", "--no-wait", first.name)
     cluster.wait_until(lambda: db.disk().get("syncing_to") == third.name, 60, "the replica moves")
     assert (db.primary(), db.disk()["state"]) == (second, "in_sync")
-    agentctl(cluster, "undrain", first.name)
+    agentctl(cluster, "host", "undrain", first.name)
     second.power_cut()
     client.wait_for_writes()
     assert db.primary() is first
@@ -119,7 +119,7 @@ def test_a_replica_goes_on_moving_when_its_former_host_fails(cluster, db):
     old, new = db.wait_until_in_sync().host, third_host(cluster, db)
     with RandomWriter(cluster, ADDRESS, 4):
         fill()
-        agentctl(cluster, "drain", "--no-wait", old.name)
+        agentctl(cluster, "host", "drain", "--no-wait", old.name)
         cluster.wait_until(lambda: "sync the replica" in agentctl(cluster, "events").splitlines()[-1],
                            60, "the new replica catches up")
         moving = set(db.servers(new))
@@ -131,10 +131,10 @@ def test_a_replica_goes_on_moving_when_its_former_host_fails(cluster, db):
 def test_a_server_that_dies_during_a_migration_keeps_the_vm_running(cluster, db, client):
     boot, primary, replica = db.shell(BOOT_ID), db.primary(), db.wait_until_in_sync()
     primary.virsh("migrate-setspeed", db.name, "4")
-    agentctl(cluster, "drain", "--no-wait", primary.name)
+    agentctl(cluster, "host", "drain", "--no-wait", primary.name)
     cluster.wait_until(lambda: len(db.hosts()) == 2, 60, "the migration has begun")
     os.kill(replica.server, signal.SIGKILL)
-    agentctl(cluster, "undrain", primary.name)
+    agentctl(cluster, "host", "undrain", primary.name)
     client.wait_for_writes()
     assert db.shell(BOOT_ID) == boot
 
@@ -202,7 +202,7 @@ def test_three_copies_survive_the_loss_of_two_hosts(cluster, db, client):
         first.power_cut()
         cluster.wait_until(lambda: f"confirm-lost {' '.join(sorted([primary.name, first.name]))}"
                            in db.row()["reason"], 60, "the failover is suspended")
-        agentctl(cluster, "confirm-lost", "--yes", primary.name, first.name)
+        agentctl(cluster, "host", "confirm-lost", "--yes", primary.name, first.name)
     assert client.missing() == []
     assert db.primary() is last
 
@@ -221,8 +221,8 @@ def test_three_copies_catch_up_after_a_migration(cluster, db):
     boot, primary = db.shell(BOOT_ID), db.primary()
     compared = agentctl(cluster, "events").count("hash the disk")
     with RandomWriter(cluster, ADDRESS, 4):
-        agentctl(cluster, "drain", primary.name)
-        agentctl(cluster, "undrain", primary.name)
+        agentctl(cluster, "host", "drain", primary.name)
+        agentctl(cluster, "host", "undrain", primary.name)
         cluster.wait_until(lambda: db.disk()["current_copies"] == 3, 60, "the disk has three copies")
     assert (db.shell(BOOT_ID), db.hosts() != [primary]) == (boot, True)
     assert agentctl(cluster, "events").count("hash the disk") <= compared

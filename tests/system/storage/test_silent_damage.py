@@ -75,7 +75,7 @@ def test_a_replica_that_moves_is_compared_with_the_disk(cluster, safe):
     cluster.wait_until(lambda: not any((third.directory / "cierzo/state/disks/replicas").iterdir()),
                        30, "that replica is gone")
     checksum = write_and_damage(safe, "move")
-    agentctl(cluster, "drain", replica.host.name)
+    agentctl(cluster, "host", "drain", replica.host.name)
     cluster.wait_until(lambda: find_problem(cluster), 20, "the damage is reported")
     assert "restored 1 page" in agentctl(cluster, "disk", "scrub", NAME, "--saved", "restore")
     assert safe.shell(CHECKSUM) == checksum

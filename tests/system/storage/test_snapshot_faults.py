@@ -98,13 +98,13 @@ def test_a_drain_asks_before_it_leaves_a_snapshot_behind(cluster):
     home = store.primary()
     assert "does not survive" in store.warnings[0]
     assert "leaves these snapshots behind" in samples.expect_failure(
-        cluster, cluster.leader(), "drain", home.name).errors
-    agentctl(cluster, "drain", home.name, "--yes")
+        cluster, cluster.leader(), "host", "drain", home.name).errors
+    agentctl(cluster, "host", "drain", home.name, "--yes")
     cluster.wait_until(lambda: places(cluster, "db", "a") == {("retained_disk", home.name)}, 30,
                        "the disk is retained")
     away = store.primary()
     assert "undrain" in failure(cluster, "rollback", "db", "a", "--yes")
-    agentctl(cluster, "undrain", home.name)
+    agentctl(cluster, "host", "undrain", home.name)
     snapshot(cluster, "rollback", "db", "a", "--yes")
     assert (store.read(), store.primary()) == ("first", home)
     snapshot(cluster, "rollback", "db", "undo-1", "--yes")

@@ -49,8 +49,8 @@ def test_both_copies_get_the_snapshot_while_the_vm_runs(cluster, store):
 
 def test_a_rollback_on_the_other_host_sends_only_the_changes(cluster, store):
     primary = store.primary()
-    cluster.agentctl(cluster.leader(), "drain", primary.name, seconds=samples.BOOT_SECONDS)
-    cluster.agentctl(cluster.leader(), "undrain", primary.name)
+    cluster.agentctl(cluster.leader(), "host", "drain", primary.name, seconds=samples.BOOT_SECONDS)
+    cluster.agentctl(cluster.leader(), "host", "undrain", primary.name)
     assert store.primary() != primary
     store.wait_until_in_sync()
     store.wait_until_flushed()

@@ -32,12 +32,12 @@ def test_a_disk_changes_its_class_and_outlives_the_default_class():
             unmounted, = [host for host in cluster.hosts if host not in (primary, hung)]
 
             def wait_for(command, text):
-                cluster.wait_until(lambda: text in cluster.agentctl(primary, command), 45, text)
+                cluster.wait_until(lambda: text in cluster.agentctl(primary, *command.split()), 45, text)
 
             with hardware.hung_disk(cluster, hung):
-                wait_for("hosts", "class default is unavailable")
+                wait_for("host list", "class default is unavailable")
                 writer.wait_for_writes()
-                assert "storage is" not in cluster.agentctl(primary, "hosts")
+                assert "storage is" not in cluster.agentctl(primary, "host", "list")
 
                 obstacle = f"/run/fast/cierzo-disks/{safe.name}.qcow2"
                 primary.run("touch", obstacle)
@@ -51,12 +51,12 @@ def test_a_disk_changes_its_class_and_outlives_the_default_class():
                 assert not safe.disk_file(primary).exists()
 
                 unmounted.run("umount", "--lazy", safe.disk_file(unmounted).parent)
-                wait_for("hosts", "is not mounted")
+                wait_for("host list", "is not mounted")
                 primary.power_cut()
                 writer.wait_for_writes(40)
             assert writer.missing() == []
             assert unmounted.run("ls", "-A", safe.disk_file(unmounted).parent).strip() == ""
-            wait_until(lambda: "storage class default:" in cluster.agentctl(hung, "hosts"), 15,
+            wait_until(lambda: "storage class default:" in cluster.agentctl(hung, "host", "list"), 15,
                        "the class that has hung is available again")
 
 
@@ -78,7 +78,7 @@ def test_a_vm_that_must_stay_in_a_hung_class_blocks_no_other_class():
             with hardware.hung_disk(cluster, primary):
                 # The VM has nowhere to go, and the replica has writes that its host wants to note.
                 with hardware.hung_disk(cluster, replica):
-                    cluster.wait_until(lambda: cluster.agentctl(replica, "hosts").count(
+                    cluster.wait_until(lambda: cluster.agentctl(replica, "host", "list").count(
                         "class default is unavailable") == 2, 30, "both hosts suspend the class")
                     samples.apply(cluster, replica, json.dumps(other))
                     assert "other-vm-1" in primary.virsh("list")
@@ -122,7 +122,7 @@ def test_a_directory_in_fstab_is_not_used_before_its_first_mount():
         fstab = samples.write(cluster, "fstab", f"tmpfs {disks} tmpfs nofail 0 0\n")
         host.run("mount", "--bind", fstab, "/etc/fstab")
         cluster.start_agents()
-        cluster.wait_until(lambda: "is not mounted" in cluster.agentctl(host, "hosts"), 20,
+        cluster.wait_until(lambda: "is not mounted" in cluster.agentctl(host, "host", "list"), 20,
                            "the directory is reported")
         host.run("mount", disks)
         wait_until(lambda: cluster.status()["hosts"][0]["healthy"], 20, "the host works")

@@ -89,13 +89,13 @@ def test_the_role_starts_on_the_volume_after_a_reboot(cluster):
 
 def test_a_live_migration_takes_the_volume_along(cluster):
     def images():
-        return json.loads(cluster.agentctl(cluster.leader(), "images", "--output", "json"))["images"]
+        return json.loads(cluster.agentctl(cluster.leader(), "image", "list", "--output", "json"))["images"]
     cluster.wait_until(lambda: all(row["sha256"] for row in images()), 120, "all images are read")
     samples.wait_for_state(cluster, "db", "running")
     source = guest(cluster).host
     boot = shell(cluster, "echo row-3 >>/data/db/table; sync; cat /proc/sys/kernel/random/boot_id")
-    cluster.agentctl(cluster.leader(), "drain", source.name, "--yes", seconds=samples.BOOT_SECONDS)
-    cluster.agentctl(cluster.leader(), "undrain", source.name)
+    cluster.agentctl(cluster.leader(), "host", "drain", source.name, "--yes", seconds=samples.BOOT_SECONDS)
+    cluster.agentctl(cluster.leader(), "host", "undrain", source.name)
     target = guest(cluster).host
     assert target is not source
     assert shell(cluster, "cat /proc/sys/kernel/random/boot_id") == boot

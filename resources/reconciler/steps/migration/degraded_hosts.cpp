@@ -37,7 +37,7 @@ std::string why_vm_stays_degraded(const Context& ctx, const Subject& s) {
     return "live migration failed " + counted(failure.count, "time") + ": " + brief(failure.error);
   if (move_awaits_backup(ctx, s, *ctx.index.host(s.vm->host)) &&
       !ctx.index.in_flight<MigrateVm>(s.name))
-    return "waiting for the end of a backup; see: agentctl jobs";
+    return "waiting for the end of a backup; see: agentctl job list";
   return has_sole_snapshots(ctx, s, s.vm->host) ? "it would leave snapshots behind" : "";
 }
 

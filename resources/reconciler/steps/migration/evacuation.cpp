@@ -189,7 +189,7 @@ Decision Evacuation::evacuate(const Subject& s) {
       (has_replica_ready ||
        (leaving.reason.empty() && place(placement_request(ctx_, s), ctx_.ledger()).host))) {
     leaving.loses_disk = false;
-    leaving.reason = why_not_live + ". To restart it on another host, run: agentctl drain " +
+    leaving.reason = why_not_live + ". To restart it on another host, run: agentctl host drain " +
                      home.name + (home.drained_for_reboot ? " --for-reboot" : "");
     if (live.lacks_capacity) leaving.code = ReasonCode::insufficient_capacity;
   } else if (has_replica_ready) {

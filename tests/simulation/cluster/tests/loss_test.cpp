@@ -169,7 +169,7 @@ TEST_F(Loss, confirming_one_host_does_not_fail_over_the_others) {
   ASSERT_EQ(confirm({"node3"}).status, 200);
   cluster.run_for(60s);
   EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable. If they are powered off, "
-                                "run: agentctl confirm-lost node4 node5"),
+                                "run: agentctl host confirm-lost node4 node5"),
             std::string::npos)
       << mass_failure();
   // Only what ran on node3 has moved.

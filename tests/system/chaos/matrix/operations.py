@@ -62,9 +62,9 @@ class Administrator:
 def drain(scene):
     """Drains the service's host."""
     yield
-    scene.admin.attempt("drain", "--yes", scene.hosts["own"].name)
+    scene.admin.attempt("host", "drain", "--yes", scene.hosts["own"].name)
     yield
-    scene.admin.insist("undrain", scene.hosts["own"].name)
+    scene.admin.insist("host", "undrain", scene.hosts["own"].name)
 
 
 def _set_pool(scene, hosts):

@@ -69,7 +69,7 @@ class Scene:
         self.notes.append(", ".join(f"{key} is {host.name}" for key, host in self.hosts.items()))
         for row in self.cluster.status()["hosts"]:
             if row.get("degraded"):  # By an earlier round. It could neither lead nor get a VM.
-                self.admin.insist("undrain", row["name"])
+                self.admin.insist("host", "undrain", row["name"])
         if self._round.leader:
             self.cluster.make_leader(self.victim)
         elif self._lost:

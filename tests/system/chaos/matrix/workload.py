@@ -213,7 +213,7 @@ class Workload(contextlib.ExitStack):
                     found.append(f"{row['name']} has no ready standby: {row['standby']}")
         if not found and self._has_repository:
             found = [f"the {job['kind']} of {job['resource']} is {job['state']}: {job['message']}"
-                     for job in backups.backup(self.cluster, "jobs", host=host)["jobs"]
+                     for job in backups.jobs(self.cluster, host)
                      if job["state"] in ("waiting", "running")]
         return found
 
