@@ -1,10 +1,10 @@
 // All actions by name. The remedies of problems use the same names (agent/problems/remedies.cpp).
 //
 // An action has a `label`, the least `role` (default: operator), and either `href` or `dialog`. Both are functions of
-// the targets, and `dialog` returns the options of open_dialog().
+// the targets, and `dialog` returns the options of build_form().
 import {make} from "../lib/dom.js";
 import {session} from "../login/session.js";
-import {open_dialog} from "./dialog.js";
+import {load_dialog} from "./dialog.js";
 import {host_actions} from "./hosts.js";
 import {resource_actions} from "./resources.js";
 import {storage_actions} from "./storage.js";
@@ -27,9 +27,6 @@ export function action(name, ...targets) {
     // With an opener, the new tab gets a copy of the session.
     return make("a", {...attributes, href: url, ...(url.startsWith("#") ? {} : {target: "_blank", rel: "opener"})}, label);
   }
-  const onclick = async () => {
-    const options = await dialog(...targets);
-    if (!document.querySelector("dialog[open]")) open_dialog({title: `${label} ${targets[0] ?? ""}`.trim(), label, danger, ...options});
-  };
+  const onclick = () => load_dialog({title: `${label} ${targets[0] ?? ""}`.trim(), label, danger}, () => dialog(...targets));
   return make("button", {...attributes, type: "button", onclick}, label);
 }

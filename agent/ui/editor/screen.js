@@ -1,5 +1,6 @@
 // The editor: from a manifest to its plan, and then to the apply.
-import {is_uncertain, open_dialog, show_uncertain} from "../actions/dialog.js";
+import {open_dialog} from "../actions/dialog.js";
+import {is_uncertain, show_uncertain} from "../actions/form.js";
 import {show_answer} from "../actions/reports.js";
 import {apply_options} from "../actions/resources.js";
 import {get, path, post, request} from "../lib/api.js";

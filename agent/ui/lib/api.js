@@ -11,6 +11,9 @@ export class ApiError extends Error {
   }
 }
 
+// An error of the user's input, as the agent would report it.
+export const field_error = (field, message) => new ApiError(400, {error: message, diagnostics: [{field, message}]});
+
 // All scripts are in ui/. The URL is relative to them, so that a reverse proxy can add a prefix.
 export const api_url = (path) => new URL("../" + path, import.meta.url);
 

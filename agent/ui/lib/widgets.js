@@ -46,9 +46,24 @@ export const input = (name, label, attributes) => make("label", {}, label,
   make("input", {name, autocomplete: "off", autocapitalize: "none", spellcheck: "false", ...attributes}));
 export const checkbox = (name, label, checked) => make("label", {class: "check"}, make("input", {name, type: "checkbox", checked}), label);
 
-// An option is a text, or a pair of a value and a text.
-export const choice = (name, label, options) => make("label", {}, label, make("select", {name},
-  options.map((option) => [option].flat()).map(([value, text]) => make("option", {value}, text ?? value))));
+export const text_area = (name, label, attributes) => make("label", {}, label, make("textarea", {name, rows: 3, spellcheck: "false", ...attributes}));
+export const button = (label, onclick) => make("button", {type: "button", class: "button", onclick}, label);
+export const field_row = (...fields) => make("div", {class: "row"}, fields);
+export const more_fields = (title, ...fields) => make("details", {}, make("summary", {}, title), make("div", {class: "fields"}, fields));
+
+// An option is a text, or a pair of a value and a text. `selected` is always offered, so that a form changes no value by itself.
+export function choice(name, label, options, selected) {
+  const pairs = options.map((option) => [option].flat());
+  if (selected && !pairs.some(([value]) => value === selected)) pairs.push([selected]);
+  return make("label", {}, label, make("select", {name}, pairs.map(([value, text]) => make("option", {value, selected: value === selected}, text ?? value))));
+}
+
+// The reverse of values_of(), for the fields that `values` names.
+export function set_values(element, values) {
+  for (const field of element.querySelectorAll("[name]:not([type=file])")) {
+    if (field.name in values) field[{checkbox: "checked", number: "valueAsNumber"}[field.type] ?? "value"] = values[field.name];
+  }
+}
 
 // Returns the values of the fields in an element, by name.
 export const values_of = (element) => Object.fromEntries([...element.querySelectorAll("[name]")].map((field) => [field.name,
