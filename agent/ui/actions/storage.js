@@ -1,11 +1,9 @@
-// The actions for snapshots, backups, disks and images.
-import {ApiError, get, path, pause, post, post_backup, request} from "../lib/api.js";
-import {date, size} from "../lib/format.js";
+// The actions for snapshots, backups, clones and disks.
+import {field_error, get, path, post, post_backup} from "../lib/api.js";
+import {date} from "../lib/format.js";
 import {bullets, checkbox, choice, href, input, note} from "../lib/widgets.js";
-import {is_open} from "../live/states.js";
-import {find_resource, find_vm, seen} from "../live/store.js";
-
-const piece_bytes = 1 << 20;
+import {find_resource, find_vm} from "../live/store.js";
+import {show_answer} from "./reports.js";
 
 // Returns the options of a dialog for a request that takes `dry_run` and needs the name.
 const destructive = (name, send, body) => ({
@@ -15,26 +13,8 @@ const destructive = (name, send, body) => ({
 });
 const to_snapshots = (resource, verb) => (body) => post(path`v1/resources/${resource}/snapshots/${verb}`, body);
 const to_disks = (verb) => (body) => post("v1/disks/" + verb, body);
-
-function ignore_transient(error) {
-  if (![0, 409, 429].includes(error.status)) throw error;
-}
-
-// Sends the input of an import, as ImageJobRequest in api.proto describes it.
-async function upload(job, files, report) {
-  let sent = 0;
-  for (const file of files) {
-    for (let offset = 0, piece; piece?.size !== 0; offset += piece_bytes, ++sent) {
-      piece = file.slice(offset, offset + piece_bytes);
-      if (file.name) report(`Uploaded ${size(Math.min(offset, file.size))} of ${size(file.size)}. Keep this tab open.`);
-      // The host refuses a piece until its task has started. Pieces are numbered, so a repeated one has no effect.
-      while (!await request("PUT", path`v1/jobs/${job.id}/input?after=${sent}`, piece).catch(ignore_transient)) {
-        if (!is_open(await get(path`v1/jobs/${job.id}`))) return;
-        await pause(300);
-      }
-    }
-  }
-}
+const copy_fields = () => [input("name", "Name of the copy", {required: true}),
+  input("first_address", "First of its new IP addresses", {placeholder: "automatic"})];
 
 export const storage_actions = {
   show_storage: {label: "Backups", role: "reader", href: () => href("storage")},
@@ -57,6 +37,19 @@ export const storage_actions = {
     ...destructive(name, to_snapshots(resource, "delete"), {name, id}),
   })},
 
+  clone: {label: "Clone", async dialog(resource, instance) {
+    const {snapshots} = await get(path`v1/resources/${resource}/snapshots`);
+    const sources = snapshots.filter((row) => !instance || row.instances.includes(instance)).map(({name}) => [name, "Snapshot " + name]);
+    const send = (values, dry_run) => post(path`v1/resources/${resource}/clone`, {...values, instance, dry_run});
+    return {
+      title: `Clone ${instance || resource}`,
+      fields: [copy_fields(), choice("snapshot", "Copy from", [["", "The current disks"], ...sources]), checkbox("stopped", "Leave the copy stopped")],
+      preview: (values) => send(values, true),
+      show: ({plan, message, warnings}) => show_answer({...plan, message, warnings: [...new Set([...warnings, ...plan?.warnings ?? []])]}),
+      run: (values) => send(values, false),
+    };
+  }},
+
   back_up: {label: "Back up", async dialog(resource, instance) {
     const usual = find_resource(resource).backup?.repository;
     const {repositories} = await get("v1/backups/repositories").catch(() => ({repositories: []}));  // The backup then says why.
@@ -75,10 +68,10 @@ export const storage_actions = {
 
   restore_copy: {label: "Restore a copy", dialog: (resource, id, repository) => ({
     title: `Restore a copy of ${resource} from backup ${id}`,
-    fields: [input("name", "Name of the copy", {required: true}), input("first_address", "First of its new IP addresses")],
+    fields: copy_fields(),
     async preview(values) {
       const answer = await post_backup("restore", {resource, id, repository, ...values, dry_run: true});
-      if (!answer.created) throw new ApiError(409, {error: "A copy needs a name that no resource has."});
+      if (!answer.created) throw field_error("name", "A copy needs a name that no resource has.");
       return answer;
     },
     run: (values) => post_backup("restore", {resource, id, repository, ...values}),
@@ -147,17 +140,4 @@ export const storage_actions = {
       run: ({keep}) => to_disks("scrub")({instance, keep}),
     };
   }},
-
-  import_image: {label: "Import image", role: "admin", dialog: () => ({
-    fields: [input("image", "Name", {required: true, placeholder: "debian-13.qcow2"}), input("url", "URL", {type: "url"}),
-      input("file", "Or a file of this computer", {type: "file"}), input("sha256", "SHA-256 checksum (optional)", {pattern: "[0-9a-f]{64}"})],
-    async run({image, url, file, sha256}, _, report) {
-      if (!url === !file) throw new ApiError(400, {error: "Give either a URL or a file."});
-      const job = await post("v1/images/import", {image, host: seen.agent.host});
-      // The rest of a URL may be a secret, and `source` appears in messages.
-      const header = {url, sha256, source: file ? file.name : new URL(url).host, bytes: file ? file.size : 0};
-      await upload(job, [new Blob([JSON.stringify(header)]), file].filter(Boolean), report);
-      return job;
-    },
-  })},
 };

@@ -4,13 +4,15 @@
 // the targets, and `dialog` returns the options of build_form().
 import {make} from "../lib/dom.js";
 import {session} from "../login/session.js";
+import {attribute_actions} from "./attributes.js";
 import {load_dialog} from "./dialog.js";
 import {host_actions} from "./hosts.js";
+import {image_actions} from "./images.js";
 import {resource_actions} from "./resources.js";
 import {storage_actions} from "./storage.js";
 import {vm_actions} from "./vms.js";
 
-const actions = {...resource_actions, ...vm_actions, ...host_actions, ...storage_actions};
+const actions = {...resource_actions, ...vm_actions, ...attribute_actions, ...image_actions, ...host_actions, ...storage_actions};
 const roles = ["reader", "operator", "admin"];
 
 // This only hides what the API would refuse.

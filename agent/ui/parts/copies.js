@@ -1,4 +1,5 @@
 // The snapshots and backups of the cluster, of a resource, or of one of its instances.
+import {load_settings} from "../actions/attributes.js";
 import {action} from "../actions/table.js";
 import {get, path, post_backup} from "../lib/api.js";
 import {make, state} from "../lib/dom.js";
@@ -25,19 +26,26 @@ export function snapshot_section(view, resource, instance) {
     })));
 }
 
+function draw_schedule({values}) {
+  const [to, every = "daily", at, zone = "UTC"] = ["to", "every", "at", "time_zone"].map((key) => values["backup." + key]);
+  const when = at ? `at ${at} (${zone})` : every.replace(/^(?=\d)/, "every ");
+  return make("p", {class: "none lead"}, to ? `Schedule: ${when}, to ${to}.` : "No schedule.");
+}
+
 export function backup_section(view, resource, instance) {
   if (!session()) return section("Backups", null, note("Sign in to list the backups."));
   const load = async () => ((await get("v1/backups/repositories")).repositories.length ? post_backup("list", {resource}) :
     {backups: [], message: "No backups. An admin must first add a repository on the Storage screen."});
   // A listing reads the repositories, which is slow, so it is repeated only when they may have changed.
   const result = view.poll(load, 600000, () => (resource ? ended_jobs().filter((job) => job.repository && job.resource === resource).at(-1)?.id : seen.changes));
-  const buttons = resource && [action("back_up", resource, instance), !instance && action("prune_backups", resource)];
-  return section("Backups", buttons, view.polled(result, (answer) => [
+  const buttons = resource && [action("back_up", resource, instance), action("schedule_backups", resource), !instance && action("prune_backups", resource)];
+  const schedule = resource && view.polled(view.poll(() => load_settings(resource)), draw_schedule);
+  return section("Backups", buttons, schedule, view.polled(result, (answer) => [
     table(newest_first(answer.backups, "time", instance), answer.message || "No backups.", {
       Made: (row) => [date(row.time), make("small", {}, dotted(row.id, row.repository, size(row.bytes)))],
       Of: (row) => [subject_of(row), row.other_cluster && make("small", {}, "of another cluster")],
       Verified: (row) => (row.verification_failed ? state("bad", "failed") : row.verified_at ? state("ok", "passed") : state("off", "not yet")),
       "": ({resource: of, id, repository}) => toolbar(action("verify_backup", of, id, repository),
-        !instance && action("restore_copy", of, id, repository), action("restore_backup", of, id, repository, instance)),
+        action("restore_copy", of, id, repository), action("restore_backup", of, id, repository, instance)),
     }), warnings(answer.warnings)]));
 }

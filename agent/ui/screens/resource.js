@@ -18,7 +18,7 @@ function draw_heading(resource) {
     ensure !== "absent" && toolbar(
       (ensure === "stopped" || instances.some((vm) => vm.state === "stopped")) && action("start", name),
       ensure === "running" && [action("stop", name), action("retry", name)],
-      scale.length > 0 && action("scale", name), action("edit", name), action("delete", name)));
+      scale.length > 0 && action("scale", name), action("edit", name), action("clone", name), action("delete", name)));
 }
 
 const draw_history = (name, {revisions}) => table(revisions, "No revisions.", {

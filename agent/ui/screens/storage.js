@@ -31,6 +31,7 @@ const draw_images = ({images}) => table([...new Set(images.map((row) => row.imag
   Name: (copies) => copies[0].image,
   Size: (copies) => copies[0].bytes > 0 && size(copies[0].bytes),
   Hosts: (copies) => [copies.map((row) => row.host).join(", "), copies.map((row) => row.reason && make("small", {}, `${row.host}: ${row.reason}`))],
+  "": (copies) => toolbar(action("delete_image", copies[0].image)),
 });
 
 export function storage_screen(view) {

@@ -7,6 +7,7 @@ import {classify_vm, describe_disk, has_vm} from "../live/states.js";
 import {find_vm} from "../live/store.js";
 import {backup_section, snapshot_section} from "../parts/copies.js";
 import {event_column} from "../parts/events.js";
+import {hardware_section} from "../parts/hardware.js";
 import {fact_rows, poll_description, usage_section, vm_section} from "../parts/objects.js";
 import {problem_list} from "../parts/problems.js";
 
@@ -14,13 +15,14 @@ const log_lines = 300;
 
 export const vms_screen = (view) => [heading("All VMs", null, toolbar(action("new_vm"))), vm_section(view, () => true)];
 
-function draw_heading({vm, resource}) {
+function draw_heading({vm, resource, is_alone}) {
   const start = resource.ensure === "stopped" ? action("start", resource.name) : action("start_vm", vm.name);
   const names = has_vm(vm) ? ["console", "screen", "logs", "migrate_vm", "restart_vm", "stop_vm", "reset_vm"] :
     vm.state === "stopped" ? ["logs"] : ["logs", "stop_vm"];
   return heading(vm.name, dotted(state(...classify_vm(vm, resource)), vm.host && ["on ", link("host", vm.host)],
     [vm.roles.join(", "), " of ", link("resource", resource.name)], vm.address),
-  vm.reason && note(vm.reason), toolbar(vm.state === "stopped" && start, names.map((name) => action(name, vm.name))));
+  vm.reason && note(vm.reason), toolbar(vm.state === "stopped" && start, names.map((name) => action(name, vm.name)),
+    resource.ensure !== "absent" && [action("clone", resource.name, vm.name), is_alone && action("delete", resource.name)]));
 }
 
 const status_rows = ({health, interfaces, cloud, replication, standby, load, seat}) => [["health", health], ["seat", seat], ["load", load],
@@ -31,8 +33,9 @@ const status_rows = ({health, interfaces, cloud, replication, standby, load, sea
 
 export function vm_screen(view, name) {
   const {vm, resource} = find_vm(name), description = poll_description(view, "instance", name);
-  const select = (found = find_vm(name)) => ({vm: found.vm, resource: {...found.resource, instances: null}});
-  return [view.live(select, draw_heading), problem_list(view, (other) => other === name), usage_section(view, "vm", name), columns([
+  const select = (found = find_vm(name)) => ({vm: found.vm, resource: {...found.resource, instances: null}, is_alone: found.resource.instances.length === 1});
+  return [view.live(select, draw_heading), problem_list(view, (other) => other === name), columns([
+    hardware_section(view, name), usage_section(view, "vm", name),
     section("Details", vm.replication && action("scrub_disk", name),
       view.polled(description, (found) => fact_list([...status_rows(found.resources?.[0]?.instances[0] ?? vm), ...fact_rows(found)]))),
     snapshot_section(view, resource.name, name), backup_section(view, resource.name, name),
