@@ -108,10 +108,6 @@ struct Route {
 
   // Returns the method and the path, such as "GET /v1/jobs/{job}".
   [[nodiscard]] std::string name() const { return std::string(method).append(" ").append(path); }
-  // Returns the name of the message of every response whose status is not 200.
-  [[nodiscard]] std::string_view error_message() const {
-    return query == Query::manifest ? "ManifestErrorView" : "ErrorView";
-  }
 };
 
 // The HTTP server treats these routes specially.

@@ -228,7 +228,7 @@ void Connection::refuse(const HttpRefusal& refusal) {
   end_exchange(true);
   respond(refusal.status, "application/json",
           R"({"error":)" + json_string(refusal.error) + R"(,"errors":[],"hint":)" +
-              json_string(refusal.hint) + "}");
+              json_string(refusal.hint) + R"(,"diagnostics":[]})");
 }
 
 void Connection::respond(unsigned status, const std::string& type, std::string body) {

@@ -49,6 +49,21 @@ ApiResponse refused(const std::string& error, const std::vector<std::string>& er
   return failure(409, error, hint, errors);
 }
 
+ApiResponse invalid_fields(const std::vector<FieldError>& errors, const std::string& hint,
+                           int status) {
+  constexpr std::size_t text_bytes_max = 2048, errors_max = 100;  // They can quote the request.
+  ErrorView view;
+  view.set_error("nothing was changed");
+  view.set_hint(hint);
+  for (std::size_t i = 0; i < std::min(errors.size(), errors_max); ++i) {
+    DiagnosticRow& row = *view.add_diagnostics();
+    row.set_field(errors[i].field.substr(0, text_bytes_max));
+    row.set_message(errors[i].message.substr(0, text_bytes_max));
+    view.add_errors(row.field() + (row.field().empty() ? "" : ": ") + row.message());
+  }
+  return {status, to_json(view)};
+}
+
 ApiResponse no_leader(const std::string& why) {
   return failure(
       status_unavailable, "no leader: " + why,

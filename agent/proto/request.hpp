@@ -62,6 +62,16 @@ inline constexpr Duration exec_wait_max = std::chrono::minutes(10);
 [[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& hint = {});
 [[nodiscard]] ApiResponse refused(const std::string& error, const std::vector<std::string>& errors,
                                   const std::string& hint = {});
+
+// An error that a form shows beside its field.
+struct FieldError {
+  std::string field;    // As the request names it. Empty if the error is about no single field.
+  std::string message;  // Without the name of the field: "must be from 1 to 512".
+};
+// Returns a response whose `diagnostics` have the errors.
+[[nodiscard]] ApiResponse invalid_fields(const std::vector<FieldError>& errors,
+                                         const std::string& hint = {}, int status = 400);
+
 // Returns status 503. `why` is such as "1 of 3 voters reachable, 2 needed; missing: node2, node3".
 [[nodiscard]] ApiResponse no_leader(const std::string& why);
 // Returns status 504: the request may have taken effect. `why` is such as "the leader did not

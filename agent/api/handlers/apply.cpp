@@ -210,7 +210,7 @@ struct Admission {
     if (!forbidden.empty()) return;
     record_grants(made, allowed);
     find_stops();
-    if (source && made.errors.empty()) {
+    if (source && !source->is_generated && made.errors.empty()) {
       const DesiredResource& only = made.resources.front();
       StoredManifest manifest = source->manifest;
       manifest.digest = declaration_digest(*only.resource, *only.type);
@@ -369,6 +369,8 @@ PlanView preview_admitted(const Admission& admission, const election::Catalog& c
         made.changes, [](const auto& change) { return !change.effects().empty(); });
     if (has_effects && view.actions().empty() && view.blocked().empty())
       view.set_summary("no action is due yet");
+    if (admission.source && admission.source->is_generated)
+      view.set_manifest(admission.source->manifest.text);
     add_lab_capacity(after, made.resources, view);
     for (const DesiredResource& one : made.resources) {
       if (one.resource->imported_from.empty() || one.instances.empty()) continue;

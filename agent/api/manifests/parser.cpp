@@ -14,6 +14,7 @@
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
+#include "resources/schema/type_parser.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -45,13 +46,26 @@ bool mentions_secret(const StoredManifest& manifest) {
   return manifests::is_secret_name(all);
 }
 
+// Returns the type as it was before a manifest added its roles, commands and checks.
+Type without_manifest_parts(const Type& stored) {
+  auto files = stored.files;
+  std::erase_if(files, [&](const auto& file) {
+    const std::size_t hyphen = file.first.find('-');
+    const bool is_command = stored.roles_in_manifest && hyphen != std::string::npos &&
+                            stored.role({file.first.substr(0, hyphen)});
+    return is_command || file.first == roles_file || file.first == checks_file;
+  });
+  return read_type(files, stored.name).type.value_or(stored);
+}
+
 // Only read() runs in the child process, which cannot open files.
 class ManifestRequestReader {
  public:
-  explicit ManifestRequestReader(const std::vector<std::string>& type_roots)
-      : types_(load_types(type_roots)) {}
+  ManifestRequestReader(const std::vector<std::string>& type_roots, const Type* stored_type)
+      : types_(stored_type ? TypesRead{} : load_types(type_roots)), stored_type_(stored_type) {}
 
   ManifestParse read(const std::string& body, const std::string& name) {
+    if (stored_type_) types_.types[stored_type_->name] = without_manifest_parts(*stored_type_);
     if (read_body(body)) read_manifest(name);
     manifests::sort_and_truncate(diagnostics_);
     for (const manifests::Diagnostic& one : diagnostics_) {
@@ -90,7 +104,8 @@ class ManifestRequestReader {
   }
 
   std::optional<std::string> read_file(const std::string& path, std::string& reason) {
-    reason = "is not in the request; send its content in the field `files`";
+    reason = stored_type_ ? "a setting cannot name a file; edit the manifest instead"
+                          : "is not in the request; send its content in the field `files`";
     if (path.starts_with(time_zone_directory)) {
       if (!time_zone_files_.contains(path)) return std::nullopt;
       return std::string(time_zone_magic);
@@ -150,7 +165,8 @@ class ManifestRequestReader {
     }
   }
 
-  const TypesRead types_;
+  TypesRead types_;
+  const Type* const stored_type_;
   const std::set<std::string> time_zone_files_ = list_time_zone_files();
   StoredManifest manifest_;
   std::set<std::string> used_;  // The files that the manifest has named.
@@ -161,8 +177,9 @@ class ManifestRequestReader {
 }  // namespace
 
 std::variant<ParsedManifest, ApiResponse> parse_manifest_request(
-    const std::string& body, const std::string& name, const std::vector<std::string>& type_roots) {
-  ManifestRequestReader reader(type_roots);
+    const std::string& body, const std::string& name, const std::vector<std::string>& type_roots,
+    const Type* stored_type) {
+  ManifestRequestReader reader(type_roots, stored_type);
   const ChildResult child = compute_in_child(
       [&] { return reader.read(body, name).SerializeAsString(); }, manifest_parser_limits);
   if (child.end == ChildResult::End::not_started || child.end == ChildResult::End::timed_out) {

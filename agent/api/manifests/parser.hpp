@@ -20,11 +20,13 @@ struct ParsedManifest {
 
 // `body` is the JSON of a ManifestRequest if it starts with a brace, and otherwise the manifest.
 // The resource must have the `name`, unless that is empty. A path in the manifest names a file of
-// the request, never one of this host. Returns the refusal for anything invalid.
+// the request, never one of this host. Returns the refusal for anything invalid. The type of a
+// stored resource, if one is given, is used instead of the installed types.
 //
 // It blocks for seconds at most, so call it on another thread. The parser runs in a child process
 // with limited memory and time, because a short text can expand to gigabytes.
 [[nodiscard]] std::variant<ParsedManifest, ApiResponse> parse_manifest_request(
-    const std::string& body, const std::string& name, const std::vector<std::string>& type_roots);
+    const std::string& body, const std::string& name, const std::vector<std::string>& type_roots,
+    const Type* stored_type = nullptr);
 
 }  // namespace cierzo::api

@@ -20,6 +20,11 @@ struct StoredManifest {
   std::string digest{};  // The declaration_digest() of the resource that it resulted in.
 };
 
+// A resource that is being deleted has none, and neither has the VM of an image build.
+[[nodiscard]] inline bool has_manifest(const Resource& resource) {
+  return resource.ensure != Ensure::absent && !resource.temporary;
+}
+
 [[nodiscard]] std::string manifest_key(const ResourceName& name);
 [[nodiscard]] std::string encode_manifest(const StoredManifest& manifest);
 // Returns none for an unreadable record.
@@ -35,6 +40,7 @@ struct ManifestSource {
   StoredManifest manifest{};  // Without the digest.
   bool keep_disks = false;
   std::vector<std::string> warnings{};  // Those of the parser.
+  bool is_generated = false;  // The leader has written the text. A plan shows it; it is not stored.
 };
 
 // Returns the errors that agentctl would find before it sends the request: discarded disks in spite

@@ -62,10 +62,10 @@ Value operation(const Route& route, const std::string& method, MessageSchemas& s
                            : "Requires the role " + role_name(route.role) + "."},
        {"parameters", parameters(route)},
        {"responses", json_object({{"200", response("Success.", route.handler.response.name())},
-                                  {"default", response("An error.", route.error_message())}})}});
+                                  {"default", response("An error.", "ErrorView")}})}});
   if (request.empty()) return made;
   Value accepted = content(request, schemas);
-  if (route.query == Query::manifest)
+  if (request == "ManifestRequest")
     set_member(accepted, "text/plain",
                json_object({{"schema", json_object({{"type", "string"}})}}));
   set_member(made, "requestBody", json_object({{"content", std::move(accepted)}}));

@@ -79,8 +79,7 @@ class ManifestTest : public test::RouterTest {
   }
   // Returns the diagnostics of a refused PUT, as lines "FILE|LINE|COLUMN|MESSAGE".
   std::string refusal(int status, const std::string& body, const std::string& query = "") {
-    const auto view =
-        read<api::ManifestErrorView>(send_as(alice, "PUT", shop_path + query, body), status);
+    const auto view = read<api::ErrorView>(send_as(alice, "PUT", shop_path + query, body), status);
     EXPECT_EQ(writes_, 0U);
     std::string text = view.diagnostics().empty() ? view.error() : "";
     for (const api::DiagnosticRow& row : view.diagnostics()) {
