@@ -94,7 +94,7 @@ export const attribute_actions = {
   })),
 
   edit_interface: of_hardware("Edit", async (settings, vm, index) => ({
-    title: `Interface ${index + 1} of ${vm}`,
+    title: `Change interface ${index + 1} of ${vm}`,
     text: settings.values.network !== "agent" && "This guest keeps its own network settings, so change them in the guest too.",
     fields: await interface_fields(settings, index),
   })),
@@ -114,7 +114,7 @@ export const attribute_actions = {
   add_cd: of_hardware("Add CD", async (settings, vm) =>
     ({title: `Add a CD to ${vm}`, fields: await cd_field(settings, settings.cdroms.length), body: adding(`cdrom.${settings.cdroms.length}`)})),
 
-  change_cd: of_hardware("Change", async (settings, vm, index) => ({title: `CD ${index + 1} of ${vm}`, fields: await cd_field(settings, index)})),
+  change_cd: of_hardware("Change", async (settings, vm, index) => ({title: `Change CD ${index + 1} of ${vm}`, fields: await cd_field(settings, index)})),
 
   remove_cd: of_hardware("Remove", ({cdroms}, vm, index) =>
     ({title: `Remove ${cdroms[index] ?? "the CD"} from ${vm}`, label: "Remove", body: removing(`cdrom.${index}`)})),
@@ -124,12 +124,15 @@ export const attribute_actions = {
     const field = (key, label, placeholder) => setting(settings, "backup." + key, label, {placeholder});
     return change(settings, {
       title: `Backup schedule of ${resource}`,
-      text: repositories.length ? "Without a number of backups to keep, all are kept." : "An admin must first add a repository on the Storage screen.",
+      text: repositories.length ? "With numbers of backups to keep, all other backups are removed. Without any, all are kept." :
+        "An admin must first add a repository on the Storage screen.",
       fields: [choice("backup.to", "Repository", [...repositories.map(({name}) => name), ["", "None: no scheduled backups"]], settings.values["backup.to"]),
         field_row(field("every", "Every", "daily, or 4h"), field("at", "Or at", "mon-fri 22:30"), field("time_zone", "Time zone", "UTC")),
         field_row(["last", "hourly", "daily", "weekly", "monthly", "yearly"].map((period) => field("keep." + period, "Keep " + period))),
         field("verify", "Verify the newest backup every", "never")],
       body: (values) => ({values: values["backup.to"] ? values : {backup: ""}}),
+      // Other numbers can remove backups.
+      name: (_, values) => Object.keys(values).some((key) => key.startsWith("backup.keep.") && values[key] !== (settings.values[key] ?? "")) && resource,
     });
   }},
 };

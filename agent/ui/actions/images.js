@@ -1,7 +1,7 @@
 // The actions for images.
 import {ApiError, field_error, get, path, pause, post, request} from "../lib/api.js";
 import {size} from "../lib/format.js";
-import {input} from "../lib/widgets.js";
+import {checkbox, input} from "../lib/widgets.js";
 import {is_open} from "../live/states.js";
 import {seen} from "../live/store.js";
 
@@ -64,8 +64,9 @@ export const image_actions = {
   })},
 
   delete_image: {label: "Delete", role: "admin", danger: true, dialog: (image) => ({
-    preview: () => post("v1/images/delete", {image, dry_run: true}),
+    fields: checkbox("forget_revisions", "Give up the old revisions that name this image"),
+    preview: (values) => post("v1/images/delete", {image, ...values, dry_run: true}),
     name: () => image,
-    run: () => post("v1/images/delete", {image}),
+    run: (values) => post("v1/images/delete", {image, ...values}),
   })},
 };

@@ -45,7 +45,7 @@ export const storage_actions = {
       title: `Clone ${instance || resource}`,
       fields: [copy_fields(), choice("snapshot", "Copy from", [["", "The current disks"], ...sources]), checkbox("stopped", "Leave the copy stopped")],
       preview: (values) => send(values, true),
-      show: ({plan, message, warnings}) => show_answer({...plan, message, warnings: [...new Set([...warnings, ...plan?.warnings ?? []])]}),
+      show: ({plan, message, warnings}) => show_answer({...plan, message, warnings}),
       run: (values) => send(values, false),
     };
   }},
@@ -70,7 +70,7 @@ export const storage_actions = {
     title: `Restore a copy of ${resource} from backup ${id}`,
     fields: copy_fields(),
     async preview(values) {
-      const answer = await post_backup("restore", {resource, id, repository, ...values, dry_run: true});
+      const answer = !find_resource(values.name) && await post_backup("restore", {resource, id, repository, ...values, dry_run: true});
       if (!answer.created) throw field_error("name", "A copy needs a name that no resource has.");
       return answer;
     },

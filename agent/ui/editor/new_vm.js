@@ -33,7 +33,7 @@ const draw_fields = (view, known) => [
     input("ip", "IP address or dhcp", {placeholder: "automatic"}), input("vlan", "VLAN tag", {type: "number", min: 1, max: 4094})),
   text_area("ssh_keys", "Public SSH keys for a cloud image, one per line"),
   field_row(choice("os", "Operating system", [["", "Linux or other"], ["windows", "Windows"]]),
-    choice("firmware", "Firmware", [["", "Automatic"], ["bios", "BIOS"], ["uefi", "UEFI"], ["uefi-secure", "UEFI with Secure Boot"]])),
+    choice("firmware", "Firmware", [["", "BIOS"], ["uefi", "UEFI"], ["uefi-secure", "UEFI with Secure Boot"]])),
   checkbox("tpm", "TPM 2.0"),
   more_fields("Drivers and guest agent",
     live_choice(view, {name: "drivers"}, "Second ISO, with drivers", () => [["", "None"], ...image_names(known.value).filter(is_iso).map((name) => [name])]),
