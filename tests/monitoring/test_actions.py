@@ -124,22 +124,46 @@ def test_a_change_whose_answer_is_lost_is_not_repeated(page):
     page.wait_until(lambda: not page.text("#banners"), "the maintenance has ended")
 
 
-def test_the_form_creates_a_vm_from_an_uploaded_image(page, cluster, tmp_path):
+def test_the_form_for_a_new_vm_keeps_its_input(page, cluster, tmp_path):
     subprocess.run(["qemu-img", "create", "-qf", "qcow2", "-o", "preallocation=full",
                     tmp_path / "disk", "3M"], check=True)
     page.go("new-vm")
-    page.begin("import_image", image="router.qcow2", file=tmp_path / "disk")
+    page.begin("import_image")
+    page.shows("dialog", "Import image")
+    page.fill(image="router.qcow2", file=tmp_path / "disk")
     page.confirm()
     page.shows("#job-bar", "Import router.qcow2 succeeded")
-    page.shows("select", "router.qcow2")
-    page.fill(name="router", image="router", memory=64, disk=1, ip="10.77.5.9", guest="cloud",
-              key="ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me@example.org")
-    page.screenshot("new-vm")
-    page.click("[name=stateful]")
-    page.press(Keys.ENTER)
-    page.click("#apply")
-    page.shows("table", "router-vm-1", "10.77.5.9")
-    assert "router.qcow2" in cluster.agentctl(page.host, "get", "router")
+    page.choose(image="router.qcow2")
+    page.fill(name="router", memory="64M", ip="10.77.5.9")
+    page.refuses("name", "farm")
+    page.fill(name="router")
+    page.refuses("ip", "10.77.5.1")
+    page.screenshot("new-vm-error")
+    page.go("jobs")
+    page.browser.back()
+    page.fill(ip="10.77.5.9")
+    page.click(".preview summary")
+    page.shows(".preview pre", "router:", "64M", "router.qcow2", "10.77.5.9")
+    page.click(".preview button")
+    page.shows("#plan", "router will be created")
+    page.screenshot("editor")
+    assert samples.resource(cluster, "router") is None
+
+
+def test_a_form_does_not_overwrite_another_change(page, cluster):
+    page.go("vm/farm-box-1")
+    page.begin("resize_vm")
+    page.refuses("vm_mem", "plenty")
+    page.fill(vm_mem="96M")
+    page.shows("dialog", "VMs of the role box", "VMs to restart")
+    samples.apply(cluster, page.host, FARM + "    vm_ncpu: 2\n", "--no-wait", "--allow-restart")
+    page.click(SUBMIT)
+    page.shows("dialog", "Somebody else has made a change")
+    page.screenshot("conflict")
+    assert "64 MiB" in cluster.agentctl(page.host, "get", "farm")
+    page.click("dialog .banner button")
+    page.confirm()
+    page.shows("[aria-label=Hardware]", "96 MiB", "2 vCPUs")
 
 
 def test_a_deletion_shows_its_dry_run(page, cluster):

@@ -1,14 +1,20 @@
-"""An administrator does a day's work in the browser, on three hosts with real VMs."""
+"""An administrator does a day's work in the browser, on three hosts and without the editor."""
 
 import contextlib
+import shutil
 import time
 
+import pytest
 from aiosmtpd.controller import Controller
 from aiosmtpd.handlers import Message
 
 from harness import backups, samples
+from harness.internet import Internet
 from harness.replication import Instance
 from harness.web_console import ask
+import settings_steps
+import vm_steps
+from backup_file_steps import download_note
 from consoles import Console, check_screen, check_serial
 from web_page import page_of
 
@@ -19,8 +25,33 @@ SECONDS = 180
 QUIET_SECONDS = 36  # A further mail would follow 30 s after the last one.
 
 
+@pytest.fixture(scope="module", name="cluster")
+def cluster_with_the_web_image():
+    with samples.OwnImagesCluster() as cluster, Internet(cluster.network):
+        for images in map(samples.images_of, cluster.hosts):
+            (images / "boot").mkdir(parents=True)
+            for name in ("web.qcow2", "web.qcow2.yaml", "boot/vmlinux", "boot/web.cpio"):
+                shutil.copy(cluster.images / name, images / name)
+        cluster.start_agents()
+        cluster.wait_until_online()
+        cluster.make_leader(cluster.host(1))
+        cluster.agentctl(cluster.host(1), "network", "set", "cluster", "--dns",
+                         cluster.network.control, "--range", "10.77.3.1-10.77.3.9")
+        yield cluster
+
+
+@pytest.fixture(scope="module", name="page")
+def page_with_a_repository(cluster):
+    with page_of(cluster, cluster.host(1), "admin") as page:
+        page.go("storage")
+        page.begin("add_repository", name="nas", url=cluster.directory / "nas",
+                   password=backups.PASSWORD)
+        page.confirm()
+        yield page
+
+
 @contextlib.contextmanager
-def mail_subjects(cluster):
+def mail_subjects(page):
     """Runs an SMTP server outside the hosts, and yields the subjects that it receives."""
     subjects = []
 
@@ -28,12 +59,13 @@ def mail_subjects(cluster):
         def handle_message(self, message):
             subjects.append(message["Subject"])
 
-    server = Controller(Mailbox(), hostname=cluster.network.control, port=2025,
+    server = Controller(Mailbox(), hostname=page.cluster.network.control, port=2025,
                         server_hostname="mail")
     server.start()
     try:
-        cluster.agentctl(cluster.leader(), "notify", "add", "ops", f"smtp://{server.hostname}:2025",
-                         "--from", "ha@example.org", "--to", "ops@example.org", "--no-tls")
+        settings_steps.add_a_mail_target(page, f"smtp://{server.hostname}:2025")
+        assert len(subjects) == 1, "the test message has arrived"
+        subjects.clear()
         yield subjects
     finally:
         server.stop()
@@ -44,12 +76,9 @@ def vm_on_another_host(page, role=""):
                 if row["host"] != page.host.name and role in row["name"])
 
 
-def deploy_from_the_editor(page):
-    page.begin("new_resource")
-    page.plan(EXAMPLE + "    display: vnc\n")
-    page.shows("#plan", "myweb will be created")
-    page.screenshot("editor")
-    page.click("#apply")
+def watch_a_deployment(page):
+    page.go("resource/myweb")
+    samples.apply(page.cluster, page.host, EXAMPLE + "    display: vnc\n", "--no-wait")
     page.shows("#job-bar", "myweb", "of 4 VMs running")
     page.screenshot("deploying")
     page.shows("#facts .state", "running", seconds=SECONDS)
@@ -72,10 +101,6 @@ def type_in_both_consoles(page):
 
 def take_a_snapshot_and_a_backup(page):
     Instance(page.cluster, DATABASE).shell("echo morning >/data/note")
-    page.go("storage")
-    page.begin("add_repository", name="nas", url=page.cluster.directory / "nas",
-               password=backups.PASSWORD)
-    page.confirm()
     page.go("resource/myweb")
     page.begin("take_snapshot", name="morning")
     page.confirm()
@@ -87,6 +112,17 @@ def take_a_snapshot_and_a_backup(page):
     page.shows("#job-bar", "Backup myweb")
     page.shows("[aria-label=Backups] table", "nas", seconds=SECONDS)
     page.screenshot("resource")
+
+
+def schedule_backups(page):
+    page.go(f"vm/{DATABASE}")
+    page.begin("schedule_backups", **{"backup.keep.daily": 7})
+    page.refuses("backup.every", "often")
+    page.screenshot("schedule-error")
+    page.fill(**{"backup.every": "4h"})
+    page.confirm("myweb")
+    page.shows("[aria-label=Backups]", "Schedule: every 4h, to nas")
+    assert "daily: 7" in page.cluster.agentctl(page.host, "get", "myweb")
 
 
 def drain_a_host(page):
@@ -126,10 +162,15 @@ def watch_a_power_cut_heal(page):
     samples.wait_for_state(page.cluster, "myweb", "running")
     vm = vm_on_another_host(page)
     victim = page.cluster.host(vm["host"])
-    page.go("")
-    with mail_subjects(page.cluster) as subjects:
+    with mail_subjects(page) as subjects:
+        page.go("")
         victim.power_cut()
         page.shows("#wrong", f"{victim.name} is lost", "Confirm lost")
+        for screen in (f"vm/{vm['name']}", "vms", "resource/myweb", f"host/{victim.name}",
+                       "storage", "jobs", "settings", ""):
+            page.go(screen)
+            page.wait_until(lambda: "Loading" not in page.text("main"), "the screen has loaded", 60)
+            page.screenshot("failure-" + (screen.split("/")[0] or "overview"))
         page.wait_until(lambda: len(page.find(".host.ok .vms .ok")) == 4,
                         "all VMs run on the other hosts", SECONDS)
         page.screenshot("overview")
@@ -168,13 +209,29 @@ def look_as_a_reader(page):
         assert ask(page.url, request, token)[0] == 403
 
 
-def test_a_days_work(cluster):
-    cluster.wait_until_online()
-    cluster.make_leader(cluster.host(1))
-    with page_of(cluster, cluster.host(1), "admin") as page:
-        deploy_from_the_editor(page)
-        type_in_both_consoles(page)
-        take_a_snapshot_and_a_backup(page)
-        drain_a_host(page)
-        restore_the_backup(page)
-        watch_a_power_cut_heal(page)
+def change_the_settings(page):
+    settings_steps.manage_a_token(page)
+    settings_steps.invite_a_host(page)
+    settings_steps.manage_a_network(page)
+    settings_steps.run_the_doctor(page)
+
+
+def run_a_web_site(page):
+    watch_a_deployment(page)
+    type_in_both_consoles(page)
+    take_a_snapshot_and_a_backup(page)
+    schedule_backups(page)
+    download_note(page)
+    settings_steps.use_the_vm_list(page)
+    drain_a_host(page)
+    restore_the_backup(page)
+    watch_a_power_cut_heal(page)
+
+
+# Each part also runs by itself, with -k.
+@pytest.mark.parametrize("part", [
+    change_the_settings, vm_steps.use_a_cloud_image, vm_steps.install_from_an_iso,
+    vm_steps.change_and_clone_a_vm, run_a_web_site, settings_steps.follow_a_link_to_another_host])
+def test_a_days_work(page, part):
+    page.load("admin")
+    part(page)

@@ -61,7 +61,7 @@ class Page:
         def clicked():
             with contextlib.suppress(WebDriverException):
                 element = self.find(f"{selector}:not(:disabled)")[0]
-                self.script("arguments[0].scrollIntoView({block: 'nearest'})", element)
+                self.script("arguments[0].scrollIntoView({block: 'center'})", element)
                 element.click()
                 return True
             return False
@@ -74,9 +74,27 @@ class Page:
         """Types into the fields with these names, in the dialog if there is one."""
         for name, value in values.items():
             field = self.wait_until(lambda name=name: self.find(f"[name='{name}']"), name)[-1]
-            if field.tag_name == "input":
+            if field.tag_name != "select":
                 field.clear()
             field.send_keys(str(value))
+
+    def choose(self, **values):
+        """Selects the options with these values, as soon as they are offered."""
+        for name, value in values.items():
+            selector = f"[name='{name}'] option[value='{value}']"
+            option = self.wait_until(lambda selector=selector: self.find(selector), selector)[-1]
+            self.script("arguments[0].selected = true; arguments[0].parentNode"
+                        ".dispatchEvent(new Event('input', {bubbles: true}))", option)
+
+    def value(self, name):
+        return self.find(f"[name='{name}']")[-1].get_property("value")
+
+    def refuses(self, name, value):
+        """Types a bad value. The form must keep it, show an error beside it, and not submit."""
+        self.fill(**{name: value})
+        self.shows("form .preview", "Check the marked fields")
+        assert self.text(f"[name='{name}'] ~ .field-error"), self.text("form")
+        assert self.value(name) == value and self.find("form .primary:disabled")
 
     def begin(self, action, **values):
         """Clicks the first button of an action, and fills in its dialog."""
