@@ -7,7 +7,9 @@
 #include "agent/images/tasks.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
+#include "resources/storage/cloud_images.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo::images {
 namespace {
@@ -40,9 +42,12 @@ std::string without_secrets(const std::string& url) {
 void require_checksum(const api::ImportInput& input, const char* kind, const std::string& actual,
                       const std::string& expected) {
   if (actual == expected) return;
-  throw TaskError{input.source() + " has the wrong " + kind + " checksum; nothing was imported",
-                  "check that the checksum is for this version of the file, before it is unpacked",
-                  {"expected: " + expected, "actual:   " + actual}};
+  throw TaskError{
+      input.source() + " has the wrong " + kind + " checksum; nothing was imported",
+      input.cloud_image().empty()
+          ? "check that the checksum is for this version of the file, before it is unpacked"
+          : "the publisher may be replacing the image; try again later",
+      {"expected: " + expected, "actual:   " + actual}};
 }
 
 // An existing image never changes, so an import cannot add a kernel to it.
@@ -53,12 +58,35 @@ void require_imported_kernel(const std::string& images, const std::string& name)
                   "import it with --name " + next_image_name(name)};
 }
 
-api::ImageView import_image(RunningTask& running, const api::ImportInput& input,
+// Sets the URL of a built-in cloud image, and its published checksum unless the input has one.
+void locate_cloud_image(api::ImportInput& input, const ImageImporter& importer) {
+  constexpr std::size_t listing_bytes_max = 1024 * 1024;
+  const CloudImage* image = find_cloud_image(input.cloud_image());
+  if (image == nullptr) refuse("it is not a built-in cloud image");
+  input.set_url(image->directory + image->file);
+  if (!input.sha256().empty() || !input.sha512().empty()) return;
+  const std::string url = image->directory + image->checksums;
+  std::string sum;
+  const Outcome outcome = guarded([&] {
+    const HashedFile listing = importer.download(url, false, listing_bytes_max);
+    sum = find_listed_checksum(first_bytes(listing.file.path(), listing_bytes_max), image->file);
+    if (sum.empty()) refuse("it has no checksum of " + image->file);
+  });
+  if (!outcome.ok()) {
+    throw TaskError{url + ": " + outcome.text,
+                    "if this host needs a proxy, set https_proxy for agentd. Or download " +
+                        input.url() + " yourself, and import it as " + image->image()};
+  }
+  sum.size() == 64 ? input.set_sha256(sum) : input.set_sha512(sum);
+}
+
+api::ImageView import_image(RunningTask& running, api::ImportInput input,
                             const AgentClient& agent) {
   const std::string& name = running.task.image();
   const ImageDirectory directory(agent, std::bind_front(&RunningTask::report_step, &running));
   const std::string& images = directory.host().images();
   if (input.kernel()) require_imported_kernel(images, name);
+  if (!input.cloud_image().empty()) locate_cloud_image(input, directory.importer());
   const std::string expected = input.sha256().empty() ? input.sha512() : input.sha256();
   if (!expected.empty()) {
     if (auto existing = directory.find(name, expected)) return *existing;
@@ -97,6 +125,7 @@ void perform_import(RunningTask& running, const std::string& socket) {
   api::ImportInput input;
   read_json_input(running, input);
   if (!input.url().empty()) input.set_source(without_secrets(input.url()));
+  if (!input.cloud_image().empty()) input.set_source(input.cloud_image());
   const Outcome outcome = guarded([&] {
     set_image_result(running, import_image(running, input, {socket, running.control}), "imported");
   });

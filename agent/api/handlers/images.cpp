@@ -7,6 +7,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "agent/leader/leader.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/storage/cloud_images.hpp"
 #include "resources/storage/image_format.hpp"
 
 namespace cierzo::api {
@@ -89,6 +90,14 @@ void list_images(const Call& call, Leader& leader) {
   }
   std::stable_sort(view.mutable_images()->begin(), view.mutable_images()->end(),
                    [](const auto& a, const auto& b) { return a.image() < b.image(); });
+  for (const CloudImage& image : cloud_images()) {
+    CloudImageRow& row = *view.add_cloud_images();
+    row.set_name(image.name);
+    row.set_title(image.title);
+    row.set_image(image.image());
+    row.set_url(image.directory + image.file);
+    row.set_checksums_url(image.directory + image.checksums);
+  }
   call.reply(view);
 }
 

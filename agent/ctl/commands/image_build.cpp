@@ -168,7 +168,8 @@ int run_image_build(Context& context, const ImageBuildOptions& options) {
   request.set_image(build.recipe.image);
   request.set_resource(build.vm.resources.front().name.value);
   request.set_host(api_get<api::LocalHostView>(context, "/v1/host").name());
-  return run_image_job(context, "build", request, to_build_input(build, options.timeout));
+  return print_image_job(
+      context, run_image_job(context, "build", request, to_build_input(build, options.timeout)));
 }
 
 std::vector<Option> declare_image_build(ImageBuildOptions& options) {

@@ -1,5 +1,7 @@
 // agentctl image import URL|FILE: opens the local files as this user, and follows the job that
 // imports the image on this host (agent/images/import.cpp).
+#include "agent/ctl/commands/image_import.hpp"
+
 #include <unistd.h>
 
 #include <algorithm>
@@ -7,16 +9,12 @@
 
 #include "agent/ctl/images/image_job.hpp"
 #include "manifests/ascii.hpp"
+#include "resources/storage/cloud_images.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/import/importer.hpp"
 
 namespace cierzo::ctl {
 namespace {
-
-struct ImageImportOptions {
-  std::string source, name, sha256, sha512;
-  bool sidecar = false;
-};
 
 bool is_url(const std::string& source) { return source.find("://") != std::string::npos; }
 
@@ -38,6 +36,24 @@ std::string read_checksum(const std::string& option, std::string text, std::size
   throw Refusal{exit_usage, option + " must be " + std::to_string(digits) + " hexadecimal digits"};
 }
 
+// A sidecar chooses the kernel, and no checksum covers it. It is trusted only in the image
+// directory, or on request.
+std::optional<DirectKernel> trusted_kernel(const Context& context,
+                                           const ImageImportOptions& options,
+                                           const std::string& images) {
+  namespace fs = std::filesystem;
+  const std::string sidecar = options.source + ".yaml";
+  if (!fs::exists(sidecar)) return std::nullopt;
+  if (options.sidecar || fs::equivalent(fs::absolute(sidecar).parent_path(), images))
+    return kernel_beside(options.source);
+  Waiting(context, {})
+      .print_line("warning: " + sidecar +
+                  " is ignored; to use its kernel, add --sidecar and another --name");
+  return std::nullopt;
+}
+
+}  // namespace
+
 ImageImportOptions checked_import_options(ImageImportOptions options) {
   options.sha256 = read_checksum("--sha256", options.sha256, 64);
   options.sha512 = read_checksum("--sha512", options.sha512, 128);
@@ -55,23 +71,7 @@ ImageImportOptions checked_import_options(ImageImportOptions options) {
                 "give it with --sha256 or --sha512, or use https"};
 }
 
-// A sidecar chooses the kernel, and no checksum covers it. It is trusted only in the image
-// directory, or on request.
-std::optional<DirectKernel> trusted_kernel(const Context& context,
-                                           const ImageImportOptions& options,
-                                           const std::string& images) {
-  namespace fs = std::filesystem;
-  const std::string sidecar = options.source + ".yaml";
-  if (!fs::exists(sidecar)) return std::nullopt;
-  if (options.sidecar || fs::equivalent(fs::absolute(sidecar).parent_path(), images))
-    return kernel_beside(options.source);
-  Waiting(context, {})
-      .print_line("warning: " + sidecar +
-                  " is ignored; to use its kernel, add --sidecar and another --name");
-  return std::nullopt;
-}
-
-int run_image_import(Context& context, const ImageImportOptions& given) {
+api::JobRow import_image(Context& context, const ImageImportOptions& given) {
   const ImageImportOptions options = checked_import_options(given);
   const auto host = api_get<api::LocalHostView>(context, "/v1/host");
   api::ImportInput input;
@@ -80,6 +80,7 @@ int run_image_import(Context& context, const ImageImportOptions& given) {
   input.set_sha512(options.sha512);
   std::vector<UniqueFd> files;
   report_file_errors(input.source(), [&] {
+    if (find_cloud_image(options.source)) return input.set_cloud_image(options.source);
     if (is_url(options.source)) return input.set_url(options.source);
     files.push_back(open_disk_source(options.source));
     input.set_bytes(static_cast<double>(::lseek(files.back().get(), 0, SEEK_END)));
@@ -97,8 +98,15 @@ int run_image_import(Context& context, const ImageImportOptions& given) {
   return run_image_job(context, "import", request, input, files);
 }
 
+namespace {
+
+int run_image_import(Context& context, const ImageImportOptions& options) {
+  return print_image_job(context, import_image(context, options));
+}
+
 std::vector<Option> declare_image_import(ImageImportOptions& options) {
-  return {Option("SOURCE", &options.source, "An https or http URL, a file or a block device")
+  return {Option("SOURCE", &options.source,
+                 "A URL, a file, a block device, or a cloud image such as debian-13")
               .complete(Completion::file)
               .require(),
           Option("--name NAME", &options.name,

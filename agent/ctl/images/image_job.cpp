@@ -37,13 +37,21 @@ bool upload_file(JobFollower& job, const UniqueFd& file) {
 
 }  // namespace
 
-int run_image_job(Context& context, const std::string& kind, const api::ImageJobRequest& request,
-                  const google::protobuf::Message& input, const std::vector<UniqueFd>& files) {
+api::JobRow run_image_job(Context& context, const std::string& kind,
+                          const api::ImageJobRequest& request,
+                          const google::protobuf::Message& input,
+                          const std::vector<UniqueFd>& files) {
   JobFollower job(context, api_post<api::JobRow>(context, "/v1/images/" + kind, request));
   bool is_open = upload_text(job, api::to_request_json(input));
   for (const UniqueFd& file : files) is_open = is_open && upload_file(job, file);
-  const api::JobRow& ended = job.await_success();
-  return print_answer(context, ended.image(), request.image() + ": " + ended.message() + "\n");
+  api::JobRow ended = job.await_success();
+  ended.mutable_image()->set_image(request.image());
+  return ended;
+}
+
+int print_image_job(Context& context, const api::JobRow& ended) {
+  return print_answer(context, ended.image(),
+                      ended.image().image() + ": " + ended.message() + "\n");
 }
 
 }  // namespace cierzo::ctl

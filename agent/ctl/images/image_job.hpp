@@ -9,9 +9,13 @@
 
 namespace cierzo::ctl {
 
-// `kind` is "import" or "build". The job gets `input`, and then the content of `files`. Prints the
-// result and returns the exit code, or throws Refusal.
-int run_image_job(Context& context, const std::string& kind, const api::ImageJobRequest& request,
-                  const google::protobuf::Message& input, const std::vector<UniqueFd>& files = {});
+// `kind` is "import" or "build". The job gets `input`, and then the content of `files`. Returns the
+// job once it has succeeded, or throws Refusal.
+[[nodiscard]] api::JobRow run_image_job(Context& context, const std::string& kind,
+                                        const api::ImageJobRequest& request,
+                                        const google::protobuf::Message& input,
+                                        const std::vector<UniqueFd>& files = {});
+// Prints the result of such a job, and returns the exit code.
+int print_image_job(Context& context, const api::JobRow& ended);
 
 }  // namespace cierzo::ctl

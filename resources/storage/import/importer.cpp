@@ -200,14 +200,15 @@ void ImageImporter::read(const std::string& path, const std::string& step, const
   }
 }
 
-HashedFile ImageImporter::download(const std::string& url, bool allow_http) const {
+HashedFile ImageImporter::download(const std::string& url, bool allow_http,
+                                   std::uint64_t bytes_max) const {
   // The URL may contain a password or a token, so it is no argument. --disable ignores ~/.curlrc.
   return capture(
       {Confinement::Kind::reader},
       {"curl", "--disable", "--silent", "--show-error", "--fail", "--location", "--globoff",
        "--proto", allow_http ? "=http,https" : "=https", "--connect-timeout", "30", "--speed-limit",
        "1", "--speed-time", "60", "--config", "-"},
-      "downloading", "url = " + json_string(url) + "\n");
+      "downloading", "url = " + json_string(url) + "\n", bytes_max);
 }
 
 HashedFile ImageImporter::copy(const std::string& path, const std::string& what) const {

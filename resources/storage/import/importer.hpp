@@ -40,7 +40,8 @@ class ImageImporter {
       : directory_(std::move(directory)), observer_(std::move(observer)) {}
 
   // Fetches an HTTP or HTTPS URL. It follows a redirect to HTTP only with `allow_http`.
-  [[nodiscard]] HashedFile download(const std::string& url, bool allow_http) const;
+  [[nodiscard]] HashedFile download(const std::string& url, bool allow_http,
+                                    std::uint64_t bytes_max = UINT64_MAX) const;
   // Copies a file or a block device. Later checks apply to the copy, which nobody else can change.
   [[nodiscard]] HashedFile copy(const std::string& path, const std::string& what = "file") const;
   // `algorithm` is "sha1", "sha256" or "sha512".
