@@ -37,6 +37,9 @@ void describe_object(const Call&, Leader&);
 void list_images(const Call&, Leader&);
 void claim_image(const Call&, Leader&, const ImageClaim&);
 
+// new_vm.cpp
+void create_vm(const Call&, Leader&, const NewVmRequest&);
+
 // local.cpp
 void list_types(const Call&);
 void get_version(const Call&);
@@ -313,6 +316,8 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/apply", "Create, change or roll back resources.", Role::operating,
      ServedBy::leader, Mutates::yes, unparsed<apply_manifests, ApplyRequest, ApplyAnswer>,
      Scope::any, Query::none, Audit::changes},
+    {"POST", "/v1/vms", "Create a VM without a manifest, or preview that.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<create_vm, NewVmAnswer>},
     // The export contains all secrets.
     {"GET", "/v1/catalog", "Export the catalog, including secrets.", Role::admin, ServedBy::leader,
      Mutates::no, adapt<export_catalog, CatalogExport>, Scope::cluster, Query::none, Audit::always},

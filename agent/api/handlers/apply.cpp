@@ -8,6 +8,7 @@
 #include "agent/api/child.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/composer.hpp"
 #include "agent/api/handlers/cost.hpp"
 #include "agent/api/handlers/labs.hpp"
 #include "agent/api/manifests/record.hpp"
@@ -441,8 +442,8 @@ std::optional<HostQuestions> decode_questions(const std::string& bytes, std::str
 // A plan or an apply, from its declarations to its answer. Its pending callbacks keep it alive.
 class Submission : public std::enable_shared_from_this<Submission> {
  public:
-  // The JSON of an ApplyRequest, or what the manifest parser has made.
-  using Input = std::variant<std::string, Declarations>;
+  // The JSON of an ApplyRequest, what the manifest parser has made, or what makes the declarations.
+  using Input = std::variant<std::string, Declarations, Composer>;
 
   Submission(Call call, Input input, bool dry_run, Time give_up,
              std::shared_ptr<const ManifestSource> source = {})
@@ -485,15 +486,20 @@ class Submission : public std::enable_shared_from_this<Submission> {
         call_.cluster.hosts(), leader.jobs().records(), call_.request.user, wall_clock(), former,
         dry_run_, call_.may_fork});
     return [admission, input = input_](const election::Catalog& catalog) -> Verdict {
+      const auto judge = [&](Declarations requested) {
+        admission->requested = std::move(requested);
+        admission->run(catalog);
+        Verdict verdict = judge_admission(*admission, catalog);
+        verdict.next = encode_questions(admission->questions);
+        return verdict;
+      };
+      if (const auto* compose = std::get_if<Composer>(input.get()))
+        return (*compose)(admission->cluster, admission->addresses, judge);
       const auto* json = std::get_if<std::string>(input.get());
       auto parsed = json ? read_declarations(*json) : std::get<Declarations>(*input);
       if (const auto* error = std::get_if<JsonError>(&parsed))
         return usage("invalid request body: " + error->text);
-      admission->requested = std::get<Declarations>(std::move(parsed));
-      admission->run(catalog);
-      Verdict verdict = judge_admission(*admission, catalog);
-      verdict.next = encode_questions(admission->questions);
-      return verdict;
+      return judge(std::get<Declarations>(std::move(parsed)));
     };
   }
 
@@ -567,6 +573,10 @@ void apply_manifests(const Call& call, Leader*) {
 
 void admit_declarations(const Call& call, std::string json, bool dry_run, Time give_up) {
   std::make_shared<Submission>(call, std::move(json), dry_run, give_up)->admit();
+}
+
+void admit_composed(const Call& call, Composer compose, bool dry_run, Time give_up) {
+  std::make_shared<Submission>(call, std::move(compose), dry_run, give_up)->admit();
 }
 
 void admit_manifest(const Call& call, Declarations declarations, ManifestSource source,
