@@ -16,29 +16,6 @@ constexpr Duration poll_timeout_max = std::chrono::seconds(10);
 constexpr Duration poll_timeout_min = std::chrono::seconds(1);
 constexpr std::size_t live_columns = 79;
 
-api::ApplyOutcome::Value wait_for(Context& context, const WaitOptions& options,
-                                  Progress& progress) {
-  Waiting waiting(context, options.timeout);
-  do {
-    const auto view = waiting.poll<api::StatusView>("GET", "/v1/status");
-    if (!view) continue;
-    waiting.report_problem(view->local_view() ? "waiting for a leader: " + view->no_leader() : "");
-    if (view->local_view()) continue;
-    for (const std::string& line : progress.update(*view, waiting.elapsed()))
-      waiting.print_line(line);
-    if (progress.reached()) return api::ApplyOutcome::converged;
-    if (!progress.superseded().empty()) {
-      throw Refusal{exit_failed,
-                    "another command has started, stopped or deleted " + progress.superseded() +
-                        " in the meantime",
-                    "see: agentctl events"};
-    }
-    if (progress.failed()) return api::ApplyOutcome::failed;
-    waiting.overwrite(progress.summary());
-  } while (waiting.again());
-  return api::ApplyOutcome::timed_out;
-}
-
 const char* reached_text(Ensure goal) {
   if (goal == Ensure::absent) return "deleted";
   return goal == Ensure::running ? "running" : "stopped";
@@ -93,6 +70,29 @@ bool Waiting::again() {
   return true;
 }
 
+api::ApplyOutcome::Value await_goals(Context& context, const WaitOptions& options,
+                                     Progress& progress) {
+  Waiting waiting(context, options.timeout);
+  do {
+    const auto view = waiting.poll<api::StatusView>("GET", "/v1/status");
+    if (!view) continue;
+    waiting.report_problem(view->local_view() ? "waiting for a leader: " + view->no_leader() : "");
+    if (view->local_view()) continue;
+    for (const std::string& line : progress.update(*view, waiting.elapsed()))
+      waiting.print_line(line);
+    if (progress.reached()) return api::ApplyOutcome::converged;
+    if (!progress.superseded().empty()) {
+      throw Refusal{exit_failed,
+                    "another command has started, stopped or deleted " + progress.superseded() +
+                        " in the meantime",
+                    "see: agentctl events"};
+    }
+    if (progress.failed()) return api::ApplyOutcome::failed;
+    waiting.overwrite(progress.summary());
+  } while (waiting.again());
+  return api::ApplyOutcome::timed_out;
+}
+
 int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer answer,
                   const Goals& goals, bool shown) {
   if (!shown) context.messages() << show_changes(answer) << std::flush;
@@ -104,7 +104,7 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
   }
   Progress progress(goals, options.needs_replicas);
   const auto begin = std::chrono::steady_clock::now();
-  answer.set_outcome(wait_for(context, options, progress));
+  answer.set_outcome(await_goals(context, options, progress));
   const Duration waited = std::chrono::steady_clock::now() - begin;
   answer.set_waited_s(std::chrono::duration<double>(waited).count());
   if (answer.outcome() == api::ApplyOutcome::converged) {

@@ -100,6 +100,26 @@ View ask_with_retries(const Context& context, Duration limit, const std::set<int
   }
 }
 
+// Like api_post(), but repeats the request through an election, while the leader is busy, and if
+// its outcome is unknown.
+template <class View>
+View post_idempotent(const Context& context, const std::string& target,
+                     const google::protobuf::Message& request) {
+  for (Waiting waiting(context, answer_deadline);;) {
+    auto answer = waiting.ask<View>("POST", target, api::to_request_json(request));
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (!refusal ||
+        (refusal->exit != exit_no_leader && !refusal->is_busy && !refusal->is_uncertain))
+      return value_or_throw(std::move(answer));
+    waiting.report_problem(refusal->message + "; waiting");
+    if (!waiting.again()) throw *refusal;
+  }
+}
+
+// Prints the progress until its goals are reached, it has failed, or the timeout expires.
+[[nodiscard]] api::ApplyOutcome::Value await_goals(Context& context, const WaitOptions& options,
+                                                   Progress& progress);
+
 // Prints the stored changes unless they were already `shown`. Unless --no-wait is given, it then
 // waits until every goal is reached, the timeout expires or a resource has failed permanently. It
 // also waits through leader changes and restarts of the agent. Returns the exit code.

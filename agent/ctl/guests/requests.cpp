@@ -6,25 +6,6 @@
 #include "agent/runtime/clock.hpp"
 
 namespace cierzo::ctl {
-namespace {
-
-constexpr Duration request_retry_limit = std::chrono::seconds(30);  // Longer than an election.
-
-// The ID makes it safe to repeat a request whose outcome is unknown.
-api::JobRow submit_request(const Context& context, const std::string& path,
-                           const api::InstanceJobRequest& request) {
-  for (Waiting waiting(context, request_retry_limit);;) {
-    auto answer = waiting.ask<api::JobRow>("POST", path, api::to_request_json(request));
-    const auto* refusal = std::get_if<Refusal>(&answer);
-    if (!refusal ||
-        (refusal->exit != exit_no_leader && !refusal->is_busy && !refusal->is_uncertain))
-      return value_or_throw(std::move(answer));
-    waiting.report_problem(refusal->message + "; waiting");
-    if (!waiting.again()) throw *refusal;
-  }
-}
-
-}  // namespace
 
 int run_instance_job(Context& context, const InstanceOptions& options, const std::string& verb,
                      const std::string& instance) {
@@ -32,8 +13,8 @@ int run_instance_job(Context& context, const InstanceOptions& options, const std
   request.set_host(options.to);
   request.set_force(options.force);
   request.set_leave_snapshots(options.leave_snapshots);
-  request.set_request_id(random_id());
-  api::JobRow job = submit_request(
+  request.set_request_id(random_id());  // It makes the request idempotent.
+  api::JobRow job = post_idempotent<api::JobRow>(
       context, "/v1/instances/" + encode_path_segment(instance) + "/" + verb, request);
   if (options.no_wait) {
     return print_answer(context, job,
