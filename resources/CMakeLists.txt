@@ -10,7 +10,7 @@ cierzo_library(desired lab filter guest cloud domain_xml domain_xml/devices doma
   domain_xml/templates desired desired/standby backup
   DEPENDS model LINKS nlohmann_json::nlohmann_json pugixml::pugixml)
 cierzo_library(schema schema schema/backup schema/checks schema/cloud schema/export schema/lab
-  schema/legacy schema/network schema/new_vm recipe
+  schema/legacy schema/network schema/new_vm schema/settings recipe
   DEPENDS desired)
 cierzo_library(reconciler scheduler reconciler reconciler/steps reconciler/steps/migration
   reconciler/steps/storage reconciler/cloud reconciler/instances reconciler/replication reconciler/snapshots

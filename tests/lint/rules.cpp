@@ -35,7 +35,7 @@ const std::vector<Library>& libraries() {
       {"resources/backup", true},
       {"resources/schema",
        true,
-       {"backup", "checks", "cloud", "export", "lab", "legacy", "network", "new_vm"}},
+       {"backup", "checks", "cloud", "export", "lab", "legacy", "network", "new_vm", "settings"}},
       {"resources/recipe", true},
       {"resources/scheduler", true},
       {"resources/reconciler",

@@ -387,6 +387,10 @@ manifests::Declaration export_declaration(const Resource& resource, const Type& 
           exported::declared_attributes(hide_secrets(resource), type)};
 }
 
+manifests::Value export_backup(const BackupPolicy& policy) {
+  return exported::backup_value(policy);
+}
+
 manifests::Declaration export_by_slot(const Resource& resource, const Type& type) {
   return {resource.type, resource.name.value, exported::attributes_by_slot(resource, type)};
 }

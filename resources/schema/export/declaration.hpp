@@ -12,6 +12,9 @@ namespace cierzo {
 // appear as `stored_secret` (secrets.hpp). Precondition: `type` is the resource's stored type.
 [[nodiscard]] manifests::Declaration export_declaration(const Resource& resource, const Type& type);
 
+// Returns the value of the attribute `backup`.
+[[nodiscard]] manifests::Value export_backup(const BackupPolicy& policy);
+
 // The form that find_record_errors() parses. It has a mapping for each slot, even in a lab, leaves
 // the definitions of the roles to the type, and hides no secret.
 [[nodiscard]] manifests::Declaration export_by_slot(const Resource& resource, const Type& type);
