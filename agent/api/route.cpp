@@ -1,6 +1,7 @@
 #include "agent/api/route.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "manifests/number.hpp"
 
@@ -127,6 +128,7 @@ std::variant<Target, ApiResponse> match_route(std::span<const Route> routes,
                                               const std::string& target) {
   const std::string path = target.substr(0, target.find('?'));
   std::string allowed_method, other_suffixes;
+  std::string_view last_path;
   for (const Route& route : routes) {
     const Pattern pattern = pattern_of(route.path);
     if (!path.starts_with(pattern.prefix)) continue;
@@ -139,7 +141,8 @@ std::variant<Target, ApiResponse> match_route(std::span<const Route> routes,
       rest.remove_prefix(encoded.size());
     }
     if (rest != pattern.suffix) {
-      if (pattern.suffix.empty()) continue;
+      // The methods of one path are neighbors in the table.
+      if (pattern.suffix.empty() || std::exchange(last_path, route.path) == route.path) continue;
       other_suffixes.append(other_suffixes.empty() ? "" : ", ").append(pattern.suffix.substr(1));
     } else if (route.method != method) {
       allowed_method.append(allowed_method.empty() ? "" : " or ").append(route.method);

@@ -67,6 +67,11 @@ void delete_manifest(const Call&, Leader&);
 void put_manifest(const Call&, Leader*);
 void plan_manifest(const Call&, Leader*);
 
+// ../manifests/settings.cpp
+void get_settings(const Call&, Leader&);
+void plan_settings(const Call&, Leader&, const SettingsRequest&);
+void apply_settings(const Call&, Leader&, const SettingsRequest&);
+
 // ../openapi/document.cpp
 void get_openapi(const Call&);
 void get_manifest_schema(const Call&);
@@ -307,6 +312,16 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/plan/manifest", "Preview the effects of a manifest.", Role::reader,
      ServedBy::leader, Mutates::no, unparsed<plan_manifest, ManifestRequest, PlanView>,
      Scope::cluster, Query::manifest},
+    {"GET", "/v1/resources/{resource}/settings", "Return the settings of a resource and its roles.",
+     Role::reader, ServedBy::leader, Mutates::no, adapt<get_settings, SettingsView>,
+     Scope::resource},
+    {"POST", "/v1/resources/{resource}/settings", "Change single settings of a resource.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<apply_settings, ApplyAnswer>,
+     Scope::resource, Query::manifest, Audit::changes},
+    // The response has the manifest, which readers may not see.
+    {"POST", "/v1/plan/settings/{resource}", "Preview a change of settings, with its manifest.",
+     Role::operating, ServedBy::leader, Mutates::no, adapt<plan_settings, PlanView>,
+     Scope::resource, Query::manifest, Audit::always},
     {"POST", "/v1/plan", "Preview the effects of an apply.", Role::reader, ServedBy::leader,
      Mutates::no, unparsed<plan_manifests, ApplyRequest, PlanView>},
     {"POST", "/v1/plan/host-loss", "Preview the effects of losing hosts.", Role::reader,

@@ -69,6 +69,31 @@ void keep_scope(const Identity& identity, StatusView& view) {
   for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
 }
 
+// A root disk without `disk_size` has the size of its image, which only a replicated disk reports.
+void add_instance_sizes(const ClusterState& cluster, StatusView& view) {
+  std::map<std::string_view, const Instance*> instances;
+  for (const DesiredResource& desired : cluster.desired) {
+    for (const Instance* one : desired.instances_and_surplus()) instances[one->name.value] = one;
+  }
+  std::map<std::string_view, std::uint64_t> reported;
+  for (const Observed& seen : cluster.observed) {
+    if (const auto* bytes = find_value(seen.primary.layout.sizes, ""))
+      reported[seen.name.value] = *bytes;
+  }
+  for (ResourceRow& resource : *view.mutable_resources()) {
+    for (InstanceRow& row : *resource.mutable_instances()) {
+      const Instance* vm = value_or(instances, row.name());
+      if (vm == nullptr || row.has_cloud()) continue;
+      row.set_cpus(vm->vcpus);
+      row.set_memory_bytes(to_number(vm->memory_kib * 1024));
+      std::uint64_t bytes = std::max(vm->disk_bytes, value_or(reported, row.name()));
+      if (bytes == 0) continue;
+      for (const auto& [name, volume] : declared_volumes(vm->volumes)) bytes += volume.bytes;
+      row.set_disk_bytes(to_number(bytes));
+    }
+  }
+}
+
 // The reason why there is no leader matters most, so it is shown even if the rest fails.
 void reply_with_local_status(const Call& call) {
   StatusView hosts_only = status_without_resources(call, nullptr);
@@ -103,6 +128,7 @@ void collect_status(const Call& call, Leader& leader, std::function<void(StatusV
   const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
     const Plan planned = cierzo::plan(*now);
     append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), hosts));
+    add_instance_sizes(*now, *view);
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
     view->set_failover_hosts(losses_to_survive(*now));
     const Reason reserve = missing_failover_capacity(std::move(*now));

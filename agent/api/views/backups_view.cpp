@@ -91,6 +91,20 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
   return summary;
 }
 
+// Without a lineage, the last backup is one of disks that have since been deleted or replaced.
+void add_backup_ages(const BackupRecords& records, const DesiredResource& desired,
+                     const BackupSummary& summary, ResourceRow& row) {
+  if (!summary.has_age_s() || value_or(records.histories, row.name()).lineage().empty()) return;
+  const std::set<RoleName> roles = desired.resource->backup.value_or(BackupPolicy{}).roles;
+  std::set<std::string_view> covered;
+  for (const Instance& one : desired.instances) {
+    if (is_backed_up(one, roles)) covered.insert(one.name.value);
+  }
+  for (InstanceRow& one : *row.mutable_instances()) {
+    if (covered.contains(one.name())) one.set_backup_age_s(summary.age_s());
+  }
+}
+
 }  // namespace
 
 void add_backup_summaries(const Leader& leader, std::int64_t now,
@@ -99,6 +113,7 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
     const DesiredResource* found = leader.desired().find({row.name()});
     if (found == nullptr || found->resource->ensure == Ensure::absent) continue;
     BackupSummary summary = summarize(leader, *found, now);
+    add_backup_ages(leader.backups().records(), *found, summary, row);
     if (!summary.text().empty()) *row.mutable_backup() = std::move(summary);
   }
 }

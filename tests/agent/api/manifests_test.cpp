@@ -280,6 +280,109 @@ TEST_F(ManifestTest, LimitedTokenReachesOnlyItsResources) {
   EXPECT_EQ(send_as(token, "PUT", "/v1/manifests/shed", shed).status, 200);
 }
 
+class SettingsTest : public ManifestTest {
+ protected:
+  using Values = std::map<std::string, std::string>;
+
+  api::ApiResponse send_values(const Values& values, const std::string& target) {
+    api::SettingsRequest request;
+    request.mutable_values()->insert(values.begin(), values.end());
+    return send_as(bob, "POST", target, api::to_json(request));
+  }
+  std::string set(const Values& values) {
+    const auto answer = read<api::ApplyAnswer>(send_values(values, path_));
+    return answer.changes().empty() ? "" : api::word(answer.changes(0).change());
+  }
+  // Returns lines "FIELD|MESSAGE".
+  std::string errors(int status, const Values& values, const std::string& query = "") {
+    const auto view = read<api::ErrorView>(send_values(values, path_ + query), status);
+    EXPECT_EQ(writes_, 0U);
+    std::string text;
+    for (const api::DiagnosticRow& row : view.diagnostics())
+      text += row.field() + "|" + row.message() + "\n";
+    return text;
+  }
+  const Resource& stored() { return *leader_->desired().find({"shop"})->resource; }
+
+  const std::string path_ = "/v1/resources/shop/settings";
+  const std::string one_vm_ =
+      "# The shop.\ngeneric:\n  shop:\n    ensure: running\n"
+      "    vm: {ip: 10.0.0.11, image: a.qcow2, start: go, stateful: false}\n";
+};
+
+TEST_F(SettingsTest, ChangeNothingElseAndNeedNoInstalledType) {
+  put(with_files(one_vm_ + "    network: cloud-init\n    user_data: /init\n",
+                 {{"/init", "#cloud-config\nhunter2: 1\n"}}));
+  config_.types.clear();
+  Resource expected = stored();
+  const api::ApiResponse plan = send_values({{"vm_ncpu", "2"}}, "/v1/plan/settings/shop");
+  EXPECT_EQ(writes_, 0U);
+  expect_part(read<api::PlanView>(plan).manifest(), "    vm_ncpu: 2\n");
+  expect_part(plan.body, "loses its comments");
+  EXPECT_EQ((plan.body + send_as({Role::reader}, "GET", path_).body).find("hunter2"),
+            plan.body.npos);
+  EXPECT_EQ(set({{"vm_ncpu", "2"}}), "changed");
+  expected.vcpus = 2;
+  ++expected.revision;
+  EXPECT_TRUE(stored() == expected);
+}
+
+TEST_F(SettingsTest, AnUntouchedFormKeepsTheStoredText) {
+  put(one_vm_);
+  const auto view = read<api::SettingsView>(send_as({Role::reader}, "GET", path_));
+  ASSERT_EQ(view.roles_size(), 1);
+  EXPECT_EQ(test::texts(view.roles(0).instances()), std::vector<std::string>{"shop-vm-1"});
+  Values values(view.roles(0).values().begin(), view.roles(0).values().end());
+  EXPECT_EQ(values["interfaces.0.ip"], "10.0.0.11");
+  values["interfaces.0.vlan"] = values["vm_mem_max"] = values["backup.at"] = "";
+  EXPECT_EQ(set(values), "unchanged");
+  EXPECT_EQ(get().manifest(), one_vm_);
+}
+
+TEST_F(SettingsTest, ErrorsNameTheirKeys) {
+  put(one_vm_);
+  EXPECT_EQ(errors(400, {{"vm_mem", "2G"}, {"vm_ncpu", "many"}}),
+            "vm_ncpu|must be from 1 to 512, got 'many'\n");
+  EXPECT_EQ(errors(400, {{"volumes.a.mount", "/a"}, {"volumes.a.size", ""}}),
+            "volumes.a.size|required\n");
+  EXPECT_EQ(errors(400, {{"volumes.a.mount", "/a"}}), "|volumes.a.size: required\n");
+  expect_part(errors(400, {{"interfaces.0.vlan", "5000"}}), "interfaces.0.vlan|must be an integer");
+  expect_part(errors(400, {{"cdrom.0", "a.img"}}), "cdrom.0|must name files");
+  expect_part(errors(400, {{"vm_domain", "/etc/passwd"}}),
+              "vm_domain|/etc/passwd: a setting cannot");
+  expect_part(errors(403, {{"image", "/etc/shadow"}}), "only an admin");
+  put(replaced(replaced(one_vm_, "  shop:", "  shed:"), ".11", ".12"), "/v1/manifests/shed");
+  expect_part(errors(409, {{"interfaces.0.ip", "10.0.0.12"}}),
+              "interfaces.0.ip|10.0.0.12: used by");
+}
+
+TEST_F(SettingsTest, NeverOverwriteAConcurrentChange) {
+  put(one_vm_);
+  const election::Catalog first = catalog_;
+  set({{"priority", "5"}});
+  expect_part(errors(409, {{"vm_ncpu", "2"}}, "?planned=1"), "planned|shop has changed");
+  // The other change arrives while the manifest is being written.
+  const election::Catalog second = std::exchange(catalog_, first);
+  leader_->catalog_changed(catalog_);
+  int status = 0;
+  router_.handle({"POST", path_, R"({"values": {"vm_ncpu": "2"}})", {}, bob},
+                 [&status](const api::ApiResponse& response) { status = response.status; });
+  leader_->catalog_changed(catalog_ = second);
+  executor_.run_until([&status] { return status != 0; }, 10s);
+  EXPECT_EQ(status, 409);
+  EXPECT_TRUE(written_.empty());
+}
+
+TEST_F(SettingsTest, TheStatusHasTheSizes) {
+  put(one_vm_);
+  set({{"vm_mem", "512M"}, {"disk_size", "64M"}, {"volumes.a.size", "32M"}});
+  const auto status = read<api::StatusView>(send_as(bob, "GET", "/v1/status"));
+  const api::InstanceRow& vm = status.resources(0).instances(0);
+  EXPECT_EQ(vm.memory_bytes(), 512 << 20);
+  EXPECT_EQ(vm.disk_bytes(), 96 << 20);
+  EXPECT_FALSE(vm.has_backup_age_s());
+}
+
 TEST(ComputeInChild, EndsAChildThatExceedsALimit) {
   using End = ChildResult::End;
   const ChildLimits limits{60s, 64 << 20, 100'000};

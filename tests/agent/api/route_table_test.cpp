@@ -40,8 +40,7 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;
     // Sessions are local to a host, so their requests are never forwarded.
     if (route.path.starts_with("/v1/login") || route.path == "/v1/session") continue;
-    EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" ||
-                route.path == "/v1/plan/manifest" || route.path == "/v1/backups/list" ||
+    EXPECT_TRUE(route.path.starts_with("/v1/plan") || route.path == "/v1/backups/list" ||
                 route.path == "/v1/cloud-check" ||
                 route.path == "/v1/host/cancel-migrations" ||       // It is idempotent.
                 route.path == "/v1/notifications/{target}/test" ||  // It is never forwarded.
@@ -56,7 +55,8 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
     return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).hint();
   };
   EXPECT_EQ(refusal("POST", "/v1/resources/a/b"),
-            "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, outputs, "
+            "/v1/resources/a/b: no such path|valid endings: settings, "
+            "stop, start, scale, retry, outputs, "
             "history, seats, reset, snapshots, snapshots/create, snapshots/rollback, "
             "snapshots/delete");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
