@@ -51,7 +51,8 @@ template <class View>
   auto view = api::from_json<View>(std::get<std::string>(text));
   if (auto* parsed = std::get_if<View>(&view)) {
     // Declarations must stay as they were applied, and hold nothing from a guest.
-    if (!std::is_same_v<View, api::ApplyRequest> && !std::is_same_v<View, api::CatalogExport>)
+    if (!std::is_same_v<View, api::ApplyRequest> && !std::is_same_v<View, api::CatalogExport> &&
+        !std::is_same_v<View, api::ManifestView>)
       api::strip_texts(*parsed);
     return std::move(*parsed);
   }

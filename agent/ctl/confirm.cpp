@@ -1,6 +1,7 @@
 #include "agent/ctl/confirm.hpp"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -54,6 +55,16 @@ api::ApplyAnswer submit_declarations(const Context& context, const Declarations&
   throw *uncertain;
 }
 
+// Returns whether there was anything to show and to confirm.
+bool confirm_changes(Context& context, const api::PlanView& plan) {
+  if (changes_nothing(plan.changes())) return false;
+  context.messages() << show_plan(plan) << std::flush;
+  const bool removes = std::ranges::any_of(plan.changes(), &api::ChangeRow::removes_disks);
+  require_confirmation(context, removes ? "Disks will be deleted permanently. Apply these changes?"
+                                        : "Apply these changes?");
+  return true;
+}
+
 }  // namespace
 
 Option new_disks_option(bool& new_disks) {
@@ -76,15 +87,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
-    if (asks && !changes_nothing(view.changes())) {
-      context.messages() << show_plan(view) << std::flush;
-      shown = true;
-      const bool removes =
-          std::ranges::any_of(view.changes(), [](const auto& row) { return row.removes_disks(); });
-      require_confirmation(context, removes
-                                        ? "Disks will be deleted permanently. Apply these changes?"
-                                        : "Apply these changes?");
-    }
+    shown = asks && confirm_changes(context, view);
     if (options.snapshot) snapshot_before_changes(context, view, options.yes);
   }
   imports.copy_disks();
@@ -98,6 +101,23 @@ int apply_declarations(Context& context, const ChangeOptions& options, Declarati
                        const std::string& command) {
   auto [answer, goals] = store_declarations(context, options, std::move(request), command);
   return finish_change(context, options, std::move(answer), goals, true);
+}
+
+std::string consent_query(const ChangeOptions& options) {
+  return fmt::format("?new_disks={}&allow_restart={}", options.new_disks, options.allow_restart);
+}
+
+Stored store_planned(Context& context, const ChangeOptions& options, const api::PlanView& plan,
+                     const std::string& method, const std::string& path,
+                     const google::protobuf::Message& request) {
+  const bool shown = context.interactive && !options.yes && confirm_changes(context, plan);
+  const std::string revision = plan.changes().empty() ? "" : plan.changes(0).before();
+  auto accepted = value_or_throw(ask_view<api::ApplyAnswer>(
+      context, method, path + consent_query(options) + "&planned=" + revision,
+      api::to_request_json(request)));
+  if (!shown) context.messages() << show_changes(accepted) << std::flush;
+  Goals goals = goals_of(accepted.changes(), {});
+  return Stored{std::move(accepted), std::move(goals)};
 }
 
 void write_private(const std::string& file, const std::string& text) {

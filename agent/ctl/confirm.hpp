@@ -1,6 +1,6 @@
-// The shared steps of apply, rollback and catalog import. On a terminal, the changes are shown and
-// confirmed first. They are then stored atomically, unless a resource has changed since it was
-// shown.
+// The shared steps of apply, edit, set, rollback and catalog import. On a terminal, the changes are
+// shown and confirmed first. They are then stored atomically, unless a resource has changed since
+// it was shown.
 #pragma once
 
 #include <string>
@@ -37,6 +37,16 @@ int apply_declarations(Context& context, const ChangeOptions& options, Declarati
 // The same as apply_declarations() without the waiting.
 [[nodiscard]] Stored store_declarations(Context& context, const ChangeOptions& options,
                                         Declarations request, const std::string& command);
+
+// Returns the options as the query of a request for one manifest: "?new_disks=false&...".
+[[nodiscard]] std::string consent_query(const ChangeOptions& options);
+
+// Like store_declarations(), for such a request and its plan. It is never repeated, and the leader
+// refuses it if the resource has changed since the plan.
+[[nodiscard]] Stored store_planned(Context& context, const ChangeOptions& options,
+                                   const api::PlanView& plan, const std::string& method,
+                                   const std::string& path,
+                                   const google::protobuf::Message& request);
 
 // Replaces a file atomically. The file has mode 0600 from the start, because it may contain
 // secrets. Throws Refusal.
