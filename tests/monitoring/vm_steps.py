@@ -158,9 +158,7 @@ def change_and_clone_a_vm(page):
     _open(page, "notes")
     page.begin("roll_back_snapshot")
     page.confirm(vm.name)
-    page.wait_until(lambda: any("rollback" in line and "succeeded" in line
-                                for line in page.text("#job-bar p").splitlines()),
-                    "the rollback has succeeded", SECONDS)
+    page.shows("#job-bar", f"Snapshot rollback {vm.name} succeeded", seconds=SECONDS)
     _wait_until_protected(page, vm)
     assert vm.shell("cat /data/note") == "morning"
     _delete(page, "notes")
