@@ -9,13 +9,16 @@
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/complete.hpp"
 #include "agent/ctl/manual.hpp"
+#include "agent/ctl/suggestions.hpp"
 #include "manifests/join.hpp"
-#include "manifests/nearest.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 constexpr const char* program_description = R"(
+A verb alone acts on a VM or a resource: `list`, `stop wiki`. For other objects,
+the noun comes first: `host list`, `image import`, `job cancel`.
+
 agentctl talks to the agent on this host, which forwards requests to the leader.
 Root and the groups in `control.operators` (default: cierzo) may make changes.
 The groups in `control.readers` have read-only access, without logs.
@@ -144,25 +147,12 @@ struct Parser {
   CLI::App app{"", "agentctl"};
 };
 
-// Returns the full names of the subcommands in `group` that resemble `word`: by a typo, as an
-// abbreviation, or without their group ("join" for "host join").
-std::vector<std::string> find_similar(const Subcommand& group, const std::string& word) {
-  std::vector<std::string> found;
-  for (const Subcommand& member : group.subcommands) {
-    if (member.name().starts_with(word) || manifests::nearest(word, {member.name()})) {
-      found.push_back("'" + std::string(member.info.name) + "'");
-    }
-    std::ranges::copy(find_similar(member, word), std::back_inserter(found));
-  }
-  return found;
-}
-
 void report_unknown_subcommand(Terminal& terminal, const Subcommand& group,
                                const std::string& word) {
-  const std::vector<std::string> similar = find_similar(group, word);
+  const std::vector<std::string> similar = suggest_subcommands(group, word);
   terminal.err << command_name(group) << ": unknown subcommand '" << word << "'; "
                << (similar.empty() ? "see: " + command_name(group) + " --help"
-                                   : "did you mean " + manifests::join(similar, " or ") + "?")
+                                   : "did you mean '" + manifests::join(similar, "' or '") + "'?")
                << "\n";
 }
 
@@ -193,6 +183,10 @@ void report_usage_error(Terminal& terminal, const Parser& parser, const CLI::Par
   for (const std::string& word : parser.app.remaining(true)) {
     if (selected.subcommands.empty() || word.empty() || word.starts_with('-')) continue;
     report_unknown_subcommand(terminal, selected, word);
+    return;
+  }
+  if (!selected.run && dynamic_cast<const CLI::RequiredError*>(&error) != nullptr) {
+    terminal.err << help_text(selected);  // It lists the subcommands, of which one is missing.
     return;
   }
   terminal.err << "agentctl: " << error.what() << "\nsee: " << command_name(selected)

@@ -17,6 +17,30 @@ constexpr std::size_t help_columns = 80;
 constexpr const char* generated_notice =
     "<!-- Generated from {}. To update it, run ctl_test with CIERZO_REWRITE=1. -->\n";
 
+constexpr const char* daily_help = R"(Usage: agentctl [OPTIONS] SUBCOMMAND
+
+VMs and resources:
+  create, clone, delete       Create a VM, copy it or delete it
+  list, describe              List the VMs, or show one in detail
+  start, stop, restart        Start a VM, shut it down or restart it
+  set, edit                   Change one setting, or the whole manifest
+  plan, apply                 Preview or deploy a manifest file
+  console, exec, logs         Open a console, run a command or read the logs
+  migrate                     Live-migrate a VM to another host
+  snapshot, backup            Create, list and restore snapshots and backups
+
+Cluster:
+  cluster init                Create a cluster on this host
+  host invite, host join      Add a host
+  host list, host drain       List the hosts, or empty one for maintenance
+  status, events, doctor      Show problems, history and configuration errors
+  image, network, job         Manage images, guest networks and long operations
+  ui                          Print a link to the web console
+
+Help for a subcommand:        agentctl SUBCOMMAND --help
+All subcommands and options:  agentctl help --all
+)";
+
 // A term and its meaning.
 using Definitions = std::vector<std::pair<std::string, std::string>>;
 
@@ -152,6 +176,10 @@ std::string command_name(const Subcommand& subcommand) {
 }
 
 std::string help_text(const Subcommand& subcommand) {
+  return subcommand.info.name.empty() ? daily_help : full_help_text(subcommand);
+}
+
+std::string full_help_text(const Subcommand& subcommand) {
   const bool is_program = subcommand.info.name.empty();
   std::string out = "Usage: " + synopsis(subcommand) + "\n\n" + introduction(subcommand);
   Definitions members;
@@ -161,7 +189,7 @@ std::string help_text(const Subcommand& subcommand) {
   out += help_section(is_program ? "Global options" : "Arguments and options",
                       option_definitions(subcommand));
   if (!subcommand.info.examples.empty()) out += "\nExamples:\n" + example_lines(subcommand, "  ");
-  if (!is_program) return out + "\nGlobal options and exit codes: agentctl --help\n";
+  if (!is_program) return out + "\nGlobal options and exit codes: agentctl help --all\n";
   return out + help_section("Exit codes", exit_codes) +
          "\nHelp for a subcommand: agentctl SUBCOMMAND --help\n";
 }

@@ -578,7 +578,7 @@ TEST_F(Ctl, ConvertDefaultsToTheOtherSyntaxAndWarnsOfSecrets) {
 TEST_F(Ctl, VersionAndHelpNeedNoAgent) {
   EXPECT_EQ(run_bare({"agentctl", "--version"}), exit_done);
   EXPECT_EQ(out_, std::string("agentctl ") + CIERZO_VERSION + "\n");
-  EXPECT_EQ(run_bare({"agentctl", "help"}), exit_done);
+  EXPECT_EQ(run_bare({"agentctl", "help", "--all"}), exit_done);
   EXPECT_NE(out_.find("Examples:"), std::string::npos) << out_;
   EXPECT_EQ(run_bare({"agentctl", "help", "apply"}), exit_done);
   EXPECT_NE(out_.find("agentctl apply --timeout 5m web.yaml"), std::string::npos) << out_;
@@ -677,7 +677,7 @@ TEST_F(Ctl, UsageErrorsExitWithOne) {
   EXPECT_EQ(run({}), exit_usage);
   EXPECT_EQ(run({"status", "--output", "xml"}), exit_usage);
   EXPECT_EQ(run({"apply", "x", "--timeout", "-1"}), exit_usage);
-  EXPECT_EQ(run({"--help"}), exit_done);
+  EXPECT_EQ(run({"help", "--all"}), exit_done);
   EXPECT_NE(out_.find("Examples:"), std::string::npos);
   EXPECT_NE(out_.find("\nMaintain hosts:\n  host drain "), std::string::npos) << out_;
   EXPECT_EQ(run({"apply", "--help"}), exit_done);
