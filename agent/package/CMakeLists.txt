@@ -71,11 +71,11 @@ systemd | systemd-standalone-tmpfiles, libpam-modules, libpam-runtime, tzdata")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last five.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 # Backups need restic, and virsh to thaw a guest if the agent dies. Their extraction needs e2fsprogs,
-# and fuse3 to fetch only what it reads.
+# and fuse3 to fetch only what it reads. guestfish reads NTFS, XFS and LVM.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
 curl, xz-utils, iproute2, nftables, restic, fuse3, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd, \
 ovmf, swtpm, swtpm-tools")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, openssh-client, \
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, guestfish, openssh-client, \
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 # agentd embeds these libraries. CPack has no variable for Built-Using, so the field follows another.
 set(bundled_packages

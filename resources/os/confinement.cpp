@@ -36,6 +36,14 @@ show /usr /usr ro,nodev
 ln -s usr/bin usr/sbin usr/lib usr/lib64 $root
 )sh";
 
+// The host's node for KVM is open only to a group. Without one, QEMU emulates the CPU.
+constexpr const char* emulator_root_script = R"sh(show /dev/null /dev/null ro
+show /dev/urandom /dev/urandom ro
+[ ! -c /dev/kvm ] || mknod -m 666 $root/dev/kvm c 10 232 2>/dev/null || :
+mkdir $root/scratch
+mount -n -t tmpfs -o nosuid,nodev,size=128m scratch $root/scratch
+)sh";
+
 // Returns the lines that build the program's root directory.
 std::string root_script(const Confinement& confinement, uid_t user) {
   using Access = Confinement::File::Access;
@@ -51,6 +59,7 @@ std::string root_script(const Confinement& confinement, uid_t user) {
   if (!confinement.source.empty() || !confinement.target.empty())
     script += "read -r self rest </proc/self/stat\nshow /proc/$self/fd /dev/fd ro\n";
   if (confinement.kind == Confinement::Kind::server) script += "show /dev/null /dev/null ro\n";
+  if (confinement.kind == Confinement::Kind::emulator) script += emulator_root_script;
   return script;
 }
 

@@ -19,6 +19,8 @@ struct Confinement {
     reader,
     // Like `parser`, but it outlives its caller, and can use its files whoever owns them.
     server,
+    // Like `parser`, but it can run a VM: it has KVM, and 128 MiB for its files in /scratch.
+    emulator,
   };
   struct File {
     enum class Access { read, write, own };  // `own` makes the program's user the owner.

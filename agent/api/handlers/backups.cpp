@@ -670,7 +670,9 @@ void begin_extraction(const Call& call, Leader& leader, const BackupRequest& req
   const std::string& path = request.path();
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   if (!path.starts_with('/') || std::ranges::any_of(path, manifests::is_control) ||
-      path.size() + request.instance().size() + request.volume().size() > extracted_path_bytes_max)
+      path.size() + request.instance().size() + request.volume().size() +
+              request.partition().size() >
+          extracted_path_bytes_max)
     return call.answer(
         usage("the path must be absolute, at most 1 KiB long, and without control characters"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());

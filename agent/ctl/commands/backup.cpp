@@ -24,9 +24,8 @@ constexpr Duration backup_query_limit = std::chrono::minutes(10);
 struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
   std::string resource, repository, id, name, first_address, url, password_file, rate, accept;
-  std::string instance, source, destination, volume;
+  std::string instance, source, destination, volume, partition;
   std::vector<std::string> addresses;
-  std::uint32_t partition = 0;
   bool yes = false, dry_run = false, all_clusters = false, full = false;
 };
 
@@ -390,8 +389,8 @@ std::vector<Option> declare_backup_extract(BackupOptions& options) {
           repository_option(options),
           backup_id_option(options),
           Option("--volume NAME", &options.volume, "Look in this volume, wherever it is mounted"),
-          Option("--partition N", &options.partition,
-                 "Partition to look in (default: the one with the path)")};
+          Option("--partition NAME", &options.partition,
+                 "Partition number, or GROUP/VOLUME of LVM (default: the one with the path)")};
 }
 
 std::vector<Option> declare_backup_prune(BackupOptions& options) {
@@ -475,10 +474,10 @@ const Registration backup_extract_subcommand(
     {.name = "backup extract",
      .summary = "Copy a file or a directory out of a backup",
      .description = R"(
-Reads ext2, ext3 and ext4 on this host, without privileges and without starting
-a VM. INSTANCE is needed if the backup has several. A path below the mount point
-of a volume is found in that volume. Nothing is overwritten. Links, special
-files and owners are left out.
+Reads ext2, ext3 and ext4 on this host, without privileges. NTFS, XFS and LVM
+need the package guestfish. INSTANCE is needed if the backup has several. A path
+below the mount point of a volume is found in that volume. Nothing is
+overwritten. Links, special files and owners are left out.
 )",
      .examples = {"agentctl backup extract myweb /etc/mysql/my.cnf .",
                   "agentctl backup extract lab lab-vm-ana:/home/ana ana --id 3fa9c1d2"}},

@@ -10,6 +10,7 @@
 #include "resources/backup/extract/guest_files.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
 #include "resources/common/text.hpp"
+#include "resources/guest/qemu_agent_protocol.hpp"
 
 namespace cierzo {
 namespace {
@@ -25,11 +26,11 @@ class PieceWriter {
   void begin(const GuestEntry& entry) {
     api::FilePiece::Part& part = add_part();
     part.set_path(entry.path);
-    part.set_directory(entry.is_directory);
+    part.set_directory(entry.is_directory());
     part.set_mode(entry.mode);
     part.set_modified(entry.modified);
     size_ += entry.path.size();
-    if (!entry.is_directory) ++files;
+    if (!entry.is_directory()) ++files;
   }
 
   void append(std::string_view data) {
@@ -66,11 +67,16 @@ class PieceWriter {
   std::size_t size_ = 0;
 };
 
-std::string choose_instance(const StoredBackup& stored, const std::string& wanted) {
+std::vector<std::string> stored_instances(const StoredBackup& stored) {
   std::vector<std::string> names;
   for (const auto& [index, part] : stored.parts) {
     if (!part.instance.empty()) names.push_back(part.instance);
   }
+  return names;
+}
+
+std::string choose_instance(const StoredBackup& stored, const std::string& wanted) {
+  const std::vector<std::string> names = stored_instances(stored);
   if (wanted.empty() && names.size() == 1) return names.front();
   if (std::ranges::count(names, wanted) > 0) return wanted;
   refuse("backup " + stored.id + " has the disks of " + manifests::join(names, ", ") +
@@ -82,14 +88,22 @@ bool is_within(const std::string& path, const std::string& directory) {
   return directory == "/" || (path + "/").starts_with(directory + "/");
 }
 
-// Returns the disk that has the path, and makes the path relative to that disk's file system.
-const backup::Manifest::Disk& choose_disk(const TaskContext& context, OpenBackup& opened,
-                                          const std::string& instance, std::string& path) {
+struct GuestLocation {
+  const backup::Manifest::Disk& disk;
+  std::string path;                   // In the file system of that disk.
+  std::vector<std::string> warnings;  // About the volumes that are mounted below it.
+};
+
+// Without `volume`, the mount points in the declaration choose the disk.
+GuestLocation locate_path(OpenBackup& opened, const std::string& instance, std::string volume,
+                          const std::string& given) {
+  std::string path = std::filesystem::path(given).lexically_normal();
+  if (path.size() > 1 && path.back() == '/') path.pop_back();
+  std::vector<std::string> warnings;
   const backup::Manifest& manifest = opened.manifest_of(instance);
   const auto find_disk = [&](const std::string& name) {
     return std::ranges::find(manifest.disks(), name, &backup::Manifest::Disk::volume);
   };
-  std::string volume = context.task.extraction().volume();
   if (volume.empty()) {
     const DesiredResource desired = read_saved_desired(manifest.declaration());
     std::string mount;
@@ -100,64 +114,80 @@ const backup::Manifest::Disk& choose_disk(const TaskContext& context, OpenBackup
         volume = name;
         mount = declared.mount;
       } else if (is_within(declared.mount, path)) {
-        context.control.warn("the volume " + name + " is left out; extract " + declared.mount +
-                             " by itself");
+        warnings.push_back("the volume " + name + " is left out; extract " + declared.mount +
+                           " by itself");
       }
     }
     path = path == mount ? "/" : path.substr(mount.size());
   }
   const auto found = find_disk(volume);
-  if (found != manifest.disks().end()) return *found;
+  if (found != manifest.disks().end()) return {*found, path, warnings};
   refuse("backup " + opened.stored().id + " does not have " + describe_disk(instance, volume));
 }
+
+// A disk of a backup, which is mounted or else fetched. A task has one at a time.
+class OpenGuestDisk {
+ public:
+  OpenGuestDisk(const TaskContext& context, OpenBackup& opened, const std::string& instance,
+                const backup::Manifest::Disk& stored)
+      : name(describe_disk(instance, stored.volume())),
+        control_(context.control),
+        directory_(context.driver, context.task.id()),
+        disk_{directory_.path + "/disk.raw", directory_.path + "/root"} {
+    control_.begin_step("opening " + name);
+    make_private_directory(disk_.root);
+    const Outcome mount = guarded([&] {
+      const LayeredDisk layers{"backup=" + opened.stored().id,
+                               stored.snapshot(),
+                               {stored.layers().begin(), stored.layers().end()},
+                               stored.bytes()};
+      disk_.file = mounted_.emplace(context.repository, layers, directory_.path, control_).file();
+      disk_.prefix = mounted_->prefix();
+    });
+    if (mount.ok()) return;
+    opened.fetch_raw_disk(instance, stored, disk_.file);
+    control_.warn("the whole disk was fetched, because it could not be mounted (" + mount.text +
+                  "); install the package fuse3");
+  }
+
+  // An error of `work` gets the path and the disk, unless the repository has caused it.
+  void read(const std::string& path, const std::function<void(GuestDiskReader&)>& work) {
+    const Outcome outcome = guarded(
+        [&] { work(reader_ ? *reader_ : reader_.emplace(disk_, find_libguestfs(), control_)); });
+    control_.check();
+    if (outcome.ok()) return;
+    if (mounted_) mounted_->check();
+    refuse(path + " in " + name + ": " + outcome.text);
+  }
+
+  const std::string name;
+
+ private:
+  TaskControl& control_;
+  const WorkDirectory directory_;
+  ConfinedDisk disk_;
+  std::optional<MountedDisk> mounted_;
+  std::optional<GuestDiskReader> reader_;
+};
 
 }  // namespace
 
 void extract_files(const TaskContext& context, RunningTask& running) {
   const backup::Extraction& wanted = context.task.extraction();
-  const WorkDirectory directory(context.driver, context.task.id());
   OpenBackup opened(context);
-  const std::string id = opened.stored().id;
   *context.result.add_backups() = to_listed(opened.stored());
   const std::string instance = choose_instance(opened.stored(), wanted.instance());
-  std::string path = std::filesystem::path(wanted.path()).lexically_normal();
-  if (path.size() > 1 && path.back() == '/') path.pop_back();
-  const backup::Manifest::Disk& stored = choose_disk(context, opened, instance, path);
-  const std::string what = describe_disk(instance, stored.volume());
-
-  context.control.begin_step("opening " + what);
-  ConfinedDisk disk{directory.path + "/disk.raw", directory.path + "/root"};
-  make_private_directory(disk.root);
-  std::optional<MountedDisk> mounted;
-  const Outcome mount = guarded([&] {
-    const LayeredDisk layers{"backup=" + id,
-                             stored.snapshot(),
-                             {stored.layers().begin(), stored.layers().end()},
-                             stored.bytes()};
-    disk.file = mounted.emplace(context.repository, layers, directory.path, context.control).file();
-    disk.prefix = mounted->prefix();
-  });
-  if (!mount.ok()) {
-    opened.fetch_raw_disk(instance, stored, disk.file);
-    context.control.warn("the whole disk was fetched, because it could not be mounted (" +
-                         mount.text + "); install the package fuse3");
-  }
-
+  const GuestLocation location = locate_path(opened, instance, wanted.volume(), wanted.path());
+  for (const std::string& warning : location.warnings) context.control.warn(warning);
+  OpenGuestDisk disk(context, opened, instance, location.disk);
   PieceWriter writer(running);
   GuestFiles files;
   std::uint64_t skipped = 0;
-  const Outcome outcome = guarded([&] {
-    files = find_guest_files(disk, path, wanted.partition(), context.control);
-    skipped = read_guest_files(disk, files,
-                               {[&](const GuestEntry& entry) { writer.begin(entry); },
-                                [&](std::string_view data) { writer.append(data); }},
-                               context.control);
+  disk.read(location.path, [&](GuestDiskReader& reader) {
+    files = reader.find(location.path, wanted.partition());
+    skipped = reader.read(files, {[&](const GuestEntry& entry) { writer.begin(entry); },
+                                  [&](std::string_view data) { writer.append(data); }});
   });
-  context.control.check();
-  if (!outcome.ok()) {
-    if (mounted) mounted->check();
-    refuse(path + " in " + what + ": " + outcome.text);
-  }
   writer.send(true);
   if (skipped > 0) {
     context.control.warn("links and special files are not extracted; skipped: " +
@@ -165,8 +195,8 @@ void extract_files(const TaskContext& context, RunningTask& running) {
   }
   context.result.set_message(
       "extracted " + counted(writer.files, "file") + " (" + format_bytes(writer.bytes) + ") from " +
-      (files.partition == 0 ? "" : "partition " + std::to_string(files.partition) + " of ") + what +
-      " in backup " + id);
+      (files.partition.is_whole_disk() ? "" : readable(files.partition.describe()) + " of ") +
+      disk.name + " in backup " + opened.stored().id);
 }
 
 }  // namespace cierzo

@@ -1,9 +1,10 @@
 #include "resources/backup/extract/confined_program.hpp"
 
+#include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "resources/common/text.hpp"
-#include "resources/os/confinement.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo {
@@ -17,11 +18,10 @@ constexpr int program_not_found = 127;
 Time confined_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 std::vector<std::string> command_for_disk(const ConfinedDisk& disk,
-                                          const std::vector<std::string>& words) {
-  std::vector<std::string> all =
-      confined_command({Confinement::Kind::single_thread_parser,
-                        {{disk.file, Confinement::File::Access::own, confined_disk_path}}},
-                       words);
+                                          const std::vector<std::string>& words,
+                                          Confinement confinement) {
+  confinement.files.push_back({disk.file, Confinement::File::Access::own, confined_disk_path});
+  std::vector<std::string> all = confined_command(confinement, words);
   all.insert(all.begin(), disk.prefix.begin(), disk.prefix.end());
   return all;
 }
@@ -29,11 +29,12 @@ std::vector<std::string> command_for_disk(const ConfinedDisk& disk,
 }  // namespace
 
 ConfinedProgram::ConfinedProgram(const ConfinedDisk& disk, const std::vector<std::string>& words,
-                                 const std::string& input, const TaskControl& control)
-    : name_(words.front()),
+                                 const std::optional<std::string>& input,
+                                 const TaskControl& control, Confinement confinement)
+    : name_(words.front() == "env" ? words.back() : words.front()),
       root_(disk.root),
       control_(control),
-      child_(command_for_disk(disk, words), {.input = input}),
+      child_(command_for_disk(disk, words, std::move(confinement)), {.input = input}),
       buffer_(confined_buffer_bytes) {}
 
 // The error messages are kept in memory, so a flood of them ends the program.
@@ -53,6 +54,22 @@ bool ConfinedProgram::fill() {
     unread_ = {buffer_.data(), *count};
   }
   return true;
+}
+
+void ConfinedProgram::write(std::string_view input) {
+  for (const Time since = confined_now(); !input.empty(); watch(since))
+    input.remove_prefix(child_.write(input).value_or(input.size()));
+}
+
+bool ConfinedProgram::read_answer(std::string_view marker,
+                                  const std::function<void(std::string_view)>& consume) {
+  for (std::string held; fill();) {
+    held += std::exchange(unread_, {});
+    const std::size_t count = held.size() - std::min(held.size(), marker.size());
+    if (count > 0) consume(std::string_view(held).substr(0, count));
+    if (held.erase(0, count) == marker) return true;
+  }
+  return false;
 }
 
 std::optional<std::string> ConfinedProgram::read_until(char delimiter) {

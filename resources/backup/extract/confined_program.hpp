@@ -1,6 +1,6 @@
 // Runs the programs that parse a guest's disk. A guest can craft a partition table or a file system
-// that takes such a program over, so it runs as a user without privileges, cannot fork, has no
-// network, and sees only /usr and that disk. Its output is not trusted.
+// that takes such a program over, so it runs as a user without privileges, has no network,
+// and sees only /usr and that disk. Its output is not trusted.
 //
 // It needs root. One thread uses it. Every call blocks, obeys the task's cancellation, and throws
 // Refused.
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "resources/os/child.hpp"
+#include "resources/os/confinement.hpp"
 #include "resources/os/task_control.hpp"
 
 namespace cierzo {
@@ -28,9 +29,17 @@ struct ConfinedDisk {
 
 class ConfinedProgram {
  public:
+  // Without `input`, the program reads what write() gives it. `confinement` need not list the disk.
   ConfinedProgram(const ConfinedDisk& disk, const std::vector<std::string>& words,
-                  const std::string& input, const TaskControl& control);
+                  const std::optional<std::string>& input, const TaskControl& control,
+                  Confinement confinement = {Confinement::Kind::single_thread_parser});
 
+  // Does nothing once the program has ended.
+  void write(std::string_view input);
+  // Passes on the output before `marker`, after which the program must wait for input. Returns
+  // false if the output ends without it.
+  [[nodiscard]] bool read_answer(std::string_view marker,
+                                 const std::function<void(std::string_view)>& consume);
   // Returns the output up to the next `delimiter`, or none at its end. It drops all but the first
   // 4 KiB.
   [[nodiscard]] std::optional<std::string> read_until(char delimiter);

@@ -1,44 +1,52 @@
-// Finds and reads files in the partitions of a guest's disk, with confined programs: partx, blkid,
-// and those of e2fsprogs for ext2, ext3 and ext4. The functions block, and throw Refused with a
-// text that does not name the disk.
+// Finds, lists and reads files in the partitions of a guest's disk, with confined programs. One
+// thread uses it. The methods block, and throw Refused with a text that does not name the disk.
 #pragma once
 #include <cstdint>
-#include <functional>
+#include <optional>
 #include <string>
-#include <string_view>
+#include <vector>
 
-#include "resources/backup/extract/confined_program.hpp"
+#include "resources/backup/extract/libguestfs.hpp"
 
 namespace cierzo {
 
-// A regular file or a directory.
-struct GuestEntry {
-  std::string path;  // Below the extracted directory; empty for the extracted file or directory.
-  bool is_directory = false;
-  std::uint32_t inode = 0, mode = 0;
-  std::uint32_t modified = 0;  // Of a file, in seconds since 1970.
-  std::uint64_t bytes = 0;
-};
-
+// A regular file, or a directory with everything below it.
 struct GuestFiles {
-  unsigned partition = 0;    // 0 if the file system has the whole disk.
-  std::uint64_t offset = 0;  // Of the file system, in bytes.
-  GuestEntry top{};
+  GuestPartition partition;
+  GuestEntry top;
 };
 
-// Finds the absolute path in the partition, or with 0 in the only one that has it. It replays the
-// journal of each file system that it searches, as a mount would.
-[[nodiscard]] GuestFiles find_guest_files(const ConfinedDisk& disk, const std::string& path,
-                                          unsigned partition, const TaskControl& control);
-
-struct GuestFileSink {
-  std::function<void(const GuestEntry&)> begin;  // A directory precedes its entries.
-  std::function<void(std::string_view)> append;  // The content of the file that has begun.
+struct GuestListing {
+  std::vector<GuestEntry> entries;  // Their paths are only their names. Directories come first.
+  std::uint64_t omitted = 0;        // The matches beyond the limit.
 };
 
-// Passes on the file, or the directory with everything below it. Returns the number of entries that
-// it leaves out: symbolic links, special files, and what only a damaged file system has.
-[[nodiscard]] std::uint64_t read_guest_files(const ConfinedDisk& disk, const GuestFiles& files,
-                                             const GuestFileSink& sink, TaskControl& control);
+class GuestDiskReader {
+ public:
+  // `libguestfs` is the result of find_libguestfs(). It keeps the references.
+  GuestDiskReader(const ConfinedDisk& disk, const std::string& libguestfs, TaskControl& control);
+
+  // Returns the partitions and logical volumes with a known content, except for swap space.
+  [[nodiscard]] const std::vector<GuestPartition>& list_partitions();
+  // Finds the absolute path in the named partition, or with "" in the only one that has it.
+  [[nodiscard]] GuestFiles find(const std::string& path, const std::string& partition);
+  // Returns at most `limit` entries of a directory whose names contain `filter`, in any case.
+  [[nodiscard]] GuestListing list(const GuestFiles& directory, const std::string& filter,
+                                  std::size_t limit);
+  // Passes on the files with their paths below the top, whose own path is empty. Returns the number
+  // of entries that it leaves out: links, special files, and what only a damaged file system has.
+  [[nodiscard]] std::uint64_t read(const GuestFiles& files, const GuestFileSink& sink);
+
+ private:
+  // Returns a phrase that follows the name of the partition, or "" if it can be opened.
+  [[nodiscard]] std::string why_unreadable(const GuestPartition& partition) const;
+  [[nodiscard]] std::unique_ptr<GuestFileSystem> open(const GuestPartition& partition);
+
+  const ConfinedDisk& disk_;
+  TaskControl& control_;
+  std::optional<Libguestfs> libguestfs_;
+  std::vector<GuestPartition> partitions_;
+  std::optional<Outcome> lvm_scan_;
+};
 
 }  // namespace cierzo

@@ -31,18 +31,18 @@ class GuestDisk : public ::testing::Test {
     ASSERT_TRUE(result.ok) << result.output;
   }
   // A directory has the content "/".
-  Files extract(const std::string& path, unsigned partition = 0) {
+  Files extract(const std::string& path, const std::string& partition = {}) {
     Files files;
     std::string current;
     const GuestFileSink sink{[&](const GuestEntry& entry) {
-                               files[current = entry.path] = entry.is_directory ? "/" : "";
+                               files[current = entry.path] = entry.is_directory() ? "/" : "";
                              },
                              [&](std::string_view data) { files[current] += data; }};
-    skipped_ =
-        read_guest_files(disk_, find_guest_files(disk_, path, partition, control_), sink, control_);
+    GuestDiskReader reader(disk_, "", control_);
+    skipped_ = reader.read(reader.find(path, partition), sink);
     return files;
   }
-  std::string error_of(const std::string& path, unsigned partition = 0) {
+  std::string error_of(const std::string& path, const std::string& partition = {}) {
     return guarded([&] { (void)extract(path, partition); }).text;
   }
 
@@ -88,9 +88,49 @@ TEST_F(GuestDisk, ThePathChoosesThePartition) {
              mformat -i disk@@9M -T 8192 ::)sh");
   EXPECT_EQ(extract("/only"), (Files{{"", "here\n"}}));
   EXPECT_NE(error_of("/etc/motd").find("choose one with --partition"), std::string::npos);
-  EXPECT_EQ(extract("/etc/motd", 1), (Files{{"", "old\n"}}));
-  EXPECT_TRUE(
-      error_of("/etc/motd", 3).starts_with("partition 3 (vfat) is not supported. Only ext2"));
+  EXPECT_EQ(extract("/etc/motd", "1"), (Files{{"", "old\n"}}));
+  EXPECT_EQ(
+      error_of("/etc/motd", "3"),
+      "partition 3 (vfat) can be read only after you install the package guestfish on this host");
+  EXPECT_NE(error_of("/", "4").find("only in partition 1 (ext2) and"), std::string::npos);
+
+  GuestDiskReader reader(disk_, root_ + "/broken", control_);
+  EXPECT_EQ(reader.find("/only", "").partition.name, "2");
+  EXPECT_NE(control_.progress().step, "starting libguestfs");
+  const std::string error = guarded([&] { (void)reader.find("/", "3"); }).text;
+  EXPECT_NE(error.find("libguestfs has not started"), std::string::npos) << error;
+}
+
+TEST_F(GuestDisk, AListingIsSortedFilteredAndLimited) {
+  shell("mkdir tree/etc/z; touch -d @1000 tree/etc/New; mkfs.ext4 -q -d tree disk 8M");
+  GuestDiskReader reader(disk_, "", control_);
+  const GuestFiles directory = reader.find("/etc", "");
+  const std::vector<GuestEntry> all = reader.list(directory, "", 3).entries;
+  ASSERT_EQ(all.size(), 3U);
+  EXPECT_EQ(all[0].path + " " + all[1].path + " " + all[2].path, "z motd New");
+  EXPECT_EQ(all[1].bytes, 4U);
+  EXPECT_EQ(all[2].modified, 1000U);
+  EXPECT_EQ(reader.list(directory, "", 1).omitted, 2U);
+  EXPECT_EQ(reader.list(directory, "nE", 1).entries.at(0).path, "New");
+}
+
+TEST_F(GuestDisk, AnAnswerEndsOnlyWithItsMarker) {
+  shell(": >disk");
+  ConfinedProgram program(
+      disk_, {"sh", "-c", "read a; id -u >/scratch/id; cat /scratch/id; echo $a; read b; echo en"},
+      std::nullopt, control_, {Confinement::Kind::emulator});
+  std::string answer;
+  const auto collect = [&](std::string_view piece) { answer += piece; };
+  program.write("enend\n");
+  EXPECT_TRUE(program.read_answer("end\n", collect)) << program.errors();
+  EXPECT_EQ(answer, "65533\nen");
+  program.write("\n");
+  EXPECT_FALSE(program.read_answer("end\n", collect));
+}
+
+TEST(Guestfish, NoNameBecomesACommand) {
+  EXPECT_EQ(guestfish_quote("\"\n!\xff"), R"("\x22\x0a\x21\xff")");
+  EXPECT_FALSE(guarded([] { (void)guestfish_quote(std::string(2048, 'a')); }).ok());
 }
 
 TEST_F(GuestDisk, ADamagedDirectoryIsAnErrorAndNotAnEmptyOne) {
