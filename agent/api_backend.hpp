@@ -107,6 +107,10 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
     if (parts_.dependencies.tasks == nullptr) return done(false);
     parts_.dependencies.tasks->feed(id, number, std::move(piece), std::move(done));
   }
+  std::optional<std::string> ask_task(const std::string& id, const std::string& question) override {
+    if (parts_.dependencies.tasks == nullptr) return std::nullopt;
+    return parts_.dependencies.tasks->ask(id, question);
+  }
   std::optional<std::string> take_task_result(const std::string& id,
                                               std::uint64_t number) override {
     if (parts_.dependencies.tasks == nullptr) return std::nullopt;

@@ -120,6 +120,9 @@ class LocalHost {
   // See TaskRunner::feed().
   virtual void feed_task(const std::string& id, std::uint64_t number, std::string piece,
                          std::function<void(bool)> done) = 0;
+  // See RunningTask::ask().
+  [[nodiscard]] virtual std::optional<std::string> ask_task(const std::string& id,
+                                                            const std::string& question) = 0;
   // See RunningTask::take_result().
   [[nodiscard]] virtual std::optional<std::string> take_task_result(const std::string& id,
                                                                     std::uint64_t number) = 0;

@@ -167,6 +167,7 @@ void get_job(const Call&, Leader&);
 void cancel_job(const Call&, Leader&);
 void feed_job(const Call&, Leader*);
 void get_job_files(const Call&);
+void list_backup_directory(const Call&, const DirectoryRequest&);
 
 // ../jobs/image_jobs.cpp
 void begin_image_import(const Call&, Leader&, const ImageJobRequest&);
@@ -411,8 +412,8 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<request_verification, BackupAnswer>},
     {"POST", "/v1/backups/restore", "Begin a restore.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<restore_backup, BackupAnswer>},
-    {"POST", "/v1/backups/extract", "Begin to extract files from a backup.", Role::operating,
-     ServedBy::leader, Mutates::yes, adapt<begin_extraction, BackupAnswer>},
+    {"POST", "/v1/backups/extract", "Begin to extract or browse the files of a backup.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<begin_extraction, BackupAnswer>},
     {"POST", "/v1/backups/prune", "Begin to remove expired backups.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<request_pruning, BackupAnswer>},
     {"GET", "/v1/snapshots", "List all snapshots.", Role::reader, ServedBy::leader, Mutates::no,
@@ -441,6 +442,8 @@ inline constexpr Route route_table[] = {
     {"GET", "/v1/jobs/{job}/files", "Download a piece of the files that this host extracts.",
      Role::operating, ServedBy::any_host, Mutates::no, adapt<get_job_files, FilePiece>,
      Scope::cluster, Query::after},
+    {"POST", "/v1/jobs/{job}/directory", "List a directory of a backup that this host browses.",
+     Role::operating, ServedBy::any_host, Mutates::no, adapt<list_backup_directory, DirectoryView>},
     {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_clouds, CloudsView>},
     {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::admin,

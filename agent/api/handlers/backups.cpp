@@ -525,6 +525,16 @@ void finish_restore(const Call& call, bool dry_run, Time give_up, Leader& leader
   submit_backup_job(call, leader, job, answer);
 }
 
+// Answers the call if the path is invalid. `names` are the other texts that locate it.
+bool accept_guest_path(const Call& call, const std::string& path, const std::string& names) {
+  if (path.starts_with('/') && std::ranges::none_of(path, manifests::is_control) &&
+      path.size() + names.size() <= extracted_path_bytes_max)
+    return true;
+  call.answer(
+      usage("the path must be absolute, at most 1 KiB long, and without control characters"));
+  return false;
+}
+
 }  // namespace
 
 void list_repositories(const Call& call, Leader& leader) {
@@ -667,21 +677,17 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
 
 void begin_extraction(const Call& call, Leader& leader, const BackupRequest& request) {
   if (!lacks_dry_run(call, request)) return;
-  const std::string& path = request.path();
+  const std::string path = request.browse() ? "/" : request.path();
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
-  if (!path.starts_with('/') || std::ranges::any_of(path, manifests::is_control) ||
-      path.size() + request.instance().size() + request.volume().size() +
-              request.partition().size() >
-          extracted_path_bytes_max)
-    return call.answer(
-        usage("the path must be absolute, at most 1 KiB long, and without control characters"));
+  if (!accept_guest_path(call, path, request.instance() + request.volume() + request.partition()))
+    return;
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   const ClusterState cluster = leader.cluster();
   const HostView* host = find_by(cluster.hosts, &HostView::name, request.host());
   if (host == nullptr) {
     return call.answer(refused(request.host() + " is a witness or no member, and reads no backups",
-                               {}, "run the command on a host that runs VMs"));
+                               {}, "use agentctl or the web console of a host that runs VMs"));
   }
   jobs::Job job = job_of(call, leader, jobs::EXTRACT, request, repository->name());
   job.mutable_backup()->set_id(request.id());
@@ -691,7 +697,21 @@ void begin_extraction(const Call& call, Leader& leader, const BackupRequest& req
   extraction.set_path(path);
   extraction.set_volume(request.volume());
   extraction.set_partition(request.partition());
+  extraction.set_browse(request.browse());
   submit_backup_job(call, leader, job);
+}
+
+void list_backup_directory(const Call& call, const DirectoryRequest& request) {
+  const std::string path = request.path().empty() ? "/" : request.path();
+  if (!accept_guest_path(
+          call, path,
+          request.instance() + request.volume() + request.partition() + request.filter()))
+    return;
+  if (auto json = call.host.ask_task(call.target.name + ".0", request.SerializeAsString()))
+    return call.answer({200, std::move(*json)});
+  DirectoryView none;
+  none.set_pending(!request.close());
+  call.reply(none);
 }
 
 void request_pruning(const Call& call, Leader& leader, const BackupRequest& request) {

@@ -56,7 +56,8 @@ std::string describe_job(const jobs::Job& job) {
     case jobs::RESTORE:
       return "restore of " + subject_of(job) + " from backup " + id;
     case jobs::EXTRACT:
-      return "extraction from " + which + job.resource();
+      return (job.backup().extraction().browse() ? "browsing of " : "extraction from ") + which +
+             job.resource();
     default:
       return "pruning of the backups of " + job.resource();
   }

@@ -7,6 +7,7 @@ import {heading, href} from "../lib/widgets.js";
 import {announce, find_host, find_resource, find_vm, is_expected, seen} from "../live/store.js";
 import {View} from "../live/view.js";
 import {missing} from "../parts/objects.js";
+import {backup_files_screen} from "../screens/backup_files.js";
 import {host_screen} from "../screens/host.js";
 import {job_screen, jobs_screen} from "../screens/jobs.js";
 import {overview_screen} from "../screens/overview.js";
@@ -28,6 +29,7 @@ const screens = new Map([
   ["logs", {show: logs_screen, find: find_vm, noun: "VM", role: "operator"}],
   ["host", {show: host_screen, find: find_host, noun: "host"}],
   ["job", {show: job_screen}],
+  ["files", {show: backup_files_screen, role: "operator"}],
 ]);
 
 function read_fragment() {

@@ -1,6 +1,6 @@
 // The snapshots and backups of the cluster, of a resource, or of one of its instances.
 import {load_settings} from "../actions/attributes.js";
-import {action} from "../actions/table.js";
+import {action, has_role} from "../actions/table.js";
 import {get, path, post_backup} from "../lib/api.js";
 import {make, state} from "../lib/dom.js";
 import {date, first_of, size} from "../lib/format.js";
@@ -8,6 +8,7 @@ import {dotted, link, note, section, table, toolbar, warnings} from "../lib/widg
 import {ended_jobs} from "../live/jobs.js";
 import {seen} from "../live/store.js";
 import {session} from "../login/session.js";
+import {files_url} from "../screens/backup_files.js";
 
 const newest_first = (rows, time, instance) =>
   rows.filter((row) => !instance || row.instances.includes(instance)).reverse().sort((a, b) => b[time].localeCompare(a[time]));
@@ -46,6 +47,7 @@ export function backup_section(view, resource, instance) {
       Of: (row) => [subject_of(row), row.other_cluster && make("small", {}, "of another cluster")],
       Verified: (row) => (row.verification_failed ? state("bad", "failed") : row.verified_at ? state("ok", "passed") : state("off", "not yet")),
       "": ({resource: of, id, repository}) => toolbar(action("verify_backup", of, id, repository),
+        has_role("operator") && make("a", {class: "button", href: files_url({repository, resource: of, id}, {instance})}, "Files"),
         action("restore_copy", of, id, repository), action("restore_backup", of, id, repository, instance)),
     }), warnings(answer.warnings)]));
 }

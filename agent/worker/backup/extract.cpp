@@ -1,4 +1,5 @@
-// Takes a file or a directory out of a disk in a backup, and hands it to the client in pieces.
+// Takes a file or a directory out of a disk in a backup, and hands it to the client in pieces. For
+// a client that browses the backup, it keeps the disk open and lists directories.
 #include <algorithm>
 #include <filesystem>
 #include <optional>
@@ -6,6 +7,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/worker/backup/tasks.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "resources/backup/extract/guest_files.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
@@ -18,6 +20,10 @@ namespace {
 // The agent's main loop copies each piece, so a larger one would delay its other work.
 constexpr std::size_t file_piece_bytes = 512 << 10;
 constexpr std::size_t file_part_overhead_bytes = 128, file_hole_bytes_min = 4096;
+// A piece has at most 64 MiB of holes, because a browser writes them out before it asks again.
+constexpr std::size_t file_hole_weight = 128;
+constexpr std::size_t directory_entries_max = 1000;
+constexpr Duration browsing_idle_limit = std::chrono::minutes(2);  // Pruning waits for the job.
 
 class PieceWriter {
  public:
@@ -37,11 +43,14 @@ class PieceWriter {
     bytes += data.size();
     const bool is_hole = data.size() >= file_hole_bytes_min && is_all_zeros(data);
     api::FilePiece::Part* part = piece_.mutable_parts(piece_.parts_size() - 1);
-    if (!is_hole && (part->zeros() > 0 || size_ >= file_piece_bytes)) {
+    if ((!is_hole && part->zeros() > 0) || size_ >= file_piece_bytes) {
       part = &add_part();
       part->set_continued(true);
     }
-    if (is_hole) return part->set_zeros(part->zeros() + api::to_number(data.size()));
+    if (is_hole) {
+      size_ += data.size() / file_hole_weight;
+      return part->set_zeros(part->zeros() + api::to_number(data.size()));
+    }
     part->mutable_data()->append(data);
     size_ += data.size();
   }
@@ -170,12 +179,73 @@ class OpenGuestDisk {
   std::optional<GuestDiskReader> reader_;
 };
 
+void list_guest_directory(GuestDiskReader& reader, const api::DirectoryRequest& request,
+                          api::DirectoryView& view) {
+  const std::vector<GuestPartition>& partitions = reader.list_partitions();
+  for (const GuestPartition& one : partitions) {
+    api::DirectoryView::Partition& row = *view.add_partitions();
+    row.set_name(one.name);
+    row.set_description(readable(one.describe()));
+    row.set_bytes(api::to_number(one.bytes));
+  }
+  view.set_partition(request.partition());
+  if (view.partition().empty() && !partitions.empty())
+    view.set_partition(std::ranges::max(partitions, {}, &GuestPartition::bytes).name);
+  const GuestListing listing = reader.list(reader.find(request.path(), view.partition()),
+                                           request.filter(), directory_entries_max);
+  view.set_omitted(api::to_number(listing.omitted));
+  for (const GuestEntry& one : listing.entries) {
+    api::DirectoryView::Entry& row = *view.add_entries();
+    row.set_name(readable(one.path));
+    row.set_invalid_name(row.name() != one.path ||
+                         std::ranges::any_of(one.path, manifests::is_control));
+    row.set_directory(one.is_directory());
+    row.set_file(one.is_file());
+    row.set_bytes(api::to_number(one.bytes));
+    row.set_modified(one.modified);
+  }
+}
+
+void browse_backup(const TaskContext& context, RunningTask& running, OpenBackup& opened) {
+  std::optional<OpenGuestDisk> disk;
+  // The choices are filled in first, so that the client can try another one after an error.
+  const auto fill_view = [&](api::DirectoryRequest& request, api::DirectoryView& view) {
+    api::append(*view.mutable_instances(), stored_instances(opened.stored()));
+    if (request.instance().empty() && !view.instances().empty())
+      request.set_instance(view.instances(0));
+    const std::string instance = choose_instance(opened.stored(), request.instance());
+    view.set_instance(instance);
+    for (const auto& one : opened.manifest_of(instance).disks()) view.add_volumes(one.volume());
+    const GuestLocation location = locate_path(opened, instance, request.volume(),
+                                               request.path().empty() ? "/" : request.path());
+    request.set_path(location.path);
+    if (location.disk.volume() != request.volume()) request.clear_partition();
+    if (!disk || disk->name != describe_disk(instance, location.disk.volume()))
+      disk.emplace(context, opened, instance, location.disk);
+    disk->read(location.path,
+               [&](GuestDiskReader& reader) { list_guest_directory(reader, request, view); });
+  };
+  running.answer_questions(
+      browsing_idle_limit, [&](const std::string& question) -> std::optional<std::string> {
+        api::DirectoryRequest request;
+        if (!request.ParseFromString(question) || request.close()) return std::nullopt;
+        api::DirectoryView view;
+        const Outcome outcome = guarded([&] { fill_view(request, view); });
+        if (!outcome.ok()) view.set_error(readable(outcome.text));
+        context.control.begin_step("backup " + opened.stored().id + " is open for browsing");
+        return api::to_json(view);
+      });
+  context.result.set_message("browsed backup " + opened.stored().id + " of " +
+                             context.task.resource());
+}
+
 }  // namespace
 
 void extract_files(const TaskContext& context, RunningTask& running) {
   const backup::Extraction& wanted = context.task.extraction();
   OpenBackup opened(context);
   *context.result.add_backups() = to_listed(opened.stored());
+  if (wanted.browse()) return browse_backup(context, running, opened);
   const std::string instance = choose_instance(opened.stored(), wanted.instance());
   const GuestLocation location = locate_path(opened, instance, wanted.volume(), wanted.path());
   for (const std::string& warning : location.warnings) context.control.warn(warning);

@@ -91,6 +91,11 @@ std::optional<std::string> TaskRunner::take_result(const std::string& id, std::u
   return found == tasks_.end() ? std::nullopt : found->second->running.take_result(number);
 }
 
+std::optional<std::string> TaskRunner::ask(const std::string& id, const std::string& question) {
+  const auto found = tasks_.find(id);
+  return found == tasks_.end() ? std::nullopt : found->second->running.ask(question);
+}
+
 void TaskRunner::start(const jobs::Task& task, std::uint64_t free_memory_kib) {
   Entry& made = *(tasks_[task.id()] = std::make_unique<Entry>(task));
   made.running.free_memory_kib = free_memory_kib;

@@ -36,6 +36,8 @@ class TaskRunner {
   // See RunningTask::feed(). `done` is called on the main loop.
   void feed(const std::string& id, std::uint64_t number, std::string piece,
             std::function<void(bool)> done);
+  // See RunningTask::ask().
+  [[nodiscard]] std::optional<std::string> ask(const std::string& id, const std::string& question);
   // See RunningTask::take_result().
   [[nodiscard]] std::optional<std::string> take_result(const std::string& id, std::uint64_t number);
 

@@ -46,6 +46,7 @@ void RunningTask::perform(const std::function<void(RunningTask&)>& work) {
   if (const auto done = std::exchange(piece_done_, nullptr)) done(false);
   piece_ = std::string();
   results_.clear();
+  answer_.reset();
 }
 
 void RunningTask::print(const std::string& line) {
@@ -113,6 +114,33 @@ std::optional<std::string> RunningTask::take_result(std::uint64_t number) {
   if (number != results_confirmed_ || results_.empty()) return std::nullopt;
   is_result_taken_ = true;
   return results_.front();
+}
+
+std::optional<std::string> RunningTask::ask(const std::string& question) {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(question_, question) != question) answer_.reset();
+  if (answer_) question_.reset();
+  question_arrived_.notify_one();
+  return std::exchange(answer_, std::nullopt);
+}
+
+void RunningTask::answer_questions(
+    Duration idle_limit,
+    const std::function<std::optional<std::string>(const std::string&)>& answer) {
+  for (Duration idle{}; idle < idle_limit; idle += input_poll_interval) {
+    control.check();
+    std::unique_lock lock(mutex_);
+    if (!question_arrived_.wait_for(lock, input_poll_interval,
+                                    [this] { return question_ && !answer_; }))
+      continue;
+    const std::string question = *question_;
+    lock.unlock();
+    std::optional<std::string> made = answer(question);
+    if (!made) return;
+    lock.lock();
+    if (question_ == question) answer_ = std::move(made);
+    idle = {};
+  }
 }
 
 void RunningTask::add_signal(Signal signal) {

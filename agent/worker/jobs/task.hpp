@@ -55,6 +55,15 @@ class RunningTask {
   // earlier ones, and may be repeated.
   [[nodiscard]] std::optional<std::string> take_result(std::uint64_t number);
 
+  // Returns the answer to a client's question, once. Until then the client repeats the question,
+  // which replaces any other one that waits.
+  [[nodiscard]] std::optional<std::string> ask(const std::string& question);
+  // Answers questions until `answer` returns none, or none arrives for `idle_limit`. Throws Refused
+  // if the task is canceled.
+  void answer_questions(
+      Duration idle_limit,
+      const std::function<std::optional<std::string>(const std::string&)>& answer);
+
   // A text from another task of the same job, and the host of that task. It may be lost.
   using Signal = std::pair<HostId, std::string>;
   void add_signal(Signal signal);
@@ -82,6 +91,8 @@ class RunningTask {
   std::uint64_t results_confirmed_ = 0;
   bool is_result_taken_ = false;  // The first of `results_` was handed out.
   std::condition_variable result_confirmed_;
+  std::optional<std::string> question_, answer_;  // The answer is to that question.
+  std::condition_variable question_arrived_;
   std::deque<Signal> signals_;
   std::condition_variable signal_arrived_;
 };

@@ -82,6 +82,9 @@ class RouterTest : public ::testing::Test,
                  std::function<void(bool)> done) override {
     done(false);
   }
+  std::optional<std::string> ask_task(const std::string&, const std::string&) override {
+    return std::nullopt;
+  }
   std::optional<std::string> take_task_result(const std::string&, std::uint64_t) override {
     return std::nullopt;
   }
