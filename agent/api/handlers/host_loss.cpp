@@ -41,7 +41,7 @@ void add_failover_obstacles(const Call& call, const ClusterState& cluster,
   } else if (assess_mass_failure(hosts, cluster.mass_failure_share).on) {
     view.add_warnings(
         "mass-failure protection would suspend the failover until you run: agentctl host "
-        "confirm-lost " +
+        "host confirm-lost " +
         manifests::join(view.hosts(), " "));
   }
 }
