@@ -8,6 +8,7 @@ generic:
     server:
       ips: 10.77.1.50-10.77.1.51
       image: debian-12.qcow2
+      stateful: false
       start:
         run: |
           export DEBIAN_FRONTEND=noninteractive

@@ -6,7 +6,7 @@ generic:
     vm_mem: 160 MiB
     store:
       ip: 10.77.1.40
-      stateful: true  # Its disk is replicated, and never replaced by an empty one.
+      stateful: true  # The default. Its disk is replicated, and never replaced by an empty one.
       image: web.qcow2
       start: |
         redis-cli ping >/dev/null 2>&1 || redis-server --daemonize yes --bind "$CIERZO_ADDRESS" 127.0.0.1 --protected-mode no
@@ -15,6 +15,7 @@ generic:
     page:
       ips: 10.77.1.41-10.77.1.42
       image: web.qcow2
+      stateful: false
       after: store
       subscribe: store
       start: |

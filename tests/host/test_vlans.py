@@ -41,7 +41,7 @@ generic:
     ensure: running
     vm_mem: 128 MiB
     channel: none
-    vm: {{image: blank.qcow2, interfaces: [{{ip: 10.20.0.10, vlan: 20, mac: '{MAC}'}}]}}
+    vm: {{image: blank.qcow2, stateful: false, interfaces: [{{ip: 10.20.0.10, vlan: 20, mac: '{MAC}'}}]}}
 END
 """
 

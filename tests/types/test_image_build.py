@@ -22,7 +22,7 @@ generic:
   built:
     ensure: running
     vm_mem: 640 MiB
-    server: {ip: 10.77.3.41, image: built.qcow2, start: {run: systemctl start ssh, timeout: 5m}}
+    server: {ip: 10.77.3.41, image: built.qcow2, stateful: false, start: {run: systemctl start ssh, timeout: 5m}}
 """
 
 

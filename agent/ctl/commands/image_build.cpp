@@ -75,7 +75,10 @@ Declarations declare_build_vm(const Context& context, const Recipe& recipe,
     throw Refusal{exit_failed, "the type generic is missing", "see: agentctl type list"};
   manifests::Declaration declaration{
       "generic", build_name_prefix(recipe.image) + random_hex(build_id_digits), recipe.vm};
-  const Hash role = {{"ip", recipe.ip}, {"image", {recipe.base}}, {"start", {std::string("true")}}};
+  const Hash role = {{"ip", recipe.ip},
+                     {"image", {recipe.base}},
+                     {"start", {std::string("true")}},
+                     {"stateful", {false}}};
   declaration.attributes.push_back({build_role, {role}});
   declaration.attributes.push_back({"ensure", {std::string("running")}});
   declaration.attributes.push_back({"disk", {std::string("local")}});

@@ -113,7 +113,8 @@ TEST_F(Automation, KeepDisksChecksAgainAfterAConcurrentChange) {
   script("GET /v1/status", statuses);
   script("POST /v1/apply", answers);
   EXPECT_EQ(run({"apply", "--keep-disks", "--no-wait", "-"},
-                "generic: {db: {ensure: running, store: [10.0.0.10-11, a]}}"),
+                "generic: {db: {ensure: running, store: {ips: 10.0.0.10-11, image: a, stateful: "
+                "false}}}"),
             exit_failed);
   EXPECT_NE(err_.find("would become stateless"), err_.npos) << err_;
 }

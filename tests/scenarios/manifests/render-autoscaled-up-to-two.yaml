@@ -4,6 +4,7 @@ generic:
     broker:
       ip: 10.4.0.10
       image: mini.qcow2
+      stateful: false
       pool: node3
       start: start-broker
       metrics: {run: count-jobs, interval: 5s, names: [queued]}

@@ -4,6 +4,7 @@ generic:
     server:
       ip: 10.7.2.10
       image: mini.qcow2
+      stateful: false
       disk: rbd
       start: "true"
       health_check: "true"

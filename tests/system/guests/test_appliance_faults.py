@@ -118,7 +118,8 @@ def test_an_agent_without_a_shell_shuts_its_guest_down(cluster):
 def test_scripts_for_a_guest_without_a_shell_say_what_is_wrong(cluster):
     samples.apply(cluster, cluster.leader(), appliances.manifest(
         "wrong", network="image", boot_timeout="5s",
-        vm={"ip": "10.77.1.30", "image": appliances.NO_SHELL, "start": "true"}), "--no-wait")
+        vm={"ip": "10.77.1.30", "image": appliances.NO_SHELL, "start": "true", "stateful": False}),
+        "--no-wait")
     cluster.wait_until(
         lambda: "allow guest-exec" in samples.instances(cluster, "wrong")["wrong-vm-1"]["reason"],
         samples.BOOT_SECONDS, "the status names the cause", poll=0.5)
@@ -127,7 +128,8 @@ def test_scripts_for_a_guest_without_a_shell_say_what_is_wrong(cluster):
 def test_a_guest_without_a_check_is_never_healthy_and_a_problem_once_it_is_dead(cluster):
     address = "10.77.1.31"
     samples.apply(cluster, cluster.leader(), appliances.manifest(
-        "bare", channel="none", vm={"ip": address, "image": appliances.NO_AGENT}))
+        "bare", channel="none",
+        vm={"ip": address, "image": appliances.NO_AGENT, "stateful": False}))
     cluster.wait_until(lambda: appliances.boot_id(address), samples.BOOT_SECONDS, "it serves")
     time.sleep(2 * FAULT_SECONDS)  # Its host has probed its address by then.
     assert samples.instances(cluster, "bare")["bare-vm-1"]["health"] == "unknown"

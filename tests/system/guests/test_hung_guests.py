@@ -137,7 +137,7 @@ def test_a_panic_that_the_guest_reports_ends_the_vm_at_once(cluster):
     """The example guests have no pvpanic driver, so the test writes to the device's port."""
     samples.apply(cluster, cluster.leader(), json.dumps({"generic": {"dog": {
         "ensure": "running", "vm_mem": "128 MiB", "watchdog": True,
-        "vm": {"ip": "10.77.1.21", "image": "mini.qcow2", "start": "true"}}}}))
+        "vm": {"ip": "10.77.1.21", "image": "mini.qcow2", "start": "true", "stateful": False}}}}))
     vm = Instance(cluster, "dog-vm-1")
     assert vm.shell("grep -l 0x25ab /sys/bus/pci/devices/*/device"), "the guest sees an i6300esb"
     pid = vm.pid()

@@ -42,6 +42,7 @@ generic:
     till:
       ip: 10.77.4.10
       image: {image}
+      stateful: false
       start: |
         echo start >>/data/starts
         sleep 12345 & echo $! >/run/till

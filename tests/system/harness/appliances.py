@@ -54,7 +54,7 @@ def images():
 
 def role(address, check, picture=NO_AGENT, **fields):
     """A role whose check fails within three seconds."""
-    return {"ip": address, "image": picture, **fields,
+    return {"ip": address, "image": picture, "stateful": False, **fields,
             "health_check": {**check, "interval": "500ms", "timeout": "1s"}}
 
 

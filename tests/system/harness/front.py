@@ -53,7 +53,8 @@ class FrontCluster(Cluster):
         """Applies a generic resource with the role `n`, and returns agentctl's JSON output."""
         if template is not None:
             attributes["vm_domain"] = str(samples.write(self, f"{name}.xml", template))
-        role = {"image": "mini.qcow2", "start": "true", "health_check": "true", **role}
+        role = {"image": "mini.qcow2", "start": "true", "health_check": "true", "stateful": False,
+                **role}
         resource = {"ensure": "running", "vm_mem": "128 MiB", **attributes, "n": role}
         return samples.apply(self, self.leader(), json.dumps({"generic": {name: resource}}))
 

@@ -45,7 +45,8 @@ def manifest(type_name, title, roles, **attributes):
     lines = [f"{type_name}:", f"  {title}:"]
     lines += [f"    {key}: {json.dumps(value)}" for key, value in given.items() if key != "image"]
     image = given.get("image", "mini.qcow2")
-    lines += [f"    {role}: {{ips: {json.dumps(ips)}, image: {image}}}"
+    more = ", stateful: false" if type_name == "generic" else ""
+    lines += [f"    {role}: {{ips: {json.dumps(ips)}, image: {image}{more}}}"
               for role, ips in roles.items()]
     return "\n".join(lines) + "\n"
 

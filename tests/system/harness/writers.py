@@ -168,4 +168,5 @@ def recorder_manifest(name, address, **role):
     """Returns the manifest of a resource whose only instance, NAME-vm-1, runs the recorder."""
     return json.dumps({"generic": {name: {
         "ensure": "running", "vm_mem": "128 MiB",
-        "vm": {"ip": address, "image": RECORDER_IMAGE, **role}}}})
+        "vm": {"ip": address, "image": RECORDER_IMAGE,
+               "stateful": "volumes" in role or role.get("disk") == "replicated", **role}}}})

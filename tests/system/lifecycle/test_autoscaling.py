@@ -18,6 +18,7 @@ generic:
     broker:
       ip: 10.77.4.10
       image: mini.qcow2
+      stateful: false
       start: echo 0 >/run/queued
       metrics: {run: 'read -r n </run/queued; echo queued=$n; echo running=0', interval: 1s,
                 names: [queued, running]}

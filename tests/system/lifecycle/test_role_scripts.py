@@ -21,6 +21,7 @@ generic:
     till:
       ip: 10.77.4.10
       image: mini.qcow2
+      stateful: false
       start: echo start >>/data/till; touch /run/till
       health_check: {{run: test -e /run/till, interval: 1s, timeout: 20s, failure_threshold: 5}}
       stop: |
@@ -28,12 +29,14 @@ generic:
     clerk:
       ips: 10.77.4.11-10.77.4.13
       image: mini.qcow2
+      stateful: false
       count: 1
       after: till
       start: echo "$CIERZO_ADDRESSES_TILL" >/data/clerk
     faulty:
       ip: 10.77.4.20
       image: mini.qcow2
+      stateful: false
       max_attempts: {TRIES}
       start: |
         read -r now rest </proc/uptime; echo "$now" >>/data/tries

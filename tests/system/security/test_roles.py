@@ -31,7 +31,7 @@ def manifest(cluster, name, devices=None, attributes=None, **role):
     """Writes a manifest with one role. With `devices`, it has a template with these as well."""
     resource = {"ensure": "running", "vm_mem": "128 MiB", **(attributes or {}),
                 "vm": {"ip": "10.77.9.1", "image": "mini.qcow2", "start": "true",
-                       "health_check": "true", **role}}
+                       "health_check": "true", "stateful": False, **role}}
     if devices is not None:
         resource["vm_domain"] = str(samples.write(cluster, f"{name}.xml", (
             "<domain type='kvm'><os><type arch='x86_64' machine='q35'>hvm</type></os>"

@@ -144,7 +144,7 @@ class Workload(contextlib.ExitStack):
         """
         self._changes[service].update(changes)
         role = {"ips": ADDRESSES[service], "image": RECORDER_IMAGE, "start": "true",
-                "health_check": {"run": "pidof recorder", "interval": "2s"}}
+                "stateful": False, "health_check": {"run": "pidof recorder", "interval": "2s"}}
         role.update({REPLICATED: {"stateful": True, "disk": "replicated"},
                      SHARED: {"disk": "shared",
                               "image": str(self.cluster.directory / "shared.qcow2")},
