@@ -139,6 +139,15 @@ std::string placement_advice(const std::string& reason_code) {
   }
 }
 
+// A new host does not help a VM that can start only where its data is.
+std::string capacity_advice(const api::InstanceRow& instance) {
+  const std::string shrink = "lower vm_mem or vm_ncpu in the manifest";
+  if (instance.bound_to().empty() && instance.replication().in_sync().empty())
+    return shrink + ", stop other VMs, or add a host";
+  return shrink + ", or stop or migrate other VMs of " +
+         (instance.bound_to().empty() ? instance.replication().in_sync(0) : instance.bound_to());
+}
+
 // Describes one instance, or several with the same state and reason.
 Problem instance_problem(const std::string& resource,
                          const std::vector<const api::InstanceRow*>& instances) {
@@ -161,7 +170,7 @@ Problem instance_problem(const std::string& resource,
   }
   if (first.reason_has_advice() || first.state() == api::InstanceState::unknown) return problem;
   problem.hint = parse_reason_code(first.reason_code()) == ReasonCode::insufficient_capacity
-                     ? "lower vm_mem or vm_ncpu in the manifest, stop other VMs, or add a host"
+                     ? capacity_advice(first)
                      : placement_advice(first.reason_code());
   if (!problem.hint.empty()) return problem;
   const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent &&

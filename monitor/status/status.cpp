@@ -302,11 +302,23 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
+    status.is_empty_after_failover = may_be_replaced(instance);
+    if (!status.host) status.bound_to = find_binding_host(instance, copies);
     if (needs_replica_host(instance)) add_redundancy(copy, status);
     if (const StandbyStatus* standby = find_value(standbys_, instance.name))
       status.standby = *standby;
     if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
+  }
+
+  // A stateless VM restarts on its disk too, unless its host is drained.
+  [[nodiscard]] std::optional<HostId> find_binding_host(const Instance& instance,
+                                                        const Copies& copies) const {
+    if (storage_traits(instance.disk).survives_host_loss || copies.disks.empty())
+      return std::nullopt;
+    const HostView& host = *index_.host(copies.disks.front()->host);
+    if (!instance.stateful && host.drain != HostDrain::no) return std::nullopt;
+    return host.id;
   }
 
   // A resize is complete when a guest that takes commands uses the new sizes.

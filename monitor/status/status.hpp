@@ -76,6 +76,8 @@ struct InstanceStatus {
   std::vector<InterfaceStatus> interfaces{};
   std::optional<StandbyStatus> standby{};  // Set if it is to run with a standby.
   bool is_overdue = false;                 // See overdue.hpp.
+  bool is_empty_after_failover = false;
+  std::optional<HostId> bound_to{};  // While it has no VM: the host that it needs for its disk.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

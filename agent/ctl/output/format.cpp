@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "agent/ctl/output/table.hpp"
+#include "agent/problems/problems.hpp"
 #include "manifests/join.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/reason.hpp"
@@ -50,6 +51,11 @@ std::string show_rows(const Changes& changes, bool is_plan) {
     for (const api::RoleDiskRow& row : change.disks()) {
       if (!is_plan && change.change() == api::ChangeKind::unchanged) break;
       out += "  " + row.role() + " uses disk: " + row.disk() + " (" + row.reason() + ")\n";
+    }
+    if (const auto& names = change.empty_after_failover();
+        !names.empty() && (is_plan || change.change() != api::ChangeKind::unchanged)) {
+      out += "  empty disk after a failover: " +
+             problems::abbreviate_names({names.begin(), names.end()}) + "\n";
     }
     for (const std::string& effect : change.effects()) out += "  => " + effect + "\n";
   }

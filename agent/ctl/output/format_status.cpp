@@ -50,6 +50,15 @@ std::string links_line(const api::StatusView& view) {
   return parts.empty() ? "" : "links:  " + join(parts, ", ") + "\n";
 }
 
+// A lack of capacity is among the problems.
+std::string next_loss_line(const api::StatusView& view, const Style& style) {
+  if (view.next_loss().survival() != api::Survival::at_risk ||
+      view.next_loss().reason() == view.failover_capacity())
+    return {};
+  return wrap_text(fmt::format("no N+{}: ", view.failover_hosts()), view.next_loss().reason(),
+                   style.columns);
+}
+
 std::string cloud_lines(const api::StatusView& view) {
   std::string out;
   for (const api::CloudRow& cloud : view.clouds()) {
@@ -107,6 +116,16 @@ std::string scaling_lines(const api::ResourceRow& resource) {
            "\n";
   }
   return out;
+}
+
+std::string empty_disks_line(const api::ResourceRow& resource, const Style& style) {
+  std::vector<std::string> names;
+  for (const api::InstanceRow& instance : resource.instances()) {
+    if (instance.empty_after_failover()) names.push_back(instance.name());
+  }
+  if (names.empty() || resource.ensure() != api::DesiredState::running) return {};
+  return wrap_text("empty disk after a failover: ", problems::abbreviate_names(names),
+                   style.columns);
 }
 
 // Drops the columns ROLES and ADDRESS if the terminal is too narrow.
@@ -173,6 +192,7 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
     rows.push_back({{remark}});
   }
   if (!rows.empty()) out += fitted_table(rows, with_disks, style);
+  out += empty_disks_line(resource, style);
   for (const api::InstanceRow& instance : resource.instances()) {
     if (!list_all || !instance.has_standby() || instance.standby().blocked()) continue;
     out += wrap_text("standby of " + instance.name() + ": ", describe_standby(instance.standby()),
@@ -235,7 +255,7 @@ std::string banner(const api::StatusView& view) {
 
 std::string show_status(const api::StatusView& view, const Style& style) {
   std::string out = banner(view) + leader_line(view) + hosts_line(view) + host_notes(view, style) +
-                    links_line(view) + cloud_lines(view) +
+                    links_line(view) + next_loss_line(view, style) + cloud_lines(view) +
                     show_problems(problems::find_problems(view), style);
   if (view.resources().empty()) {
     return out + "\nno resources; create one with: agentctl apply FILE\n";

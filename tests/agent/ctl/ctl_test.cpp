@@ -405,6 +405,32 @@ TEST_F(Ctl, StatusWarnsOfMissingFailoverCapacity) {
   EXPECT_NE(out_.find("recovery.failover_capacity to 0"), out_.npos) << out_;
 }
 
+TEST_F(Ctl, StatusSaysWhatAFailoverWouldCostAndWhichHostAVmNeeds) {
+  api::StatusView view;
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 3 }
+                   failover_hosts: 1
+                   next_loss { survival: at_risk reason: "if node1 were lost" }
+                   resources {
+                     name: "app"
+                     ensure: running
+                     state: degraded
+                     instances { name: "cache" state: running empty_after_failover: true }
+                     instances {
+                       name: "db"
+                       state: absent
+                       reason: "node2 is full"
+                       reason_code: "insufficient_capacity"
+                       bound_to: "node2"
+                     }
+                   })pb");
+  script("GET /v1/status", view);
+  run({"status"});
+  for (const char* part :
+       {"no N+1: if node1 were lost\n", "empty disk after a failover: cache\n", "VMs of node2\n"})
+    EXPECT_NE(out_.find(part), out_.npos) << out_;
+  EXPECT_EQ(out_.find("add a host"), out_.npos) << out_;
+}
+
 TEST_F(Ctl, StopAndStartWaitForTheNewState) {
   script("POST /v1/resources/mine/stop", api::ApplyAnswer{});
   script("POST /v1/resources/mine/start", api::ApplyAnswer{});
