@@ -1,5 +1,6 @@
 // Plans and applies declarations, and exports them.
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -357,6 +358,40 @@ Verdict store_declared(const Admission& admission, const election::Catalog& comm
   return verdict;
 }
 
+// Returns the plan for `after`, without the steps that other resources would take anyway. Those
+// would read as effects of the change. A request without resources gets the whole plan.
+Plan plan_of_change(const ClusterState& before, const ClusterState& after,
+                    const std::vector<DesiredResource>& changed) {
+  Plan planned = cierzo::plan(after);
+  if (changed.empty()) return planned;
+  std::set<InstanceName> others;
+  for (const DesiredResource* desired : after.declared()) {
+    const auto is_it = [&](const DesiredResource& one) {
+      return one.resource->name == desired->resource->name;
+    };
+    if (std::ranges::any_of(changed, is_it)) continue;
+    for (const Instance& one : desired->instances) others.insert(one.name);
+    for (const auto& [name, one] : desired->surplus) others.insert(name);
+  }
+  std::optional<Plan> anyway;  // Most requests need no second plan.
+  const auto drop_unrelated = [&](const auto& steps_of, const auto& key_of) {
+    const auto is_other = [&](const auto& step) { return others.contains(key_of(step).first); };
+    auto& steps = steps_of(planned);
+    if (std::ranges::none_of(steps, is_other)) return;
+    if (!anyway) anyway = cierzo::plan(before);
+    std::set<decltype(key_of(steps.front()))> unrelated;
+    for (const auto& step : steps_of(*anyway)) {
+      if (is_other(step)) unrelated.insert(key_of(step));
+    }
+    std::erase_if(steps, [&](const auto& step) { return unrelated.contains(key_of(step)); });
+  };
+  drop_unrelated(std::mem_fn(&Plan::actions),
+                 [](const Action& one) { return std::pair(one.instance, one.work.index()); });
+  drop_unrelated(std::mem_fn(&Plan::blocked),
+                 [](const Blocked& one) { return std::pair(one.instance, one.reason.code); });
+  return planned;
+}
+
 // An apply gets only the warnings and the changes.
 PlanView preview_admitted(const Admission& admission, const election::Catalog& catalog) {
   const Declared& made = admission.made;
@@ -365,7 +400,7 @@ PlanView preview_admitted(const Admission& admission, const election::Catalog& c
     after.stopped.emplace(name, admission.identity.user);
   PlanView view;
   if (admission.dry_run) {
-    view = plan_view(cierzo::plan(after), admission.hosts);
+    view = plan_view(plan_of_change(admission.cluster, after, made.resources), admission.hosts);
     const bool has_effects = std::ranges::any_of(
         made.changes, [](const auto& change) { return !change.effects().empty(); });
     if (has_effects && view.actions().empty() && view.blocked().empty())
