@@ -8,6 +8,7 @@
 #include "resources/desired/identity.hpp"
 #include "resources/desired/renaming.hpp"
 #include "resources/desired/scaling.hpp"
+#include "resources/desired/stateful_defaults.hpp"
 
 namespace cierzo {
 
@@ -24,6 +25,7 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
       under_new_names(make_desired(std::make_shared<const Resource>(stored),
                                    std::make_shared<const Type>(stored_type)),
                       find_rename(stored, declared, ignored));
+  choose_stateful(declared, type, before.resource.get());
   const ClusterState no_cluster{};
   IdentityScope scope(no_cluster);
   (void)assign_identities(declared, type, &before, scope, false);

@@ -16,12 +16,14 @@
 #include "resources/desired/interfaces.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
+#include "resources/desired/stateful_defaults.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/providers/clouds/providers.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
+#include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/check_routes.hpp"
@@ -438,6 +440,16 @@ void check_disks(const DesiredResource* before, const DesiredResource& after, co
   }
 }
 
+void admit_stateful(Resource& resource, const Type& type, const Resource* stored,
+                    const Places& places, std::vector<std::string>& errors) {
+  for (const RoleName& role : choose_stateful(resource, type, stored)) {
+    errors.push_back(
+        setting_place(places, role.value) + path_of(resource) + role.value +
+        ": the role is stateful, but autoscaling, overflow and a standby without "
+        "volumes discard disks; if the disks have no data to keep, set stateful: false");
+  }
+}
+
 // Adds the kinds of disk to the last change. A rollback or an import, which has a revision, is not
 // refused for them, because it has no manifest that the administrator could correct.
 void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* before,
@@ -446,6 +458,9 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
   const DesiredResource& after = made.resources.back();
   if (after.resource->ensure == Ensure::absent) return;
   const Places places = value_or(request.places, after.resource->name.value);
+  for (const Instance& one : after.instances) {
+    if (may_be_replaced(one)) made.changes.back().add_empty_after_failover(one.name.value);
+  }
   for (const RoleDisk& disk : disks) {
     api::RoleDiskRow& row = *made.changes.back().add_disks();
     row.set_role(disk.role.value);
@@ -575,6 +590,8 @@ Declared declared(const Declarations& request, const Desired& desired,
     const std::string title = title_place(places);
     add_errors_at(title, restore_hidden_secrets(merged, stored), made.errors);
     fill_secrets(merged, *type, stored, generate_secret);
+    // A rollback or an import, which has a revision, brings the settings that were chosen for it.
+    if (resource.revision == 0) admit_stateful(merged, *type, stored, places, made.errors);
     const auto clashes = assign_identities(merged, *type, was, identities, request.new_disks);
     add_errors_at(title + path_of(resource), clashes, made.errors);
     if (!clashes.empty()) continue;  // The other checks rely on unique names.

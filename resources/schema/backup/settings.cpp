@@ -6,6 +6,7 @@
 #include "resources/autoscale/time_window.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/stateful_defaults.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/export/field_names.hpp"
 #include "resources/schema/type_fields.hpp"
@@ -143,7 +144,8 @@ class BackupReader : FieldReport {
   }
 
   void check_instances() {
-    const Resource whole = with_all_slots(context_.resource);  // A role may be scaled out later.
+    Resource whole = with_all_slots(context_.resource);  // A role may be scaled out later.
+    choose_stateful(whole, context_.type, nullptr);
     bool covers_any = false, uses_ssh = false;
     std::set<std::string> left_out;
     for (const Instance& instance : expand(whole, context_.type)) {

@@ -25,7 +25,7 @@ const std::string shop = R"(# The shop.
 generic:
   shop:
     ensure: running
-    app: {ips: 10.0.0.11-13, image: app.qcow2, count: 2}
+    app: {ips: 10.0.0.11-13, image: app.qcow2, count: 2, stateful: false}
 )";
 const std::string shop_path = "/v1/manifests/shop";
 const api::Identity alice{Role::operating, "alice"}, bob{Role::operating, "bob"},
@@ -130,6 +130,54 @@ TEST_F(ManifestTest, GetReturnsWhatPutStored) {
 // A request has no file name whose extension could select the syntax.
 TEST_F(ManifestTest, YamlMayBeginWithSharedSettings) {
   EXPECT_EQ(put("x-common: &common {priority: 1}\n" + shop + "    <<: *common\n"), "created");
+}
+
+class StatefulDefault : public ManifestTest {
+ protected:
+  static std::string with(const std::string& fields) {
+    return replaced(shop, ", stateful: false", fields);
+  }
+  // Returns the number of VMs that the plan gives an empty disk in a failover.
+  int emptied(const std::string& text) {
+    const auto plan = read<api::PlanView>(send_as(alice, "POST", "/v1/plan/manifest", text));
+    return plan.changes().empty() ? -1 : plan.changes(0).empty_after_failover_size();
+  }
+  const std::string autoscaled_ = ", autoscale: {max: 3}",
+                    volume_ = ", volumes: {data: {size: 1G, mount: /data}}";
+};
+
+TEST_F(StatefulDefault, AppliesUnlessTheDisksAreDisposable) {
+  EXPECT_EQ(emptied(with("")), 0);
+  EXPECT_EQ(emptied(with("") + "    backup: {to: a, every: never}\n"), 0);
+  EXPECT_EQ(emptied(with(", standby: true" + volume_)), 0);
+  EXPECT_EQ(emptied(with(", stateful: false")), 2);
+  EXPECT_EQ(emptied(with(autoscaled_)), 2);
+  EXPECT_EQ(emptied(with(", standby: true")), 2);
+}
+
+TEST_F(StatefulDefault, LeavesAStoredStatelessRoleAloneUntilItGetsVolumes) {
+  put(with(", stateful: false"));
+  EXPECT_EQ(put(with("")), "unchanged");
+  EXPECT_EQ(emptied(with("")), 2);
+  EXPECT_EQ(emptied(with(volume_)), 0);
+}
+
+TEST_F(StatefulDefault, IsGivenUpOnlyExplicitly) {
+  put(with(""));
+  EXPECT_EQ(put(with(""), shop_path + "?keep_disks=true"), "unchanged");
+  expect_part(refusal(409, with(autoscaled_)),
+              "manifest|5|5|generic.shop.app: the role is stateful");
+  expect_part(refusal(409, with(", standby: true")), "set stateful: false");
+  EXPECT_EQ(put(with(", stateful: false" + autoscaled_)), "changed");
+}
+
+TEST_F(ManifestTest, PlanLeavesOutWhatOtherResourcesDoAnyway) {
+  put(shop);
+  expect_part(send_as(alice, "POST", "/v1/plan", "{}").body, R"("instance":"shop-app-1")");
+  const std::string shed = replaced(replaced(shop, "  shop:", "  shed:"), "11-13", "21-23");
+  const std::string plan = send_as(alice, "POST", "/v1/plan/manifest", shed).body;
+  expect_part(plan, R"("instance":"shed-app-1")");
+  EXPECT_EQ(plan.find(R"("instance":"shop-app-1")"), plan.npos) << plan;
 }
 
 TEST_F(ManifestTest, PlanChangesNothing) {
@@ -256,7 +304,8 @@ TEST_F(ManifestTest, HasTheChecksOfApply) {
   expect_part(refusal(403, replaced(shop, "app.qcow2", "/etc/shadow")), "only an admin");
   expect_part(send_as(root, "PUT", shop_path, shop + "    imported_from: /vm.ova\n").body,
               "an import copies disks");
-  const std::string stateful = replaced(shop, "count: 2", "stateful: true, disk: local");
+  const std::string stateful =
+      replaced(shop, "count: 2, stateful: false", "stateful: true, disk: local");
   put(stateful);
   const std::string fewer = replaced(stateful, "11-13", "11-12");
   expect_part(refusal(409, fewer, "?keep_disks=true"), "shop-app-3");

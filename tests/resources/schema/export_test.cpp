@@ -292,7 +292,9 @@ TEST(KeepDisks, FindsEachWayToDeleteAStatefulDisk) {
             "generic.db: the resource would be deleted with its disks");
   EXPECT_EQ(discarded(with("running", two + ", count: 1}")), removed + "db-store-2");
   EXPECT_EQ(discarded(with("running", "vm_ncpu: 1")), removed + "db-store-1, db-store-2");
-  EXPECT_NE(discarded(with("running", "store: [10.0.0.10-11, a]")).find("become stateless"),
+  EXPECT_EQ(discarded(with("running", "store: [10.0.0.10-11, a]")), "");
+  EXPECT_NE(discarded(with("running", "store: {ips: 10.0.0.10-11, image: a, stateful: false}"))
+                .find("become stateless"),
             std::string::npos);
   const std::string with_volume = ", volumes: {data: {size: 1G, mount: /data}}}";
   before = with("running", two + with_volume);

@@ -213,7 +213,8 @@ def read_volume(cluster, instance):
 
 def test_a_health_check_works_without_a_start_command(cluster):
     role = {"ip": "10.77.2.1", "health_check": {"run": "true", "interval": "1s", "timeout": "5s"}}
-    samples.apply(cluster, cluster.leader(), manifest("probe", role), "--timeout", "60s")
+    samples.apply(cluster, cluster.leader(), manifest("probe", {**role, "stateful": False}),
+                  "--timeout", "60s")
     cluster.wait_until(lambda: status_row(cluster, "probe-vm-1")["health"] == "passing", 30,
                        "the health check passes")
     agentctl(cluster, "delete", "--yes", "--no-wait", "probe")
@@ -293,7 +294,7 @@ def test_a_vm_with_a_volume_that_both_hosts_share_is_live_migrated(cluster):
 def pinned(cluster):
     """A stateless VM whose second disk has the same path on both hosts but is different storage."""
     files = {host: cluster.host(host).directory / "volume.raw" for host in (SOURCE, TARGET)}
-    with vm_with_volume(cluster, "lvm", {"ip": "10.77.2.22"}, files) as instance:
+    with vm_with_volume(cluster, "lvm", {"ip": "10.77.2.22", "stateful": False}, files) as instance:
         write_volume(cluster, instance, "precious")
         yield instance
 
@@ -322,9 +323,12 @@ class TestHostFailure:
     @pytest.fixture(scope="class", autouse=True)
     def outage(self, cluster, pinned):
         """Writes to the disks, cuts the power and waits for the failover of the stateless VM."""
-        samples.apply(cluster, cluster.leader(), manifest("cache", {"ip": "10.77.2.31"}))
         samples.apply(cluster, cluster.leader(),
-                      manifest("ledger", {"ip": "10.77.2.32", "stateful": True, "disk": "local"}))
+                      manifest("cache", {"ip": "10.77.2.31", "stateful": False}))
+        samples.apply(cluster, cluster.leader(),
+                      manifest("ledger", {"ip": "10.77.2.32", "disk": "local"}))
+        assert [status_row(cluster, name)["empty_after_failover"]
+                for name in (self.STATELESS, self.STATEFUL)] == [True, False]
         for instance in (self.STATELESS, self.STATEFUL):
             write_note(cluster, instance, "before")
         assert {self.STATELESS, self.STATEFUL, pinned} <= set(qemu_pids_on(cluster.host(SOURCE)))
