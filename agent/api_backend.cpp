@@ -72,7 +72,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     row.set_healthy(facts.state == HostState::online && row.reason().empty());
     if (report != nullptr) row.set_version(report->software);
     add_maintenance(row, maintenance,
-                    leader ? leader->maintenance_left(facts.id) : Duration::zero(),
+                    leader ? leader->maintenance_left(facts.id) : Duration::zero(), report,
                     leader ? find_upgrade_of(leader->jobs().records(), facts.id) : "");
     const auto add = [&row](api::HostReason::Value code, const std::string& text) {
       add_reason(row, code, text);

@@ -103,7 +103,7 @@ void EventRecorder::record_maintenance() {
     const auto known = before.drained.find(host);
     if (known != before.drained.end() && known->second == drain) continue;
     emit(host,
-         std::string(drain.for_reboot ? "is drained for a reboot" : "is drained") +
+         std::string(drain.for_reboot ? "is being drained for a reboot" : "is being drained") +
              (drain.vms == HostDrain::all ? "" : ", except for VMs that would lose their disks"));
   }
   for (const auto& [host, drain] : before.drained) {

@@ -40,10 +40,16 @@ api::NetworkRow network_row(const NetworkConfig& network) {
 }
 
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
-                     const std::string& upgrade) {
+                     const Report* report, const std::string& upgrade) {
   const HostId host{row.id()};
   const DrainOrder order = value_or(maintenance.drained, host);
-  const std::string drained = order.for_reboot ? "drained for a reboot" : "drained";
+  // An administrator who reads "drained" may power the host off.
+  const auto is_vm = [](const Observed& seen) { return seen.presence != Presence::absent; };
+  const bool may_run_vms = report ? std::ranges::any_of(report->instances, is_vm)
+                                  : row.state() == api::HostState::online;
+  const std::string state =
+      may_run_vms && row.state() != api::HostState::lost ? "draining" : "drained";
+  const std::string drained = state + (order.for_reboot ? " for a reboot" : "");
   row.set_drain(drain_mode(order.vms));
   row.set_drained_for_reboot(order.for_reboot);
   if (maintenance.drained.contains(host) && upgrade.empty() &&
@@ -56,7 +62,7 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
     add_reason(row, api::HostReason::drained,
                upgrade.empty()
                    ? drained + "; to accept VMs again, run: agentctl host undrain " + row.name()
-                   : "drained for its upgrade, job " + upgrade + "; see: agentctl job list");
+                   : state + " for its upgrade, job " + upgrade + "; see: agentctl job list");
   }
   if (maintenance.shutdowns.contains(host) && row.state() == api::HostState::online) {
     add_reason(row, api::HostReason::shutdown,

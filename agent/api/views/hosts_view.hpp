@@ -8,6 +8,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/request.hpp"
 #include "election/node.hpp"
+#include "monitor/inventory/report.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
@@ -23,7 +24,7 @@ namespace cierzo {
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
 // `upgrade` is the ID of the job that is upgrading the host, or empty.
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
-                     const std::string& upgrade = {});
+                     const Report* report, const std::string& upgrade = {});
 // Adds the fault of a degraded host to its row.
 void add_degradation(api::HostRow& row, const DegradedRecords& degraded);
 

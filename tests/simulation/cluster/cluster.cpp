@@ -42,7 +42,7 @@ class RandomRunner {
         ++end_.mass_failures;
       if (event.message.starts_with("promote the replica")) ++end_.promotions;
       if (event.kind == "members") ++end_.members_changed;
-      if (event.message.ends_with("is drained")) ++end_.drained;
+      if (event.message.ends_with("is being drained")) ++end_.drained;
       if (event.message.find("confirmed as down") != std::string::npos) ++end_.confirmed;
     };
     return options;
