@@ -1,7 +1,9 @@
 #include "monitor/status/failover_capacity.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
+#include <utility>
 
 #include "manifests/join.hpp"
 #include "resources/common/text.hpp"
@@ -28,6 +30,19 @@ struct Placed {
   const Instance* instance = nullptr;
 };
 
+using Locations = std::vector<std::pair<Placed, HostId>>;
+
+// Returns the host's real state.
+HostState mark_as_lost(HostView& host) {
+  if (host.state != HostState::lost) host.is_loss_assumed = true;
+  return std::exchange(host.state, HostState::lost);
+}
+
+void restore_state(HostView& host, HostState real) {
+  host.state = real;
+  host.is_loss_assumed = false;
+}
+
 class LossSimulation {
  public:
   explicit LossSimulation(ClusterState& cluster)
@@ -42,8 +57,11 @@ class LossSimulation {
   // With `try_all` it goes on to the other losses, which completes shortage().
   Reason first_without_capacity(std::size_t number, bool try_all = false);
   [[nodiscard]] const CapacityShortage& shortage() const { return shortage_; }
-  // Loses these hosts for good, instead of settle() and first_without_capacity().
-  std::vector<LossEffect> lose_for_good(const std::set<HostId>& lost);
+  // Returns where the instances are now, by priority. Call it once, instead of settle().
+  Locations locate();
+  // Returns what the loss would do to these instances, and leaves the hosts as they were.
+  std::vector<LossEffect> try_loss(const Locations& all, const std::set<HostId>& lost);
+  [[nodiscard]] bool has_taken_too_long() const { return evaluations_ > evaluations_max; }
 
  private:
   using OnHosts = std::map<HostId, int>;
@@ -66,6 +84,9 @@ class LossSimulation {
   [[nodiscard]] bool is_gone(HostId id) const {
     return !index_.host(id) || index_.host(id)->state == HostState::lost;
   }
+  void move_to(const Placed& placed, HostId host);
+  void undo_moves();
+  std::vector<LossEffect> list_effects(const Locations& all, const std::set<HostId>& lost);
   void fail_over(const Placed& placed, LossEffect& effect);
   const RecordedReplica* find_surviving_replica(const ReplicationRecord& record);
   void fail_over_to_replica(const Placed& placed, std::map<HostId, FreeCapacity>& capacities,
@@ -80,12 +101,27 @@ class LossSimulation {
   // The only host on which a replicated instance can restart; null if none has the capacity.
   std::map<const Instance*, const HostView*> replica_hosts_;
   std::map<const Overflow*, int> in_cloud_;
+  Locations moved_;           // By the present loss.
+  bool has_settled_ = false;  // The loss comes after the pending starts and image copies.
   std::size_t evaluations_ = 0;
   CapacityShortage shortage_;
 };
 
 void LossSimulation::put(const Placed& placed, HostId on, int count) {
   for (const RoleName& role : placed.instance->roles) siblings_[placed.resource][role][on] += count;
+}
+
+void LossSimulation::move_to(const Placed& placed, HostId host) {
+  ledger_.take(host, *placed.instance);
+  put(placed, host, 1);
+  moved_.emplace_back(placed, host);
+}
+
+void LossSimulation::undo_moves() {
+  for (const auto& [placed, host] : std::exchange(moved_, {})) {
+    ledger_.give_back(host, *placed.instance);
+    put(placed, host, -1);
+  }
 }
 
 // True when the pool and the affinity rules allow a remaining host. Otherwise the manifest intends
@@ -102,10 +138,12 @@ bool LossSimulation::has_choice(const Instance& instance) const {
   return !any_left && instance.pool.empty();
 }
 
-// True when a remaining host can send the instance's image.
+// True when a remaining host can send the instance's image, or a lost one will have sent it.
 bool LossSimulation::can_fetch_image(const Instance& instance) const {
   return may_copy_image(instance) && std::ranges::any_of(cluster_.hosts, [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
+           if (has_settled_ && host.is_loss_assumed && host.images.contains(instance.image))
+             return content == host.contents.end() || content->second.problem.empty();
            return host.state == HostState::online && content != host.contents.end() &&
                   content->second.problem.empty();
          });
@@ -263,6 +301,7 @@ bool LossSimulation::settle() {
     if (fails_over(*placed.instance)) placed_[host->id].push_back(placed);
     if (needs_replica_host(*placed.instance)) add_replicated(placed, host->id, true);
   }
+  has_settled_ = true;
   return true;
 }
 
@@ -306,7 +345,7 @@ Reason LossSimulation::first_without_capacity(std::size_t number, bool try_all) 
 Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::string& zone) {
   std::vector<Placed> moving, unplaced;
   for (HostView* host : hosts) {
-    host->state = HostState::lost;
+    mark_as_lost(*host);
     const auto& here = placed_[host->id];
     moving.insert(moving.end(), here.begin(), here.end());
   }
@@ -315,7 +354,6 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
     return cluster_.desired[placed.resource].resource->priority;
   };
   std::ranges::stable_sort(moving, std::greater{}, priority);
-  std::vector<std::pair<Placed, HostId>> moved;
   std::map<HostId, FreeCapacity> for_promotions;
   Reason reason;
   for (const Placed& placed : moving) {
@@ -334,9 +372,7 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
     }
     const Placement placement = find(placed);
     if (placement.host) {
-      ledger_.take(placement.host->id, *placed.instance);
-      put(placed, placement.host->id, 1);
-      moved.emplace_back(placed, placement.host->id);
+      move_to(placed, placement.host->id);
     } else {
       if (unplaced.empty()) reason = placement.reason;
       unplaced.push_back(placed);
@@ -347,11 +383,8 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
       zone.empty() ? manifests::join(hosts, " and ", &HostView::name) : "zone " + zone;
   const Reason lack = unplaced.empty() ? Reason{} : describe_shortage(loss, unplaced, reason);
   if (lack.code == ReasonCode::insufficient_capacity) shortage_.why_unprotected = lack;
-  for (const auto& [placed, on] : moved) {
-    ledger_.give_back(on, *placed.instance);
-    put(placed, on, -1);
-  }
-  for (HostView* host : hosts) host->state = HostState::online;
+  undo_moves();
+  for (HostView* host : hosts) restore_state(*host, HostState::online);
   return lack;
 }
 
@@ -374,8 +407,7 @@ void LossSimulation::fail_over(const Placed& placed, LossEffect& effect) {
   effect.kind = keeps_disk ? LossEffect::Kind::restart : LossEffect::Kind::replace;
   const Placement placement = find(placed);
   if (placement.host) {
-    ledger_.take(placement.host->id, instance);
-    put(placed, placement.host->id, 1);
+    move_to(placed, placement.host->id);
     effect.to = placement.host->name;
   } else if (const Overflow* overflow = put_in_cloud(placed)) {
     effect.to = "cloud " + overflow->cloud;
@@ -425,26 +457,49 @@ void LossSimulation::fail_over_to_replica(const Placed& placed,
   }
 }
 
-std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lost) {
-  std::vector<std::pair<Placed, HostId>> all;
+Locations LossSimulation::locate() {
+  Locations all;
   for (const std::size_t resource : by_priority(cluster_.desired)) {
     if (cluster_.desired[resource].resource->ensure == Ensure::absent) continue;
     for (const Instance& instance : cluster_.desired[resource].instances) {
       const Placed placed{resource, &instance};
       const HostId host = all.emplace_back(placed, host_of(placed)).second;
       if (find_launch(cluster_, instance.name)) (void)put_in_cloud(placed);
-      if (host != HostId{} && !lost.contains(host)) put(placed, host, 1);
+      if (host != HostId{}) put(placed, host, 1);
     }
   }
-  for (HostView& host : cluster_.hosts) {
-    if (lost.contains(host.id)) host.state = HostState::lost;
-  }
-  ledger_.update_reserves();
   // As in the planner, instances that can use a cloud leave the hosts to the others.
   std::stable_partition(all.begin(), all.end(),
                         [&](const auto& one) { return !overflow_of(one.first); });
+  return all;
+}
+
+std::vector<LossEffect> LossSimulation::try_loss(const Locations& all,
+                                                 const std::set<HostId>& lost) {
+  const auto count_lost_vms = [&](int count) {
+    for (const auto& [placed, host] : all) {
+      if (lost.contains(host)) put(placed, host, count);
+    }
+  };
+  const auto in_cloud = in_cloud_;
+  std::vector<std::pair<HostView*, HostState>> real;
+  for (HostView& host : cluster_.hosts) {
+    if (lost.contains(host.id)) real.emplace_back(&host, mark_as_lost(host));
+  }
+  ledger_.update_reserves();
+  count_lost_vms(-1);
+  std::vector<LossEffect> effects = list_effects(all, lost);
+  undo_moves();
+  count_lost_vms(1);
+  for (const auto& [host, state] : real) restore_state(*host, state);
+  in_cloud_ = in_cloud;
+  return effects;
+}
+
+std::vector<LossEffect> LossSimulation::list_effects(const Locations& all,
+                                                     const std::set<HostId>& lost) {
   std::vector<LossEffect> effects;
-  std::vector<const Instance*> promoted;
+  std::vector<Placed> promoted;
   std::vector<std::pair<Placed, std::size_t>> waiting;  // With the index of the effect.
   std::map<HostId, FreeCapacity> for_promotions;
   for (const auto& [placed, host] : all) {
@@ -452,6 +507,9 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     const ReplicationRecord& record = ledger_.records().of(instance).replication;
     if (host == HostId{}) continue;
     LossEffect effect{instance.name, index_.host_name(host)};
+    const HostView* home = index_.host(host);
+    effect.is_unguarded =
+        instance.on_isolation == OnIsolation::ignore || (home && !home->guard_error.empty());
     if (!lost.contains(host)) {
       const auto gone = std::ranges::find_if(
           record.replicas, [&](const RecordedReplica& one) { return lost.contains(one.host); });
@@ -465,7 +523,7 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
       effect.reason = "it is stopped, and no other host has a current copy of its disk";
     } else if (needs_replica_host(instance)) {
       fail_over_to_replica(placed, for_promotions, effect);
-      if (effect.kind == LossEffect::Kind::restart) promoted.push_back(&instance);
+      if (effect.kind == LossEffect::Kind::restart) promoted.push_back(placed);
     } else {
       fail_over(placed, effect);
       if (effect.kind == LossEffect::Kind::no_host) waiting.emplace_back(placed, effects.size());
@@ -473,8 +531,8 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     effects.push_back(std::move(effect));
   }
   // As in the planner's next pass, an instance with an affinity rule follows its partner.
-  for (const Instance* instance : promoted)
-    ledger_.take(replica_hosts_.at(instance)->id, *instance);
+  if (waiting.empty()) promoted.clear();
+  for (const Placed& placed : promoted) move_to(placed, replica_hosts_.at(placed.instance)->id);
   for (const auto& [placed, at] : waiting) {
     if (!cluster_.desired[placed.resource].resource->any_role(&RoleSpec::has_rules)) continue;
     effects[at].reason.clear();
@@ -545,7 +603,7 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
   // The VMs of an unreachable host will soon need its capacity or that of the others.
   for (HostView& host : cluster.hosts) {
     if (host.state == HostState::unreachable && host.inventory_known && !host.maintenance) {
-      host.state = HostState::lost;
+      mark_as_lost(host);
       host.fencing_status = FencingStatus::proven;
     }
   }
@@ -560,7 +618,20 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
 }
 
 std::vector<LossEffect> assume_lost(ClusterState cluster, const std::set<HostId>& lost) {
-  return LossSimulation(cluster).lose_for_good(lost);
+  LossSimulation simulation(cluster);
+  return simulation.try_loss(simulation.locate(), lost);
+}
+
+bool assume_each_lost(ClusterState cluster, const std::vector<std::set<HostId>>& losses,
+                      const LossVisitor& visit) {
+  LossSimulation simulation(cluster);
+  const Locations all = simulation.locate();
+  return std::ranges::all_of(losses, [&](const std::set<HostId>& lost) {
+    Locations affected;
+    std::ranges::copy_if(all, std::back_inserter(affected),
+                         [&](const auto& one) { return lost.contains(one.second); });
+    return !simulation.has_taken_too_long() && visit(lost, simulation.try_loss(affected, lost));
+  });
 }
 
 Reason missing_failover_capacity(ClusterState cluster) {

@@ -5,6 +5,8 @@
 // It begins with the fullest hosts, and tries only those in a large cluster.
 #pragma once
 
+#include <functional>
+
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/reason.hpp"
 
@@ -20,7 +22,7 @@ namespace cierzo {
 //
 // Desired instances that do not run yet count as placed. Instances do not count if they would wait
 // for their host, or if their pool or affinity allows no other host. A replicated instance must fit
-// on the host of its replica.
+// on the host of its replica. An image counts as copied wherever the planner can copy it.
 [[nodiscard]] Reason missing_failover_capacity(ClusterState cluster);
 
 // Counts what the cluster cannot run, so that the effect of a change can be judged.
@@ -47,6 +49,7 @@ struct LossEffect {
   Kind kind = Kind::restart;
   std::string to{};  // The host or the cloud where it restarts.
   std::string reason{};
+  bool is_unguarded = false;  // The end of its host's lease does not stop it. (rule 14)
 };
 
 // Simulates the simultaneous loss of these hosts, and returns the affected instances by name. It
@@ -54,5 +57,12 @@ struct LossEffect {
 // would lose data.
 [[nodiscard]] std::vector<LossEffect> assume_lost(ClusterState cluster,
                                                   const std::set<HostId>& lost);
+
+// Does the same for each loss in turn, without the `degraded` instances. It stops when `visit`
+// returns false or the work takes too long, and returns whether it has come to the end.
+using LossVisitor = std::function<bool(const std::set<HostId>&, const std::vector<LossEffect>&)>;
+[[nodiscard]] bool assume_each_lost(ClusterState cluster,
+                                    const std::vector<std::set<HostId>>& losses,
+                                    const LossVisitor& visit);
 
 }  // namespace cierzo

@@ -28,7 +28,7 @@ Reason ineligible(std::string text) {
 std::string state_problem(const HostView& host) {
   switch (host.state) {
     case HostState::lost:
-      return "is " + describe_loss(host);
+      return host.is_loss_assumed ? "would be lost" : "is " + describe_loss(host);
     case HostState::unreachable:
       return "is unreachable";
     case HostState::stopped:

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "agent/api/access/scope.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/autoscale_view.hpp"
 #include "agent/api/views/backups_view.hpp"
@@ -66,6 +67,7 @@ void keep_scope(const Identity& identity, StatusView& view) {
   view.clear_clouds();
   view.clear_failing_notify_targets();
   view.clear_failover_capacity();
+  view.clear_next_loss();
   for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
 }
 
@@ -125,15 +127,20 @@ void collect_status(const Call& call, Leader& leader, std::function<void(StatusV
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
   const auto now = std::make_shared<ClusterState>(leader.snapshot());
   const Time give_up = call.executor.now() + planning_limit;
-  const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
+  const auto add_plan = [view, now, facts = failover_facts(call)] {
     const Plan planned = cierzo::plan(*now);
-    append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), hosts));
+    append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), facts.hosts));
     add_instance_sizes(*now, *view);
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
     view->set_failover_hosts(losses_to_survive(*now));
+    NextLossView& next = *view->mutable_next_loss() = next_loss_view(facts, *now);
     const Reason reserve = missing_failover_capacity(std::move(*now));
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));
+    if (reserve.empty()) return;
+    // That check also covers zones, and the VMs that have yet to start.
+    next.set_survival(Survival::at_risk);
+    next.set_reason(reserve.text);
   };
   compute_aside(call, leader, Lane::status, give_up, add_plan, [=](Leader& still) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());

@@ -12,15 +12,15 @@ namespace {
 Cell loss_effect_cell(const api::LossRow& row) {
   switch (row.effect()) {
     case api::LossEffect::restart:
-      return {"restarts on " + row.to() + " with its data", Paint::good};
+      return {"would restart on " + row.to() + " with its data", Paint::good};
     case api::LossEffect::replace:
-      return {"restarts on " + row.to() + " with a new disk", Paint::good};
+      return {"would restart on " + row.to() + " with an empty disk", Paint::busy};
     case api::LossEffect::no_host:
-      return {"stays down: no host can take it", Paint::bad};
+      return {"would stay down: no host can take it", Paint::bad};
     case api::LossEffect::unavailable:
-      return {"stays down: its data is unavailable", Paint::bad};
+      return {"would stay down: its data is unavailable", Paint::bad};
     case api::LossEffect::degraded:
-      return {"is not restarted, but loses its replica", Paint::busy};
+      return {"would only lose its replica", Paint::busy};
     default:
       return {"unknown"};
   }

@@ -1,0 +1,151 @@
+#include "agent/api/views/loss_view.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/common/lookup.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/reconciler/mass_failure.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t tried_losses_max = 300;
+
+constexpr api::LossEffect::Value loss_effect_of(LossEffect::Kind kind) {
+  return api::in_same_order(kind, api::LossEffect::restart);
+}
+static_assert(loss_effect_of(LossEffect::Kind::degraded) == api::LossEffect::Value_MAX);
+
+bool would_stay_down(const api::LossRow& row) {
+  return row.effect() == api::LossEffect::no_host || row.effect() == api::LossEffect::unavailable;
+}
+
+// Adds what would keep the leader from failing over at all.
+void add_failover_obstacles(const FailoverFacts& facts, const ClusterState& cluster,
+                            const std::set<HostId>& lost, api::LossView& view) {
+  const bool has_quorum = facts.members.has_quorum([&](HostId id) {
+    const HostFacts* host = find_by(facts.hosts, &HostFacts::id, id);
+    return host && host->state == HostState::online && !lost.contains(id);
+  });
+  std::vector<HostView> hosts;  // Without their inventories, which are large.
+  hosts.reserve(cluster.hosts.size());
+  for (const HostView& now : cluster.hosts) {
+    HostView& host = hosts.emplace_back();
+    static_cast<HostFacts&>(host) = now;
+    host.maintenance = now.maintenance;
+    if (!lost.contains(host.id)) continue;
+    host.state = HostState::lost;
+    if (!host.maintenance) continue;
+    view.add_warnings(host.name +
+                      " is in maintenance, so its VMs would not fail over until that ends");
+  }
+  if (facts.in_network_maintenance)
+    view.add_warnings("the network is in maintenance, so nothing would fail over until that ends");
+  if (!has_quorum) {
+    view.add_warnings(
+        "the cluster would lose quorum: nothing would fail over, and the remaining hosts would "
+        "pause their VMs, except for stateful ones with a local disk and those with `on_isolation: "
+        "ignore`");
+  } else if (assess_mass_failure(hosts, cluster.mass_failure_share).on) {
+    view.add_warnings(
+        "mass-failure protection would suspend the failover until you run: agentctl host "
+        "confirm-lost " +
+        manifests::join(view.hosts(), " "));
+  }
+}
+
+api::LossView judge_loss(const FailoverFacts& facts, const ClusterState& cluster,
+                         const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
+  api::LossView view;
+  std::set<std::string> unfenced;
+  for (const HostFacts& host : facts.hosts) {
+    if (!lost.contains(host.id)) continue;
+    view.add_hosts(host.name);
+    if (host.state != HostState::lost && !facts.with_fence_agent.contains(host.id))
+      unfenced.insert(host.name);
+  }
+  add_failover_obstacles(facts, cluster, lost, view);
+  for (const LossEffect& effect : effects) {
+    api::LossRow& row = *view.add_instances();
+    row.set_instance(effect.instance.value);
+    row.set_host(effect.host);
+    row.set_effect(loss_effect_of(effect.kind));
+    row.set_to(effect.to);
+    row.set_reason(effect.reason);
+    if (!effect.is_unguarded || effect.to.empty() || unfenced.erase(effect.host) == 0) continue;
+    view.add_warnings(row.instance() +
+                      " would not fail over until you confirm the loss, because neither a guard "
+                      "nor a fence agent would stop it on " +
+                      effect.host);
+  }
+  view.set_survives(view.warnings().empty() &&
+                    std::ranges::none_of(view.instances(), would_stay_down));
+  return view;
+}
+
+// Returns the sets of `number` remaining hosts, but at most one more than tried_losses_max.
+std::vector<std::set<HostId>> list_next_losses(const FailoverFacts& facts, std::size_t number) {
+  std::vector<HostId> left;
+  for (const HostFacts& host : facts.hosts) {
+    if (host.state != HostState::lost && !host.vacated) left.push_back(host.id);
+  }
+  std::string chosen(number, '1');
+  chosen.resize(left.size(), '0');
+  std::vector<std::set<HostId>> losses;
+  do {
+    std::set<HostId>& lost = losses.emplace_back();
+    for (std::size_t i = 0; i < left.size(); ++i) {
+      if (chosen[i] == '1') lost.insert(left[i]);
+    }
+  } while (losses.size() <= tried_losses_max && std::ranges::prev_permutation(chosen).found);
+  return losses;
+}
+
+std::string describe_fatal_loss(const api::LossView& loss) {
+  const std::string condition = "if " + manifests::join(loss.hosts(), " and ") + " were lost: ";
+  if (!loss.warnings().empty()) return condition + loss.warnings(0);
+  const api::LossRow& first = *std::ranges::find_if(loss.instances(), would_stay_down);
+  return condition + first.instance() + " would stay down (" + first.reason() + ")";
+}
+
+api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason) {
+  api::NextLossView view;
+  view.set_survival(survival);
+  view.set_reason(std::move(reason));
+  return view;
+}
+
+}  // namespace
+
+api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
+                        const std::set<HostId>& lost) {
+  return judge_loss(facts, cluster, lost, assume_lost(cluster, lost));
+}
+
+api::NextLossView next_loss_view(const FailoverFacts& facts, const ClusterState& cluster) {
+  using api::Survival;
+  const int number = losses_to_survive(cluster);
+  if (number <= 0) return {};
+  const auto losses = list_next_losses(facts, static_cast<std::size_t>(number));
+  std::string fatal;
+  const bool is_complete = assume_each_lost(
+      cluster, losses, [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
+        const api::LossView loss = judge_loss(facts, cluster, lost, effects);
+        if (!loss.survives()) fatal = describe_fatal_loss(loss);
+        return loss.survives();
+      });
+  if (!fatal.empty()) return next_loss_of(Survival::at_risk, fatal);
+  for (const HostView& host : cluster.hosts) {
+    if (host.state != HostState::lost && !StateIndex::answers(host))
+      return next_loss_of(Survival::unknown, "the state of " + host.name + " is unknown");
+  }
+  if (!is_complete || losses.size() > tried_losses_max)
+    return next_loss_of(Survival::unknown, "the cluster is too large to try every loss");
+  return next_loss_of(Survival::safe, {});
+}
+
+}  // namespace cierzo

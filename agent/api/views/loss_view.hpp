@@ -1,0 +1,28 @@
+// What the loss of hosts would do. `plan --assume-lost` and the N+1 state of the status share this
+// judgment, so that they cannot disagree. Pure. (docs/design/CAPACITY.md, "The N+1 state")
+#pragma once
+#include <set>
+#include <vector>
+
+#include "agent/proto/api.pb.h"
+#include "election/membership/members.hpp"
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+// What a failover depends on besides the planner's state.
+struct FailoverFacts {
+  election::Members members;
+  std::vector<HostFacts> hosts;  // Including the witnesses.
+  std::set<HostId> with_fence_agent{};
+  bool in_network_maintenance = false;
+};
+
+[[nodiscard]] api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
+                                      const std::set<HostId>& lost);
+
+// Tries every loss of losses_to_survive() further hosts.
+[[nodiscard]] api::NextLossView next_loss_view(const FailoverFacts& facts,
+                                               const ClusterState& cluster);
+
+}  // namespace cierzo

@@ -1,0 +1,94 @@
+// The N+1 state of the status, compared with `plan --assume-lost` and with real losses.
+#include <gtest/gtest.h>
+
+#include "agent/proto/json.hpp"
+#include "agent/runtime/log.hpp"
+#include "tests/simulation/cluster/simulator.hpp"
+
+namespace cierzo::simulation::next_loss_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+class NextLoss : public testing::Test {
+ protected:
+  static void SetUpTestSuite() { log::start(log::Level::error); }
+
+  void declare(const std::string& fields, const std::string& pool = "node2, node3") {
+    ASSERT_TRUE(cluster.run_until([this] { return cluster.leader().has_value(); }, 20s));
+    (void)cluster.apply(HostId{1}, "generic: {crm: {ensure: running, pool: [" + pool +
+                                       "], vm: {ip: 10.1.0.10, image: mini.qcow2" + fields + "}}}");
+    cluster.run_for(20s);
+    ASSERT_EQ(cluster.host_of_vm({"crm-vm-1"}), HostId{2});
+  }
+  template <class View>
+  View ask(const std::string& target, const std::string& body = {}) {
+    const auto reply = cluster.request(HostId{1}, body.empty() ? "GET" : "POST", target, body);
+    EXPECT_TRUE(cluster.run_until([&] { return reply->has_value(); }, 15s));
+    EXPECT_EQ(reply->value().status, 200) << reply->value().body;
+    return std::get<View>(api::from_json<View>(reply->value().body));
+  }
+  void expect_state(const std::string& start) {
+    const auto status = ask<api::StatusView>("/v1/status");
+    const api::NextLossView& next = status.next_loss();
+    EXPECT_EQ((api::word(next.survival()) + " " + next.reason()).substr(0, start.size()), start);
+    bool survives = true;
+    for (const api::HostRow& host : status.hosts()) {
+      survives &=
+          ask<api::LossView>("/v1/plan/host-loss", R"({"hosts":[")" + host.name() + R"("]})")
+              .survives();
+    }
+    EXPECT_EQ(survives, next.survival() == api::Survival::safe);
+  }
+
+  Simulator cluster{ClusterOptions{}};
+};
+
+TEST_F(NextLoss, the_simplest_vm_survives_one_loss_and_the_quorum_no_second) {
+  declare("");
+  expect_state("safe");
+  cluster.inject(fault::PowerCut{HostId{2}});
+  cluster.run_for(30s);
+  const auto status = ask<api::StatusView>("/v1/status");
+  const api::InstanceRow& vm = status.resources(0).instances(0);
+  EXPECT_EQ(vm.host(), "node3");
+  EXPECT_EQ(vm.replication().primary(), "node3");
+  EXPECT_FALSE(vm.empty_after_failover());
+  expect_state("at_risk if node1 were lost: the cluster would lose quorum");
+}
+
+TEST_F(NextLoss, is_not_survived_by_a_single_copy_of_a_disk) {
+  declare(", disk: local");
+  expect_state("at_risk if node2 were lost: crm-vm-1 would stay down (its only disk is on node2)");
+}
+
+TEST_F(NextLoss, is_never_worded_as_a_fact) {
+  declare(", stateful: false", "node2");
+  expect_state(
+      "at_risk if node2 were lost: crm-vm-1 would stay down (no eligible host: node2 would be "
+      "lost)");
+}
+
+TEST_F(NextLoss, needs_a_guard_or_a_fence_agent) {
+  declare(", on_isolation: ignore");
+  expect_state("at_risk if node2 were lost: crm-vm-1 would not fail over until you confirm");
+}
+
+TEST_F(NextLoss, is_not_survived_in_maintenance) {
+  declare(", stateful: false");
+  expect_state("safe");
+  ask<api::ApplyAnswer>("/v1/maintenance", R"({"host":"node2","on":true})");
+  expect_state("at_risk if node2 were lost: node2 is in maintenance");
+}
+
+TEST_F(NextLoss, a_host_is_not_called_drained_while_it_runs_a_vm) {
+  declare(", disk: local", "node2");
+  ask<api::DrainView>("/v1/hosts/drain", R"({"host":"node2"})");
+  ask<api::DrainView>("/v1/hosts/drain", R"({"host":"node3"})");
+  const auto status = ask<api::StatusView>("/v1/status");
+  EXPECT_TRUE(status.hosts(1).reason().starts_with("draining;")) << status.hosts(1).reason();
+  EXPECT_TRUE(status.hosts(2).reason().starts_with("drained;")) << status.hosts(2).reason();
+}
+
+}  // namespace
+}  // namespace cierzo::simulation::next_loss_test
