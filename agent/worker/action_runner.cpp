@@ -345,10 +345,11 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
                 }
               }
               const Time now = self->context_.executor->now();
-              self->forced_off_ = running;
               const auto& is_destroyed_next = self->context_.is_destroyed_next;
-              if (!running || now >= deadline || self->guest_hangs(stop) ||
-                  (is_destroyed_next && is_destroyed_next()))
+              // A guest whose grace period is cut short has not missed its timeout.
+              const bool is_overtaken = is_destroyed_next && is_destroyed_next();
+              self->forced_off_ = running && !is_overtaken;
+              if (!running || now >= deadline || self->guest_hangs(stop) || is_overtaken)
                 return self->destroy(stop);
               // The next command may have to resume the VM, and must not wait long for this one.
               const bool is_valid = self->context_.may_begin();

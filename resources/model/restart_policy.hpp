@@ -44,7 +44,7 @@ inline constexpr Duration busy_boot_time = std::chrono::seconds(30);
 // The limit of a shutdown that is not worth GuestTimeouts::shutdown.
 inline constexpr Duration short_stop_grace = std::chrono::seconds(30);
 inline constexpr const char* forced_off_text =
-    "its guest did not shut down, so the VM was destroyed. Unless the guest had hung, raise "
+    "its guest did not shut down, so the VM was powered off. Unless the guest had hung, raise "
     "shutdown_timeout in the manifest";
 // How long all other instances must be healthy before a rolling update restarts the next VM.
 inline constexpr Duration healthy_before_next = std::chrono::seconds(10);

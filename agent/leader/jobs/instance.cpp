@@ -143,7 +143,9 @@ class RequestJob {
       return why + remark;
     // The committed records decide, as they do for the planner.
     const jobs::Job* newest = find_open_request(round_.coordinator.records(), name_.value);
-    if (newest->id() != job_.id())
+    // A later stop, such as a forced one, completes this one too.
+    const bool shares_goal = job_.kind() == jobs::STOP && newest->kind() == jobs::STOP;
+    if (newest->id() != job_.id() && !shares_goal)
       return newest->user() + " has since asked for a " + kind_name(newest->kind());
     const DesiredResource* desired = find_owner(round_.deps.desired, name_);
     if (!desired || desired->resource->ensure == Ensure::absent) return "it is no longer declared";
