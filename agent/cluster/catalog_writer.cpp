@@ -118,7 +118,8 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
 
 void ReplicatedCatalogWriter::emit_members() {
   const std::string names = manifests::join(node_.members().all(), ", ", [](const auto& member) {
-    return member.name + (member.voter ? " (voter)" : "");
+    return member.name + (member.zone.empty() ? "" : " in zone " + member.zone) +
+           (member.voter ? " (voter)" : "");
   });
   events_.add("members", host_name_, "cluster membership changed: " + names);
 }
