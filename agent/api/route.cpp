@@ -118,7 +118,8 @@ std::vector<QueryParameter> query_parameters(Query query) {
       return {planned,
               {"keep_disks", "boolean", "Refuse to discard a disk of a stateful VM."},
               {"new_disks", "boolean", "Allow a new image to replace the disk of a stateful VM."},
-              {"allow_restart", "boolean", "Allow a change of size that restarts VMs."}};
+              {"allow_restart", "boolean",
+               "Restart VMs with a declared maximum for a size that they cannot get live."}};
   }
   return {};
 }

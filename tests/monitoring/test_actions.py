@@ -64,8 +64,8 @@ def test_the_editor_marks_an_error_and_applies_only_what_was_planned(page):
     page.click("#plan .place")
     page.press(Keys.DELETE * 6, "vm_mem")
     page.click("#make-plan")
-    page.shows("#plan", "farm will be created")
-    page.click("[name=allow_restart]")
+    page.shows("#plan", "farm will be created", "Empty disk after a failover: farm-box-1")
+    page.click("[name=new_disks]")
     assert not page.find("#apply")[0].is_enabled()
     page.click("#make-plan")
     page.click("#apply")
@@ -107,6 +107,19 @@ def test_one_vm_stops_and_starts(page):
     page.begin("start_vm")
     page.confirm()
     page.shows("#facts .state", "running")
+
+
+def test_a_dialog_names_its_own_fields_instead_of_options(page):
+    page.go("vm/farm-box-1")
+    page.script("""const real = fetch, refusal = JSON.stringify({error: "no; or add --unknown",
+          hint: "to accept that, add --leave-snapshots"});
+        window.fetch = async (url, options) => options.method !== "POST" ? real(url, options) :
+          (window.fetch = real, new Response(refusal, {status: 409}));""")
+    page.begin("migrate_vm")
+    page.click(SUBMIT)
+    page.shows("dialog", "to accept that, select “Allow snapshots to stay behind")
+    assert "--" not in page.text("dialog")
+    page.press(Keys.ESCAPE)
 
 
 def test_a_change_whose_answer_is_lost_is_not_repeated(page):
@@ -180,6 +193,7 @@ def test_the_buttons_of_a_lost_host_follow_its_advice(page, cluster):
     page.go("")
     cluster.host(2).power_cut()
     page.shows("#wrong", "node2 is lost", "agentctl host confirm-lost node2")
+    page.shows("#facts", "no N+1 redundancy")
     page.begin("confirm_lost")
     page.confirm("node2")
     page.shows("#wrong", "agentctl host remove node2")

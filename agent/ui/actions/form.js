@@ -1,4 +1,5 @@
 // The form of every change: fields with their errors, dry run, confirmation by name, and the request.
+import {reword_advice} from "../lib/advice.js";
 import {fill, make} from "../lib/dom.js";
 import {banner, button, failure, input, note, set_values, toolbar, values_of} from "../lib/widgets.js";
 import {follow_answer} from "../live/jobs.js";
@@ -109,7 +110,7 @@ export function build_form({title, label, danger, text, fields, typed = {}, prev
       if (mine !== round) return;
       clear_marks(inputs);
       if (answer instanceof Error) return fill(result, show_refusal(answer));
-      fill(result, make("h3", {}, "Dry run"), show(previewed = answer), show_manifest(answer.manifest));
+      fill(result, make("h3", {}, "Dry run"), show(reword_advice(previewed = answer)), show_manifest(answer.manifest));
       become_ready();
     }, delay);
   }

@@ -65,8 +65,8 @@ export const host_actions = {
 
   upgrade: {label: "Upgrade", role: "admin", dialog: (host) => ({
     text: "The host is drained, runs its upgrade program, reboots if it needs to, and is undrained. Its replicas stay in place.",
-    fields: [checkbox("new_disks", "Restart stateless VMs on empty disks if they cannot migrate (--new-disks)"),
-      checkbox("abandon_snapshots", "Give up snapshots that cannot move (--abandon-snapshots)")],
+    fields: [checkbox("new_disks", "Restart stateless VMs on empty disks if they cannot migrate"),
+      checkbox("abandon_snapshots", "Give up snapshots that cannot move")],
     preview: (values) => post_until_answered("v1/hosts/upgrade", {hosts: [host], ...values, dry_run: true}),
     show: show_upgrade,
     name: () => host,

@@ -14,9 +14,10 @@ export function show_answer({message, changes = [], actions = [], blocked = [], 
   const stuck = blocked.filter(({waiting}) => !waiting).map((row) => `${row.instance} is blocked: ${row.reason}`);
   const abridge = (lines) => (lines.length > steps_shown ? [...lines.slice(0, steps_shown), `and ${lines.length - steps_shown} more`] : lines);
   return [message && make("p", {}, message),
-    changes.map(({name, change, details, effects, disks}) => [
+    changes.map(({name, change, details, effects, disks, empty_after_failover = []}) => [
       make("p", {}, make("strong", {}, name), change === "unchanged" ? " is unchanged" : " will be " + words(change)),
-      bullets([...details, ...disks.map(({role, disk, reason}) => `${role} gets a ${disk} disk${reason && ": " + reason}`),
+      bullets([...details, ...disks.map(({role, disk, reason}) => `${role} uses a ${disk} disk${reason && ": " + reason}`),
+        ...(empty_after_failover.length ? [make("strong", {}, "Empty disk after a failover: " + abridge(empty_after_failover).join(", "))] : []),
         ...effects.map((effect) => make("strong", {}, effect))])]),
     warnings([...texts, ...labs.map(({problem}) => problem).filter(Boolean), ...abridge(stuck)]),
     summary && note(summary), bullets(abridge(steps))];
@@ -39,10 +40,13 @@ export const show_rebalance = ({moves, reason, pinned}) => [
   bullets(moves.map((row) => named(row.instance, `from ${row.from} to ${row.to}`, how_it_moves(row), row.reason,
     ...row.snapshots_left_behind.map((name) => `leaves snapshot ${name} behind`)))) || note(reason || "No VM has to move."), bullets(pinned)];
 
+const loss_effects = {restart: "would restart with its data", replace: "would restart on an empty disk", no_host: "would stay down",
+  unavailable: "would stay down", degraded: "would lose its replica"};
+
 export function show_removal({hosts, instances, warnings: texts}) {
   const voters = seen.status.hosts.filter(({name, voter}) => voter && !hosts.includes(name)).map(({name}) => name);
   return [make("p", {}, `The remaining voters are ${voters.join(", ")}.`),
-    bullets(instances.map((row) => named(row.instance, words(row.effect), row.reason))), warnings(texts)];
+    bullets(instances.map((row) => named(row.instance, loss_effects[row.effect], row.reason))), warnings(texts)];
 }
 
 export const show_upgrade = ({hosts, job}) => (job ? note("An upgrade is already running.") : hosts.map((row) =>

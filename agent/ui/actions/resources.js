@@ -5,8 +5,10 @@ import {checkbox, href, input} from "../lib/widgets.js";
 import {find_resource} from "../live/store.js";
 
 // What an apply refuses unless the user allows it.
-export const apply_options = () => [checkbox("allow_restart", "Allow a change of size that restarts VMs"),
-  checkbox("new_disks", "Allow a new image to replace the disks of stateful VMs")];
+export const apply_options = () => checkbox("new_disks", "Allow a new image to replace the disks of stateful VMs");
+
+// A restart needs no checkbox, because the plan names each one, and the user confirms the plan by name.
+export const with_restarts = (options) => ({...options, allow_restart: true});
 
 export const resource_actions = {
   show_resource: {label: "Details", role: "reader", href: (name) => href("resource", name)},
@@ -53,10 +55,10 @@ export const resource_actions = {
   roll_back: {label: "Roll back", danger: true, dialog: (name, revision = 0) => ({
     title: `Roll ${name} back to ${revision ? "revision " + revision : "its previous revision"}`,
     fields: apply_options(),
-    preview: (options) => post("v1/plan", {rollback: {[name]: revision}, ...options}),
+    preview: (options) => post("v1/plan", {rollback: {[name]: revision}, ...with_restarts(options)}),
     name: () => name,
     run: (options, {changes}) => post("v1/apply",
-      {rollback: {[name]: revision}, ...options, planned: Object.fromEntries(changes.map((row) => [row.name, row.before]))}),
+      {rollback: {[name]: revision}, ...with_restarts(options), planned: Object.fromEntries(changes.map((row) => [row.name, row.before]))}),
   })},
 
   delete: {label: "Delete", danger: true, dialog: (name) => ({

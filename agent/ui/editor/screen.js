@@ -2,7 +2,7 @@
 import {open_dialog} from "../actions/dialog.js";
 import {is_uncertain, show_uncertain} from "../actions/form.js";
 import {show_answer} from "../actions/reports.js";
-import {apply_options} from "../actions/resources.js";
+import {apply_options, with_restarts} from "../actions/resources.js";
 import {get, path, post, request} from "../lib/api.js";
 import {fill, make} from "../lib/dom.js";
 import {banner, bullets, failure, heading, href, input, note, section, toolbar, values_of, warnings} from "../lib/widgets.js";
@@ -14,7 +14,7 @@ const example = `generic:
   example:
     ensure: running
     vm_mem: 1 GiB
-    vm: {ip: dhcp, image: debian.qcow2, stateful: true}
+    vm: {ip: dhcp, image: debian.qcow2}
 `;
 const origins = {generated: "This text was generated from the stored resource, so it has no comments and shows no secrets.",
   redacted: "The stored text may contain another user's secrets, so this text was generated without them."};
@@ -73,7 +73,7 @@ function mount_editor(element, name, draft, mount_code) {
 
   async function plan() {
     forget_plan();
-    const mine = round, body = {manifest: draft.manifest, files: draft.files}, query = new URLSearchParams(values_of(options));
+    const mine = round, body = {manifest: draft.manifest, files: draft.files}, query = new URLSearchParams(with_restarts(values_of(options)));
     fill(result, note("Planning …"));
     const view = await post("v1/plan/manifest?" + query, body).catch((error) => error);
     if (mine !== round) return;

@@ -1,5 +1,6 @@
 // Requests to the agent's HTTP API. A request is never retried here, because a change may already have been made.
 import {authorization} from "../login/session.js";
+import {reword_advice} from "./advice.js";
 
 const timeout_ms = 40000;  // The agent answers sooner, even if its leader does not.
 
@@ -22,7 +23,7 @@ export async function request(method, path, body, headers = authorization()) {
   const lost = () => { throw new ApiError(0, {error: "the agent has not answered"}); };
   const answer = await fetch(api_url(path), {method, cache: "no-store", headers,
     body: body instanceof Blob ? body : JSON.stringify(body), signal: AbortSignal.timeout(timeout_ms)}).catch(lost);
-  if (!answer.ok) throw new ApiError(answer.status, await answer.json().catch(() => ({})));
+  if (!answer.ok) throw new ApiError(answer.status, reword_advice(await answer.json().catch(() => ({}))));
   return answer.json().catch(lost);
 }
 

@@ -1,4 +1,5 @@
 // The cluster's jobs, and the notices about what this user has begun.
+import {for_console} from "../lib/advice.js";
 import {get} from "../lib/api.js";
 import {first_of, words} from "../lib/format.js";
 import {is_open} from "./states.js";
@@ -22,7 +23,9 @@ export function dismiss(key) {
 function add_notice(title, text, {id, state, warnings = []}) {
   const key = "notice " + ++serial, tone = state === "failed" ? "bad" : warnings.length ? "warn" : "ok";
   const shown = id ? [first_of(warnings)] : warnings;  // The screen of a job has all of them.
-  notices = [...notices, {key, tone, title, id, text: [text, ...shown].filter(Boolean).join("; ")}].slice(-notices_max);
+  const added = {key, tone, title, id, text: for_console([text, ...shown].filter(Boolean).join("; "))};
+  // Two jobs can end with one result, as a stop and the forced stop that has overtaken it do.
+  notices = [...notices.filter((one) => one.title !== title || one.text !== added.text), added].slice(-notices_max);
   if (tone === "ok") setTimeout(() => dismiss(key), notice_ms);
 }
 

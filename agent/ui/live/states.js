@@ -5,6 +5,10 @@ export const has_vm = (vm) => Boolean(vm.host) && vm.state !== "stopped" && vm.s
 export const count_vms_on = (host) => seen.vms.filter(({vm}) => vm.host === host && has_vm(vm)).length;
 const hands_over_replica = (host) => seen.vms.some(({vm}) => vm.replication?.syncing_to && vm.replication.in_sync.includes(host));
 
+// The owner of a single VM has named its resource, unless the VM has a name of its own.
+export const vm_title = (vm, resource) =>
+  (resource.instances.length === 1 && vm.roles.some((role) => vm.name.endsWith(`-${role}-1`)) ? resource.name : vm.name);
+
 const transitional = ["starting", "booting", "configuring", "draining", "stopping"];
 
 export function classify_vm(vm, resource) {

@@ -4,7 +4,7 @@ import {headline} from "../frame/header.js";
 import {icon, make, state} from "../lib/dom.js";
 import {count, words} from "../lib/format.js";
 import {columns, dotted, heading, href, link, note, section} from "../lib/widgets.js";
-import {classify_host, classify_resource, classify_vm} from "../live/states.js";
+import {classify_host, classify_resource, classify_vm, vm_title} from "../live/states.js";
 import {seen} from "../live/store.js";
 import {event_column} from "../parts/events.js";
 import {memory_meter} from "../parts/objects.js";
@@ -31,16 +31,16 @@ function places() {
   for (const {vm, resource} of seen.vms) {
     const [tone, word] = classify_vm(vm, resource);
     if (!vm.host && (tone === "warn" || tone === "bad")) nowhere.tone = "warn";
-    (found.get(vm.host) || (tone === "off" ? null : nowhere))?.vms.push({name: vm.name, of: resource.name, tone, word});
+    (found.get(vm.host) || (tone === "off" ? null : nowhere))?.vms.push({name: vm.name, title: vm_title(vm, resource), is_stateless: vm.empty_after_failover, tone, word});
   }
   return [...found.values(), ...(nowhere.vms.length ? [nowhere] : [])];
 }
 
-function draw_tile({name, of, tone, word}, index, all) {
+function draw_tile({name, title, is_stateless, tone, word}, index, all) {
   const label = `${name}, ${word}`, has_text = all.length <= vms_large;
   return make("li", {}, make("a", {href: href("vm", name), class: tone, title: label, "aria-label": label, tabindex: index ? -1 : 0},
-    has_text && make("b", {}, name.startsWith(of + "-") ? name.slice(of.length + 1) : name), has_text && icon(tone),
-    has_text && make("small", {}, tone === "ok" ? of : word)));
+    has_text && make("b", {}, title), has_text && icon(tone),
+    has_text && make("small", {}, tone === "ok" && is_stateless ? "stateless" : word)));
 }
 
 const draw_place = ({host, title, tone, word, leads, reason, vms}) => make("article", {class: `host ${tone}${vms.length > vms_large ? " many" : ""}`},
@@ -62,7 +62,7 @@ function onkeydown(event) {
 }
 
 function describe_resource({instances}) {
-  const roles = new Map(), disks = new Map();
+  const roles = new Map(), disks = new Map(), stateless = instances.filter((vm) => vm.empty_after_failover).length;
   for (const vm of instances) {
     for (const role of vm.roles) {
       const [up, all] = roles.get(role) || [0, 0];
@@ -71,7 +71,8 @@ function describe_resource({instances}) {
     if (vm.replication) disks.set(vm.replication.state, (disks.get(vm.replication.state) || 0) + 1);
   }
   return [...[...roles].map(([role, [up, all]]) => `${role} ${up} of ${all}`),
-    ...[...disks].map(([word, number]) => `${count(number, "disk")} ${words(word)}`)].join(" · ");
+    ...[...disks].map(([word, number]) => `${count(number, "disk")} ${words(word)}`),
+    ...(stateless ? [`${count(stateless, "empty disk")} after a failover`] : [])].join(" · ");
 }
 
 function resource_cards(view) {
@@ -83,21 +84,19 @@ function resource_cards(view) {
     item.backup && make("p", {}, "backup: " + item.backup), item.plots.map(draw_scaling)));
 }
 
-// The leader does not check the capacity during a mass failure, or without the reports of all hosts.
-function failover_state({local_view, failover_hosts, failover_capacity, mass_failure, hosts}) {
-  if (local_view) return null;
-  if (failover_capacity) return ["warn", `no N+${failover_hosts} capacity`];
-  const is_checked = failover_hosts > 0 && !mass_failure && !hosts.some(({reason_codes}) => reason_codes.includes("no_report"));
-  return is_checked ? ["ok", `N+${failover_hosts} capacity`] : ["off", "N+1 not checked"];
+function failover_state({failover_hosts, next_loss}) {
+  const level = `N+${failover_hosts || 1}`;
+  return next_loss && ({safe: ["ok", level + " redundancy"], at_risk: ["warn", `no ${level} redundancy`]}[next_loss.survival] ?? ["off", level + " not checked"]);
 }
 
 export function overview_screen(view) {
   const summary = ({status, vms} = seen) => ({title: headline()[1], leader: status.leader, failover: failover_state(status),
+    risk: status.next_loss?.reason !== status.failover_capacity && status.next_loss?.reason,  // A lack of capacity is among the problems.
     sizes: `${count(status.hosts.length, "host")} · ${count(vms.length, "VM")} in ${count(status.resources.length, "resource")}`});
   return [
-    view.live(summary, ({title, leader, sizes, failover}) => heading(make("span", {"aria-live": "polite"}, title), dotted(
-      leader ? [icon("leads"), " ", make("strong", {}, leader.name), ` is the leader (term ${leader.term})`] : "No leader",
-      sizes, failover && state(...failover)))),
+    view.live(summary, ({title, leader, sizes, failover, risk}) => heading(make("span", {"aria-live": "polite"}, title), dotted(
+      leader ? [icon("leads"), " ", make("strong", {}, leader.name), " is the leader"] : "No leader",
+      sizes, failover && state(...failover)), risk && note(risk))),
     problem_list(view),
     columns([
       section("Hosts", [action("rebalance"), action("begin_maintenance")], view.list(make("div", {id: "hosts", class: "hosts", onkeydown}), places, draw_place)),

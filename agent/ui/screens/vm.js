@@ -21,6 +21,7 @@ function draw_heading({vm, resource, is_alone}) {
     vm.state === "stopped" ? ["logs"] : ["logs", "stop_vm"];
   return heading(vm.name, dotted(state(...classify_vm(vm, resource)), vm.host && ["on ", link("host", vm.host)],
     [vm.roles.join(", "), " of ", link("resource", resource.name)], vm.address),
+  vm.empty_after_failover && note("This VM is stateless: it gets an empty disk in a failover."),
   vm.reason && note(vm.reason), toolbar(vm.state === "stopped" && start, names.map((name) => action(name, vm.name)),
     resource.ensure !== "absent" && [action("clone", resource.name, vm.name), is_alone && action("delete", resource.name)]));
 }
