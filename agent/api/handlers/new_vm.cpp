@@ -25,6 +25,7 @@ class NewVmComposer {
     const ResourceName name{request_.name()};
     const DesiredResource* existing = cluster.find_desired(name);
     const bool exists = existing != nullptr;
+    // This includes quarantined resources, which an admin's request would replace.
     if (cluster.unreadable.contains(name)) return refuse_name("already exists");
     if (exists && existing->resource->ensure == Ensure::absent)
       return refuse_name("is still being deleted");

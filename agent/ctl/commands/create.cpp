@@ -66,6 +66,8 @@ api::NewVmRequest make_vm_request(const Context& context, const NewVmOptions& op
   request.set_will_import(
       source.find('/') != source.npos ||
       (!find_cloud_image(source) && std::filesystem::is_regular_file(source, ignored)));
+  if (!request.will_import() && !options.image.name.empty())
+    throw Refusal{exit_usage, "--image-name is only for a file or a URL"};
   request.set_image(request.will_import() ? checked_import_options(options.image).name : source);
   if (options.cpus != 0) request.set_cpus(options.cpus);
   request.set_vlan(options.vlan);
@@ -145,6 +147,7 @@ std::vector<Option> declare_create_vm(NewVmOptions& options) {
              listed + ", an image of the cluster, a file or a URL")
           .complete(Completion::file)
           .require(),
+      Option("--image-name NAME", &options.image.name, "Name to import the file or URL under"),
       Option("--sha256 HEX", &options.image.sha256, "Checksum that the file or URL must have"),
       Option("--memory SIZE", request.mutable_memory(), "Memory, such as 4G"),
       Option("--cpus N", &options.cpus, "Number of vCPUs").accept_positive(),

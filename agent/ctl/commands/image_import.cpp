@@ -59,7 +59,7 @@ ImageImportOptions checked_import_options(ImageImportOptions options) {
   options.sha512 = read_checksum("--sha512", options.sha512, 128);
   if (options.name.empty()) options.name = default_image_name(options.source);
   if (const std::string error = new_image_name_error(options.name, true); !error.empty())
-    throw Refusal{exit_usage, "--name " + error};
+    throw Refusal{exit_usage, "the name of the image " + error};
   const std::string& source = options.source;
   if (!is_url(source) || source.starts_with("https://")) return options;
   if (!source.starts_with("http://")) {

@@ -53,9 +53,11 @@ void await_first_answer(Context& context, const WaitOptions& options, api::NewVm
   Context slow = context;
   slow.poll *= 4;  // Each attempt is in the audit log.
   Waiting waiting(slow, options.timeout);
-  waiting.print_line(vm.instance() + ": waiting for the guest to boot");
   const bool has_channel = vm.channel() != "none";
-  std::optional<Duration> ssh_since;
+  waiting.print_line(vm.instance() + ": waiting for the guest to " +
+                     (has_channel ? "boot" : "accept SSH from this host"));
+  bool has_ssh = false;
+  Duration ssh_since{};
   std::optional<std::string> account;
   api::InstanceRow row;
   do {
@@ -70,20 +72,31 @@ void await_first_answer(Context& context, const WaitOptions& options, api::NewVm
     waiting.report_problem(prefixed(vm.instance() + ": ", row.reason()));
     // After a network fault, another system may be what answers at the address.
     if (!parse_address(row.address()) || row.health() == api::InstanceHealth::failing) {
-      ssh_since.reset();
+      has_ssh = false;
       continue;
     }
     if (has_channel) account = ask_guest_account(waiting, vm.instance());
-    if (!account && !ssh_since && has_ssh_server(row.address())) ssh_since = waiting.elapsed();
-    if (ssh_since && (!has_channel || waiting.elapsed() - *ssh_since > guest_agent_grace)) break;
+    if (!account && !has_ssh && has_ssh_server(row.address())) {
+      has_ssh = true;
+      ssh_since = waiting.elapsed();
+      if (has_channel)
+        waiting.print_line(vm.instance() + ": SSH is up; waiting for the guest agent");
+    }
+    if (has_ssh && (!has_channel || waiting.elapsed() - ssh_since > guest_agent_grace)) break;
   } while (!account && waiting.again());
 
   const std::string logs = "see: agentctl logs " + vm.instance();
-  if (!account && !ssh_since) {
+  if (!account && !has_ssh) {
+    const std::string advice =
+        !parse_address(row.address()) ? "check the network's DHCP server"
+        : !has_channel                ? "check that this host reaches port 22 of " + row.address()
+        : vm.guest() == "agent"
+            ? "check that the image has the guest agent"
+            : "an image without cloud-init needs --guest agent or --guest image";
     throw Refusal{exit_failed,
                   vm.instance() + " was created, but its guest has not answered" +
                       prefixed(": ", row.reason()),
-                  logs + ". An image without cloud-init needs --guest agent or --guest image"};
+                  advice + "; " + logs};
   }
   if (has_channel && !account) {
     vm.add_notes(

@@ -53,7 +53,7 @@ function show_plan({plan, manifest, notes, missing_image}) {
 }
 
 const show_created = ({instance, ssh_command, notes}) => make("div", {class: "preview"}, make("p", {}, link("vm", instance), " is being created."),
-  ssh_command && make("p", {}, "When it is running, log in with ", make("code", {}, ssh_command)), bullets(notes));
+  ssh_command && make("p", {}, "Once its guest has booted, log in with ", make("code", {}, ssh_command)), bullets(notes));
 
 function draw_form(view, known) {
   const typed = draft, forget = () => { if (draft === typed) draft = {}; };

@@ -105,6 +105,20 @@ TEST_F(NewVmTest, OnlyADryRunAcceptsAnImageThatIsStillToBeImported) {
   EXPECT_EQ(refused_field("'image': 'a.qcow2', 'will_import': true"), "image");
 }
 
+TEST_F(NewVmTest, AnOperatorCanUseOnlyTheClustersImages) {
+  const auto status_of = [&](const std::string& fields) {
+    int status = 0;
+    router_.handle({"POST", "/v1/vms", body(fields), {}, {.role = api::Role::operating}},
+                   [&](const api::ApiResponse& response) { status = response.status; });
+    executor_.run_until([&] { return status != 0; }, 10s);
+    return status;
+  };
+  EXPECT_EQ(status_of("'image': 'rocky-9', 'dry_run': true"), 400);
+  EXPECT_EQ(status_of("'image': '/dev/sda', 'will_import': true"), 400);
+  EXPECT_EQ(status_of("'name': 'win', 'image': 'win.iso'"), 200);
+  EXPECT_EQ(status_of(""), 200);
+}
+
 TEST_F(NewVmTest, AnInstallerGetsABlankDiskAndTheUserIsToldItsAddress) {
   const api::NewVmAnswer vm = create("'image': 'win.iso', 'os': 'windows'");
   EXPECT_EQ(stored().image, "blank");
