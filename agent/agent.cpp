@@ -10,6 +10,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
+#include "agent/login/urls.hpp"
 #include "agent/problem_observer.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
@@ -231,8 +232,12 @@ void Agent::publish_health() {
         "safe-mode", config_.name,
         config_.name + ": " + (safe_mode.empty() ? "its agent has left safe mode" : safe_mode));
   }
+  const election::Member* self = node_.members().find(config_.self);
+  const bool has_console =
+      self != nullptr && deps_.logins && deps_.logins->fingerprint && !config_.http.is_loopback();
   reports_.set_health({deps_.logins ? deps_.logins->certificate_problem : "", safe_mode,
-                       is_crash_settled_ ? "" : crashes.last.subject, crashes.is_repeated});
+                       is_crash_settled_ ? "" : crashes.last.subject, crashes.is_repeated,
+                       has_console ? login::console_url(config_.http, self->address) : ""});
 }
 
 // ---- Messages

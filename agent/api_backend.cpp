@@ -71,6 +71,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (!facts.zone.empty()) row.set_zone(facts.zone);
     row.set_healthy(facts.state == HostState::online && row.reason().empty());
     if (report != nullptr) row.set_version(report->software);
+    if (report != nullptr && !report->console_url.empty()) row.set_console_url(report->console_url);
     add_maintenance(row, maintenance,
                     leader ? leader->maintenance_left(facts.id) : Duration::zero(), report,
                     leader ? find_upgrade_of(leader->jobs().records(), facts.id) : "");

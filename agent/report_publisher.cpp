@@ -43,6 +43,7 @@ Report ReportPublisher::current_report() const {
   report.safe_mode = health_.safe_mode;
   report.crashed_for = health_.crashed_for;
   report.crashed_again = health_.crashed_again;
+  report.console_url = health_.console_url;
   report.digest = report_digest(report);
   return report;
 }

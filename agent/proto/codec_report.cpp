@@ -409,6 +409,7 @@ void describe(Table<Report>& table) {
   table.add("instances", &Report::instances);
   table.add("software", &Report::software);
   table.add("failovers", &Report::failovers);
+  table.add("console_url", &Report::console_url);
   table.add("certificate_problem", &Report::certificate_problem);
   table.add("shared_digest", &Report::shared_digest, short_text);
   table.add("number", &Report::number, not_in_digest);

@@ -55,6 +55,7 @@ struct Report : HostInventory {
   // The resource or route whose work has ended the last run of the agent; usually empty. (rule 31)
   std::string crashed_for{};
   bool crashed_again = false;  // It has ended the run before that too.
+  std::string console_url{};   // Empty unless other computers can open its web console.
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };

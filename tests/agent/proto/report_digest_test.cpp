@@ -66,6 +66,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) { r.capacity.disk_free_bytes = 1; },
       [](Report& r) { r.capabilities[Capability::replication] = ""; },
       [](Report& r) { r.software = "2"; },
+      [](Report& r) { r.console_url = "https://node1:7480"; },
       [](Report& r) { r.certificate_problem = "expired"; },
       [](Report& r) { r.instances[0].guest_error = "x"; },
       [](Report& r) { r.instances[0].presence = Presence::unknown; },
