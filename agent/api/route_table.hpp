@@ -155,6 +155,7 @@ void get_timing(const Call&);
 void set_timing(const Call&, const TimingView&);
 
 // join.cpp
+void list_invitations(const Call&);
 void invite_host(const Call&, const InviteRequest&);
 void admit_host(const Call&, const JoinRequest&);
 
@@ -481,6 +482,8 @@ inline constexpr Route route_table[] = {
      Mutates::no, adapt<get_timing, TimingView>},
     {"POST", "/v1/cluster/timing", "Change timing settings.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<set_timing, ApplyAnswer>},
+    {"GET", "/v1/cluster/invitations", "List the unused invitations.", Role::admin,
+     ServedBy::leader, Mutates::no, adapt<list_invitations, InvitationsView>},
     {"POST", "/v1/cluster/invite", "Create or revoke invitations.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<invite_host, InviteView>},
     {"POST", "/v1/cluster/join", "Admit an invited host.", Role::admin, ServedBy::leader,

@@ -1,4 +1,5 @@
 // Invites and admits hosts by join tokens. The rules are in agent/cluster/join_tokens.hpp.
+#include <map>
 #include <utility>
 
 #include "agent/api/route_table.hpp"
@@ -11,6 +12,7 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/config/keys.hpp"
 #include "agent/runtime/clock.hpp"
+#include "resources/common/digest.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -43,17 +45,35 @@ WriteDone when_committed(const Call& call, std::function<void()> then) {
       });
 }
 
-// An invitation that a host has used stays, because that host may be a member by now.
-void revoke_invitations(const Call& call, const std::string& name) {
+// Returns them by their public keys.
+std::map<std::string, InvitationRow> unused_invitations(const Call& call) {
   const election::Catalog& catalog = call.cluster.committed();
-  InviteView view;
-  std::vector<election::CatalogChange> changes;
+  std::map<std::string, InvitationRow> unused;
   for (const std::string& key : invitations(catalog, call.host.wall_seconds()).open) {
     const auto open = decode_invitation(catalog.entries.at(invitation_key(key)));
-    if (!open || !open->key.empty() || (!name.empty() && open->name != name)) continue;
-    view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", valid until " +
-                     wall_clock(std::chrono::seconds(open->expires)));
+    if (!open || !open->key.empty()) continue;
+    InvitationRow& row = unused[key];
+    row.set_id(sha256(key).substr(0, 8));
+    row.set_name(open->name);
+    row.set_expires(wall_clock(std::chrono::seconds(open->expires)));
+  }
+  return unused;
+}
+
+// An invitation that a host has used stays, because that host may be a member by now.
+void revoke_invitations(const Call& call, const InviteRequest& request) {
+  InviteView view;
+  std::vector<election::CatalogChange> changes;
+  for (const auto& [key, row] : unused_invitations(call)) {
+    if (!request.name().empty() && row.name() != request.name()) continue;
+    if (!request.id().empty() && row.id() != request.id()) continue;
+    view.add_revoked("for " + (row.name().empty() ? "any host" : row.name()) + ", valid until " +
+                     row.expires());
     changes.push_back({invitation_key(key), std::nullopt});
+  }
+  if (changes.empty() && !request.id().empty()) {
+    return call.answer(not_found("the invitation was already used or revoked, or has expired",
+                                 "check the list of hosts for one that has joined with it"));
   }
   if (changes.empty()) return call.reply(view);
   call.catalog.write(std::move(changes), when_committed(call, [call, view] { call.reply(view); }));
@@ -87,35 +107,44 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
 
 }  // namespace
 
+void list_invitations(const Call& call) {
+  InvitationsView view;
+  for (const auto& [key, row] : unused_invitations(call)) *view.add_invitations() = row;
+  call.reply(view);
+}
+
 void invite_host(const Call& call, const InviteRequest& request) {
-  if (request.revoke()) return revoke_invitations(call, request.name());
-  std::vector<std::string> errors;
-  if (const auto problem = key_error(request.key())) errors.push_back("key: " + *problem);
-  if (!request.name().empty() && !is_name(request.name())) {
-    errors.emplace_back("name: must be letters, digits, '.', '-' and '_', at most 63 characters");
-  }
-  if (request.seconds() == 0 || request.seconds() > invitation_seconds_max) {
-    errors.emplace_back("ttl: must be between 1 second and 7 days");
-  }
+  if (request.revoke()) return revoke_invitations(call, request);
+  std::vector<FieldError> errors;
+  if (!request.id().empty()) errors.push_back({"id", "is only for a revocation"});
+  if (!request.name().empty() && !is_name(request.name()))
+    errors.push_back({"name", "must be letters, digits, '.', '-' and '_', at most 63 characters"});
+  if (request.seconds() == 0 || request.seconds() > invitation_seconds_max)
+    errors.push_back({"seconds", "the lifetime must be between 1 second and 7 days"});
   const election::Members members = call.cluster.members();
   if (!request.name().empty() && find_by(members.all(), &election::Member::name, request.name()))
-    errors.push_back("a host named " + request.name() + " already exists");
+    errors.push_back({"name", "a host named " + request.name() + " already exists"});
+  if (!errors.empty()) return call.answer(invalid_fields(errors));
   const std::int64_t now = call.host.wall_seconds();
   const Invitations known = invitations(call.cluster.committed(), now);
   if (known.open.size() >= invitations_max) {
-    errors.push_back(std::to_string(invitations_max) +
-                     " invitations are already open; revoke one or wait until one expires");
+    return call.answer(refused(std::to_string(invitations_max) + " invitations are already open",
+                               {}, "revoke one, or wait until one expires"));
   }
-  if (!errors.empty()) return call.answer(refused("no invitation was created", errors));
-  InviteView view;
-  const Invitation invitation{now + request.seconds(), request.name(), {}, false};
-  view.set_expires(wall_clock(std::chrono::seconds(invitation.expires)));
+  const KeyPair keys = generate_keys();
+  JoinToken token;
+  token.set_secret_key(keys.secret_key);
+  token.set_name(request.name());
   // Only voters store the catalog, so only they know the invitation.
   for (MemberRow& row : rows(members)) {
-    if (row.voter()) *view.add_members() = std::move(row);
+    if (row.voter()) *token.add_members() = std::move(row);
   }
+  const Invitation invitation{now + request.seconds(), request.name(), {}, false};
+  InviteView view;
+  view.set_token(encode_token(token));
+  view.set_expires(wall_clock(std::chrono::seconds(invitation.expires)));
   std::vector<election::CatalogChange> changes = {
-      {invitation_key(request.key()), encode_invitation(invitation)}};
+      {invitation_key(keys.public_key), encode_invitation(invitation)}};
   for (const std::string& key : known.expired)
     changes.push_back({invitation_key(key), std::nullopt});
   call.catalog.write(std::move(changes), when_committed(call, [call, view] { call.reply(view); }));

@@ -1,10 +1,7 @@
-// agentctl host invite [NAME]: prints a token with which one host can join the cluster. The secret
-// key in the token is generated here, and the cluster stores only the public key. --revoke revokes
-// unused tokens.
-#include "agent/config/host_keys.hpp"
+// agentctl host invite [NAME]: prints a token with which one host can join the cluster. --revoke
+// revokes unused tokens.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/subcommand.hpp"
-#include "agent/proto/token.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -27,20 +24,11 @@ int revoke_tokens(Context& context, const InviteOptions& options) {
 
 int run_host_invite(Context& context, const InviteOptions& options) {
   if (options.revoke) return revoke_tokens(context, options);
-  const KeyPair keys = generate_keys();
   api::InviteRequest request;
-  request.set_key(keys.public_key);
   request.set_name(options.name);
   request.set_seconds(static_cast<std::uint32_t>(options.validity.count()));
   const auto view = api_post<api::InviteView>(context, "/v1/cluster/invite", request);
-  api::JoinToken token;
-  token.set_secret_key(keys.secret_key);
-  token.set_name(options.name);
-  *token.mutable_members() = view.members();
-  api::TokenView printed;
-  printed.set_token(encode_token(token));
-  printed.set_expires(view.expires());
-  print(context, printed, printed.token() + "\n");
+  print(context, view, view.token() + "\n");
   context.err << "The token is valid for one host until " << view.expires()
               << ". Keep it secret. On the new host, run as root: agentctl host join\n";
   return exit_done;

@@ -22,7 +22,7 @@ Members cluster(std::size_t hosts, std::size_t voters) {
   for (std::uint32_t id = 1; id <= hosts; ++id) {
     const std::string number = std::to_string(id);
     all.push_back({HostId{id}, "node" + number, id <= voters, false, "10.0.0." + number + ":7400",
-                   "key" + number});
+                   std::string(key_characters - number.size(), 'a') + number});
   }
   return Members(all, {}, Stamp{});
 }
@@ -59,11 +59,14 @@ class Joining : public test::RouterTest {
 
   // Creates an invitation and returns its public key.
   std::string invite(const std::string& name = "", std::uint32_t seconds = 3600) {
-    const std::string key = generate_keys().public_key;
-    const auto answer =
-        post("/v1/cluster/invite", test::json<api::InviteRequest>(key, name, seconds));
+    const auto answer = post("/v1/cluster/invite", test::json<api::InviteRequest>(name, seconds));
     EXPECT_EQ(answer.status, 200) << answer.body;
-    return key;
+    const auto view = std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body));
+    std::string error;
+    const std::string secret = decode_token(view.token(), error).value().secret_key();
+    for (const auto& [key, value] : catalog_.entries)
+      EXPECT_EQ((key + value).find(secret), std::string::npos);
+    return public_key_of(secret);
   }
 
   api::ApiResponse join(const std::string& invitation, const std::string& name,
@@ -134,8 +137,7 @@ TEST_F(Joining, unused_invitations_can_be_revoked) {
   const std::string used = invite(), named = invite("node7"), open = invite();
   ASSERT_EQ(join(used, "node2", host_key_).status, 200);
   const auto take_back = [this](const std::string& name) {
-    const auto answer =
-        post("/v1/cluster/invite", test::json<api::InviteRequest>("", name, 0, true));
+    const auto answer = post("/v1/cluster/invite", test::json<api::InviteRequest>(name, 0, true));
     return std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body)).revoked();
   };
   const auto of_node7 = take_back("node7");
@@ -146,6 +148,23 @@ TEST_F(Joining, unused_invitations_can_be_revoked) {
   EXPECT_EQ(take_back("").size(), 1);
   expect_refused(join(open, "node8", other, "10.0.0.8"), "is unknown");
   EXPECT_EQ(join(used, "node2", host_key_).status, 200) << "a joined host may repeat its request";
+}
+
+TEST_F(Joining, unused_invitations_are_listed_and_revoked_one_by_one) {
+  const auto listed = [this] {
+    const std::string body = ask("GET", "/v1/cluster/invitations").value().body;
+    return std::get<api::InvitationsView>(api::from_json<api::InvitationsView>(body)).invitations();
+  };
+  ASSERT_EQ(join(invite(), "node2", host_key_).status, 200);
+  for (const std::uint32_t seconds : {3600U, 3600U, 60U}) invite("", seconds);
+  wall_seconds_ += 60;
+  const auto before = listed();
+  ASSERT_EQ(before.size(), 2);
+  const std::string revocation = test::json<api::InviteRequest>("", 0, true, before[0].id());
+  EXPECT_EQ(post("/v1/cluster/invite", revocation).status, 200);
+  EXPECT_EQ(post("/v1/cluster/invite", revocation).status, 404);
+  ASSERT_EQ(listed().size(), 1);
+  EXPECT_EQ(listed()[0].id(), before[1].id());
 }
 
 TEST_F(Joining, a_duplicate_name_or_address_is_refused) {
@@ -185,7 +204,7 @@ TEST_F(Joining, no_member_is_added_unless_the_claim_is_stored) {
 
 TEST_F(Joining, invitations_are_limited_and_expired_ones_are_deleted) {
   for (std::size_t i = 0; i < invitations_max; ++i) invite("", 60);
-  const auto request = test::make<api::InviteRequest>(host_key_, "", 60);
+  const auto request = test::make<api::InviteRequest>("", 60);
   expect_refused(post("/v1/cluster/invite", api::to_json(request)), "invitations are already open");
   wall_seconds_ += 61;
   invite();
@@ -193,9 +212,11 @@ TEST_F(Joining, invitations_are_limited_and_expired_ones_are_deleted) {
 }
 
 TEST_F(Joining, an_invalid_invitation_is_refused) {
-  const auto request = test::make<api::InviteRequest>("short", "node1", 0);
+  const auto request = test::make<api::InviteRequest>("node1", 0);
   const auto answer = post("/v1/cluster/invite", api::to_json(request));
-  for (const char* why : {"40 characters", "node1 already", "7 days"}) expect_refused(answer, why);
+  EXPECT_EQ(answer.status, 400);
+  for (const char* why : {"name: a host named node1 already", "seconds: the lifetime"})
+    EXPECT_NE(answer.body.find(why), std::string::npos) << answer.body;
 }
 
 // ---- Votes

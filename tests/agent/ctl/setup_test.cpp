@@ -129,21 +129,15 @@ TEST_F(CtlSetup, AJoinResponseBecomesAValidConfiguration) {
   EXPECT_THROW(write_config(config_, config_text(file)), Refusal) << "never overwritten";
 }
 
-TEST_F(CtlSetup, InvitePrintsATokenAndSendsOnlyItsPublicKey) {
-  auto view = message<api::InviteView>(
-      R"pb(expires: "2030-01-01T00:00:00.000Z"
-           members { id: 1 name: "node1" address: "192.0.2.11" voter: true })pb");
-  view.mutable_members(0)->set_key(generate_keys().public_key);
-  script("POST /v1/cluster/invite", view);
+TEST_F(CtlSetup, InvitePrintsOnlyTheTokenOnItsStandardOutput) {
+  script("POST /v1/cluster/invite", message<api::InviteView>(R"pb(token: "cierzo1_secret")pb"));
   ASSERT_EQ(run({"host", "invite", "node2", "--ttl", "15m"}), exit_done) << err_;
-  std::string error;
-  const auto token = decode_token(out_, error);
-  ASSERT_TRUE(token) << error;
+  EXPECT_EQ(out_, "cierzo1_secret\n");
   const std::string asked = last_request().body;
   const auto request = std::get<api::InviteRequest>(api::from_json<api::InviteRequest>(asked));
-  EXPECT_EQ(request.key(), public_key_of(token->secret_key()));
+  EXPECT_EQ(request.name(), "node2");
   EXPECT_EQ(request.seconds(), 900U);
-  EXPECT_EQ(err_.find(out_.substr(0, 20)), std::string::npos);
+  EXPECT_EQ(err_.find("cierzo1_"), std::string::npos);
 }
 
 TEST_F(CtlSetup, JoinDoesNotPromptWithoutATerminal) {
