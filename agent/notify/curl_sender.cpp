@@ -66,7 +66,8 @@ Outcome judge(const Target& target, CURLcode result, long status, const char* de
     return {FailureKind::other, "the server answered with status " + std::to_string(status)};
   std::string text = detail[0] != 0 ? detail : curl_easy_strerror(result);
   if (target.is_mail() && status >= 400) text += " (SMTP reply " + std::to_string(status) + ")";
-  if (result == CURLE_USE_SSL_FAILED) text += "; for a relay without TLS, use --no-tls";
+  if (result == CURLE_USE_SSL_FAILED)
+    text += "; a relay without TLS needs a target with the setting no-tls";
   if (result == CURLE_PEER_FAILED_VERIFICATION) text += "; for a private CA, use --ca-file";
   return {result == CURLE_OPERATION_TIMEDOUT ? FailureKind::timeout : FailureKind::other, text};
 }

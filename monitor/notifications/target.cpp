@@ -41,37 +41,37 @@ bool is_credential(const std::string& text) {
          std::ranges::none_of(text, [](char c) { return static_cast<unsigned char>(c) < ' '; });
 }
 
-void add_mail_errors(const Target& target, std::vector<std::string>& errors) {
+void add_mail_errors(const Target& target, std::vector<TargetError>& errors) {
+  const auto check_address = [&](const char* field, const std::string& address) {
+    if (is_mail_address(address)) return;
+    errors.push_back({field, "'" + brief(strip_control_characters(address)) +
+                                 "' is not a mail address such as ops@example.org"});
+  };
   if (split_url(target.url).rest.size() > 1)
-    errors.emplace_back("the URL of a mail server has no path");
+    errors.push_back({"url", "the URL of a mail server has no path"});
   if (target.to.empty() || target.to.size() > recipients_max)
-    errors.emplace_back("mail needs from 1 to 16 recipients (--to)");
-  std::vector<std::string> addresses = target.to;
+    errors.push_back({"to", "mail needs from 1 to 16 recipients"});
+  for (const std::string& address : target.to) check_address("to", address);
   if (target.from.empty()) {
-    errors.emplace_back("mail needs a sender (--from)");
+    errors.push_back({"from", "mail needs a sender"});
   } else {
-    addresses.push_back(target.from);
-  }
-  for (const std::string& address : addresses) {
-    if (is_mail_address(address)) continue;
-    errors.push_back("'" + brief(strip_control_characters(address)) +
-                     "' is not a mail address such as ops@example.org");
+    check_address("from", target.from);
   }
   if (target.user.empty() && !target.password.empty())
-    errors.emplace_back("a mail server needs a user (--user) with the password");
+    errors.push_back({"user", "a mail server needs a user with the password"});
   if (target.no_tls && !target.password.empty())
-    errors.emplace_back("the password would be sent unencrypted; leave out --no-tls");
+    errors.push_back({"no_tls", "a mail server with a password needs TLS"});
 }
 
 }  // namespace
 
-std::vector<std::string> find_target_errors(const Target& target) {
+std::vector<TargetError> find_target_errors(const Target& target) {
   const UrlParts url = split_url(target.url);
   const bool is_known = url.scheme == "smtp" || url.scheme == "smtps" || url.scheme == "http" ||
                         url.scheme == "https";
   if (!is_known || url.authority.empty() || url.authority.starts_with(':') ||
       !is_visible_ascii(target.url) || target.url.size() > url_bytes_max) {
-    return {"the URL must be like smtp://HOST:587, smtps://HOST or https://HOST/PATH"};
+    return {{"url", "must be like smtp://HOST:587, smtps://HOST or https://HOST/PATH"}};
   }
   // A password with a slash would otherwise end up in the part that is shown.
   const bool has_login = url.authority.find('@') != url.authority.npos;
@@ -80,32 +80,32 @@ std::vector<std::string> find_target_errors(const Target& target) {
   if (has_login ||
       (port != url.authority.npos &&
        url.authority.find_first_not_of("0123456789", port + 1) != url.authority.npos)) {
-    return {
-        "the URL must name only a host and a port; for a login, use --user and --password-file"};
+    return {{"url", "must name only a host and a port; give the user and the password separately"}};
   }
-  std::vector<std::string> errors;
+  std::vector<TargetError> errors;
   if (port != url.authority.npos &&
       manifests::parse_number<std::uint16_t>(url.authority.substr(port + 1)).value_or(0) == 0)
-    errors.emplace_back("the port must be from 1 to 65535");
+    errors.push_back({"url", "the port must be from 1 to 65535"});
   if (target.is_mail()) {
     add_mail_errors(target, errors);
   } else if (!target.from.empty() || !target.to.empty()) {
-    errors.emplace_back("--from and --to are only for mail");
+    errors.push_back({"url", "a sender and recipients need a mail server: smtp:// or smtps://"});
   }
   if (target.no_tls && url.scheme.ends_with('s'))
-    errors.emplace_back("--no-tls is only for smtp:// and http://");
+    errors.push_back({"no_tls", "is only for smtp:// and http://"});
   if (url.scheme == "http" && !target.password.empty() && !target.no_tls)
-    errors.emplace_back("the password would be sent unencrypted; use https://, or add --no-tls");
+    errors.push_back({"no_tls", "is needed to send the password unencrypted; prefer https://"});
   if (!target.user.empty() && target.password.empty())
-    errors.emplace_back("the user needs a password (--password-file)");
-  if (!is_credential(target.user) || !is_credential(target.password.reveal()))
-    errors.emplace_back("the user and the password must each be one line of at most 2048 bytes");
+    errors.push_back({"password", "the user needs a password"});
+  const char* const one_line = "must be one line of at most 2048 bytes";
+  if (!is_credential(target.user)) errors.push_back({"user", one_line});
+  if (!is_credential(target.password.reveal())) errors.push_back({"password", one_line});
   if (!target.ca.empty() && (target.ca.size() > ca_bytes_max ||
                              target.ca.find("-----BEGIN CERTIFICATE-----") == target.ca.npos)) {
-    errors.emplace_back("the CA file must contain certificates in PEM, and have at most 64 KiB");
+    errors.push_back({"ca", "must contain certificates in PEM, and have at most 64 KiB"});
   }
   if (target.after < Duration::zero() || target.after > after_max)
-    errors.emplace_back("--after must be from 0 to 24 h");
+    errors.push_back({"after_s", "must be from 0 to 24 h"});
   return errors;
 }
 

@@ -38,8 +38,12 @@ struct DeliveryStatus {
   std::string error{};         // Of the last one, without secrets.
 };
 
+struct TargetError {
+  std::string field, message;  // The field is one of NotifyTargetRequest.
+};
+
 // Returns everything that is wrong with the settings but the name. No text repeats a secret.
-[[nodiscard]] std::vector<std::string> find_target_errors(const Target& target);
+[[nodiscard]] std::vector<TargetError> find_target_errors(const Target& target);
 
 // Returns "https://chat.example.org/...": the URL without its path and query.
 [[nodiscard]] std::string public_url(const Target& target);

@@ -265,8 +265,8 @@ TEST(NotificationMessage, a_guest_can_add_no_header_line_or_mention) {
 }
 
 TEST(NotificationTarget, refuses_what_is_unsafe_and_repeats_no_secret) {
-  EXPECT_EQ(find_target_errors(mail_target()), Titles{});
-  EXPECT_EQ(find_target_errors({.url = "http://[::1]/hook?a=b@c"}), Titles{});
+  EXPECT_TRUE(find_target_errors(mail_target()).empty());
+  EXPECT_TRUE(find_target_errors({.url = "http://[::1]/hook?a=b@c"}).empty());
   const std::vector<void (*)(Target&)> changes = {
       [](Target& t) { t.url = "file:///etc/sesame"; },
       [](Target& t) { t.url = "smtp://me:sesame@mail"; },
@@ -283,9 +283,9 @@ TEST(NotificationTarget, refuses_what_is_unsafe_and_repeats_no_secret) {
   for (const auto change : changes) {
     Target target = mail_target();
     change(target);
-    const Titles errors = find_target_errors(target);
+    const auto errors = find_target_errors(target);
     ASSERT_EQ(errors.size(), 1U) << target.url;
-    EXPECT_EQ(errors[0].find("sesame"), std::string::npos);
+    EXPECT_EQ(errors[0].message.find("sesame"), std::string::npos);
   }
 }
 

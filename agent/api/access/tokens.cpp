@@ -24,20 +24,25 @@ ApiTokenRow token_row(const ApiToken& token, std::int64_t now) {
   return row;
 }
 
-std::string token_request_error(const ApiTokenRequest& request) {
+std::vector<FieldError> find_token_errors(const ApiTokenRequest& request, const Leader& leader) {
+  std::vector<FieldError> errors;
   const Role role = role_named(request.role());
   if (!is_name(request.name()))
-    return "the name must consist of at most 63 letters, digits, dots, hyphens and underscores";
-  if (role < Role::reader) return "the role must be reader, operator or admin";
+    errors.push_back({"name", "must be at most 63 letters, digits, dots, hyphens and underscores"});
+  if (std::ranges::count(leader.tokens(), request.name(), &ApiToken::name) > 0) {
+    errors.push_back(
+        {"name", "token " + request.name() + " already exists; choose another name, or revoke it"});
+  }
+  if (role < Role::reader) errors.push_back({"role", "must be reader, operator or admin"});
   if (request.seconds() != 0 && !(request.seconds() >= 1 && request.seconds() <= token_seconds_max))
-    return "the lifetime must be from a second to 100 years, or 0 for no limit";
+    errors.push_back({"seconds", "the lifetime must be from 1 s to 100 years, or 0 for no limit"});
   if (role == Role::admin && !request.resources().empty())
-    return "an admin can become root, so its token cannot be limited to some resources";
+    errors.push_back({"resources", "an admin can become root, so its token cannot be limited"});
   if (static_cast<std::size_t>(request.resources_size()) > token_resources_max ||
       !std::ranges::all_of(request.resources(), is_name)) {
-    return "the resources must be at most 64 names";
+    errors.push_back({"resources", "must be at most 64 names"});
   }
-  return {};
+  return errors;
 }
 
 }  // namespace
@@ -50,13 +55,8 @@ void list_tokens(const Call& call, Leader& leader) {
 }
 
 void create_token(const Call& call, Leader& leader, const ApiTokenRequest& request) {
-  if (const std::string error = token_request_error(request); !error.empty())
-    return call.answer(usage(error));
-  if (std::ranges::count(leader.tokens(), request.name(), &ApiToken::name) > 0) {
-    return call.answer(
-        refused("token " + request.name() + " already exists", {},
-                "choose another name, or run: agentctl token revoke " + request.name()));
-  }
+  if (const auto errors = find_token_errors(request, leader); !errors.empty())
+    return call.answer(invalid_fields(errors));
   if (leader.tokens().size() >= api_tokens_max)
     return call.answer(refused("there are too many tokens", {}, "see: agentctl token list"));
   const std::string secret = "cierzo_" + call.host.random_secret();

@@ -2,6 +2,7 @@
 #include "agent/api/access/audit.hpp"
 #include "agent/api/child.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/notify/records.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/scaling.hpp"
@@ -85,6 +86,33 @@ TEST_F(AccessTest, TheLeaderDecidesWhatATokenMayDo) {
   EXPECT_EQ(ask_as(token, "GET", "/v1/status").body.find("bank"), std::string::npos);
   EXPECT_EQ(ask_as(root_, "DELETE", "/v1/tokens/ci").status, 200);
   EXPECT_EQ(ask_as(token, "POST", "/v1/resources/shop/start").status, 401);
+}
+
+TEST_F(AccessTest, AChangeOfANotificationTargetKeepsItsSecretsAndOverwritesNoOtherChange) {
+  const auto revision_for = [&](const api::Identity& client) {
+    api::NotifyTargetsView view;
+    EXPECT_FALSE(api::parse_json(ask_as(client, "GET", "/v1/notifications").body, view));
+    return view.targets().empty() ? "no target" : view.targets(0).revision();
+  };
+  const auto send = [&](const std::string& revision, const std::string& fields) {
+    return ask_as(
+               root_, "POST", "/v1/notifications",
+               R"({"name": "ops", "from": "ha@x", "revision": ")" + revision + "\"," + fields + "}")
+        .status;
+  };
+  const auto stores = [&](const char* text) {
+    return catalog_.entries.at(notify::target_key("ops")).find(text) != std::string::npos;
+  };
+  ASSERT_EQ(send("", R"("url": "smtp://a", "user": "me", "password": "sesame", "to": ["1@x"])"),
+            200);
+  EXPECT_EQ(send("", R"("url": "smtp://b", "to": ["1@x"])"), 409);
+  EXPECT_EQ(revision_for(ana_), "");
+  const std::string first = revision_for(root_);
+  EXPECT_EQ(send(first, R"("to": ["2@x"])"), 200);
+  EXPECT_EQ(send(first, R"("to": ["3@x"])"), 409);
+  EXPECT_TRUE(stores("sesame") && stores("2@x") && !stores("1@x"));
+  EXPECT_EQ(send(revision_for(root_), R"("url": "smtp://b", "to": ["2@x"])"), 200);
+  EXPECT_FALSE(stores("sesame")) << "another server must not get the password";
 }
 
 TEST_F(AccessTest, RequestsForOneInstanceRespectRolesAndScopesAndAreAudited) {
