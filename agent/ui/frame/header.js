@@ -7,6 +7,7 @@ import {classify_vm} from "../live/states.js";
 import {seen} from "../live/store.js";
 import {silence_ms} from "../live/stream.js";
 import {sorted_problems} from "../parts/problems.js";
+import {draw_consoles, other_consoles, remember_consoles} from "./other_hosts.js";
 
 const agent_name = () => seen.agent?.host || "this host";
 const is_lost = () => seen.connection === "lost";
@@ -33,10 +34,12 @@ function banners() {
   const {status, error} = seen, shown = status ? `The page shows the state at ${clock(seen.status_at)}. ` : "";
   return [
     is_lost() && {key: "link", tone: "bad", title: `The agent on ${agent_name()} is not responding.`,
-      text: shown + "Reconnecting every few seconds. You can also open the page of another host."},
-    !is_lost() && error && {key: "error", tone: "warn", title: "The status is unavailable:", text: `${error}. ${shown}`},
+      text: shown + "Reconnecting every few seconds.", others: other_consoles()},
+    !is_lost() && error && {key: "error", tone: "warn", title: "The status is unavailable:", text: `${error}. ${shown}`,
+      others: !status?.local_view && other_consoles()},
     !is_lost() && status?.local_view && {key: "local", tone: "bad", title: `${agent_name()} has no leader:`,
-      text: `${status.no_leader}. This page shows only local information. The other hosts may still have quorum, so check their pages.`},
+      text: `${status.no_leader}. This page shows only local information. The other hosts may still have quorum, so check their pages.`,
+      others: other_consoles()},
     status?.shutdown && {key: "shutdown", tone: "warn", title: "Note:", text: status.shutdown, remedy: "cancel_shutdown"},
     status?.maintenance && {key: "maintenance", tone: "warn", title: "Note:", text: status.maintenance, remedy: "end_maintenance"},
     status?.network_maintenance && {key: "network", tone: "warn", title: "Note:", text: status.network_maintenance, remedy: "end_network_maintenance"},
@@ -55,7 +58,9 @@ function update_tab() {
 
 export function mount_header(view) {
   view.list(at("link"), () => [{key: "link", label: link_state()}], ({label}) => state(...label));
-  view.list(at("banners"), banners, ({tone, title, text, remedy}) => banner(tone, title, text, remedy && toolbar(action(remedy))));
+  view.list(at("banners"), banners, ({tone, title, text, others, remedy}) =>
+    banner(tone, title, text, others && draw_consoles(others), remedy && toolbar(action(remedy))));
   view.on_change(update_tab);
+  view.on_change(remember_consoles);
   view.on_close(() => document.body.classList.remove("stale"));
 }
