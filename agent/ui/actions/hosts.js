@@ -90,9 +90,4 @@ export const host_actions = {
     text: `"${title}" ends, and cleans up what it has begun.`,
     run: () => post(path`v1/jobs/${id}/cancel`),
   })},
-
-  test_notification: {label: "Send a test", role: "admin", dialog: (target) => ({
-    title: `Send a test message to ${target}`,
-    run: () => post(path`v1/notifications/${target}/test`),
-  })},
 };

@@ -9,10 +9,11 @@ import {load_dialog} from "./dialog.js";
 import {host_actions} from "./hosts.js";
 import {image_actions} from "./images.js";
 import {resource_actions} from "./resources.js";
+import {settings_actions} from "./settings.js";
 import {storage_actions} from "./storage.js";
 import {vm_actions} from "./vms.js";
 
-const actions = {...resource_actions, ...vm_actions, ...attribute_actions, ...image_actions, ...host_actions, ...storage_actions};
+const actions = {...resource_actions, ...vm_actions, ...attribute_actions, ...image_actions, ...host_actions, ...storage_actions, ...settings_actions};
 const roles = ["reader", "operator", "admin"];
 
 // This only hides what the API would refuse.

@@ -12,6 +12,7 @@ import {host_screen} from "../screens/host.js";
 import {job_screen, jobs_screen} from "../screens/jobs.js";
 import {overview_screen} from "../screens/overview.js";
 import {resource_screen} from "../screens/resource.js";
+import {settings_screen} from "../screens/settings.js";
 import {storage_screen} from "../screens/storage.js";
 import {logs_screen, vm_screen, vms_screen} from "../screens/vm.js";
 import {headline} from "./header.js";
@@ -23,6 +24,7 @@ const screens = new Map([
   ["storage", {show: storage_screen, menu: "Storage"}],
   ["jobs", {show: jobs_screen, menu: "Jobs"}],
   ["editor", {show: editor_screen, menu: "Editor", role: "operator"}],
+  ["settings", {show: settings_screen, menu: "Settings", role: "operator"}],
   ["new-vm", {show: new_vm_screen, role: "operator"}],
   ["resource", {show: resource_screen, find: find_resource, noun: "resource"}],
   ["vm", {show: vm_screen, find: find_vm, noun: "VM"}],

@@ -16,8 +16,10 @@ export function size(bytes) {
   return `${(bytes / 1024 ** power).toFixed(power < 3 ? 0 : 1)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 
-// Returns the time since a value of Date.now().
-export function age(since) {
-  const seconds = Math.round((Date.now() - since) / 1000);
-  return seconds < 120 ? `${seconds} s` : seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+export function duration(seconds) {
+  const [length, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([one]) => seconds >= 2 * one) ?? [1, "s"];
+  return `${Math.floor(seconds / length)} ${unit}`;
 }
+
+// Returns the time since a value of Date.now().
+export const age = (since) => duration(Math.round((Date.now() - since) / 1000));
