@@ -5,6 +5,7 @@
 import {make} from "../lib/dom.js";
 import {session} from "../login/session.js";
 import {attribute_actions} from "./attributes.js";
+import {bulk_actions} from "./bulk.js";
 import {load_dialog} from "./dialog.js";
 import {host_actions} from "./hosts.js";
 import {image_actions} from "./images.js";
@@ -13,7 +14,7 @@ import {settings_actions} from "./settings.js";
 import {storage_actions} from "./storage.js";
 import {vm_actions} from "./vms.js";
 
-const actions = {...resource_actions, ...vm_actions, ...attribute_actions, ...image_actions, ...host_actions, ...storage_actions, ...settings_actions};
+const actions = {...resource_actions, ...vm_actions, ...bulk_actions, ...attribute_actions, ...image_actions, ...host_actions, ...storage_actions, ...settings_actions};
 const roles = ["reader", "operator", "admin"];
 
 // This only hides what the API would refuse.

@@ -5,7 +5,7 @@ import {find_vm, seen} from "../live/store.js";
 
 const send = (name, verb) => (values) => post(path`v1/instances/${name}/${verb}`, values);
 
-function other_hosts(name) {
+export function other_hosts(name) {
   const fits = (host) => host.state === "online" && !host.witness && host.drain === "no" && host.name !== find_vm(name)?.vm.host;
   return seen.status.hosts.filter(fits).map((host) => host.name);
 }

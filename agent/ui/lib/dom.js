@@ -33,7 +33,8 @@ export const state = (tone, word) => make("span", {class: "state " + tone}, icon
 
 export function set_text(element, text) { if (element.textContent !== text) element.textContent = text; }
 
-const identify = (node) => node.matches?.("a, button") && (node.getAttribute("href") || node.getAttribute("aria-label") || node.textContent);
+const controls = "a, button, [type=checkbox]";
+const identify = (node) => node.matches?.(controls) && (node.getAttribute("href") || node.getAttribute("aria-label") || node.textContent);
 
 // Makes `node` equal to `fresh`, and returns the one that is in the document. Nodes are kept where possible, so that an
 // update loses no click, selection or scroll position. A control never turns into another one under the user's finger.
@@ -50,6 +51,7 @@ function patch(node, fresh) {
     else if (node.getAttribute(name) !== value) node.setAttribute(name, value);
   }
   node.onclick = fresh.onclick;
+  if (node.type === "checkbox") node.checked = fresh.checked;
   const before = [...node.childNodes], after = [...fresh.childNodes];
   after.forEach((child, index) => (before[index] ? patch(before[index], child) : node.append(child)));
   for (const gone of before.slice(after.length)) gone.remove();
@@ -69,6 +71,6 @@ export function draw(parent, items, build) {
     if (parent.children[index] !== element) parent.insertBefore(element, parent.children[index] || null);
   });
   if (focus && !parent.contains(document.activeElement)) {
-    [...parent.querySelectorAll("a, button")].find((one) => identify(one) === focus)?.focus({preventScroll: true});
+    [...parent.querySelectorAll(controls)].find((one) => identify(one) === focus)?.focus({preventScroll: true});
   }
 }

@@ -25,15 +25,20 @@ function add_notice(title, text, {id, state, warnings = []}) {
   const shown = id ? [first_of(warnings)] : warnings;  // The screen of a job has all of them.
   const added = {key, tone, title, id, text: for_console([text, ...shown].filter(Boolean).join("; "))};
   // Two jobs can end with one result, as a stop and the forced stop that has overtaken it do.
-  notices = [...notices.filter((one) => one.title !== title || one.text !== added.text), added].slice(-notices_max);
+  notices = [...notices.filter((one) => one.title !== title || one.text !== added.text), added];
+  // A success is dropped first, so that those of a bulk action do not displace its failure.
+  if (notices.length > notices_max) dismiss((notices.find((notice) => notice.tone === "ok") ?? notices[0]).key);
   if (tone === "ok") setTimeout(() => dismiss(key), notice_ms);
 }
+
+// Reports the result of a job when it has ended.
+export const follow_job = (id) => own.add(id);
 
 // Takes the answer to a change. The result of a job is reported only when the job has ended.
 export function follow_answer(title, answer) {
   const job = answer.job || (answer.kind && answer);
   const is_unchanged = answer.changes?.every(({change}) => change === "unchanged");
-  if (job) own.add(job.id);
+  if (job) follow_job(job.id);
   else add_notice(title, answer.message || (is_unchanged ? "nothing had to change" : "accepted"), answer);
   reload_data();
 }

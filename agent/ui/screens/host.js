@@ -5,8 +5,9 @@ import {columns, dotted, fact_list, heading, note, section, toolbar} from "../li
 import {classify_host} from "../live/states.js";
 import {find_host, seen} from "../live/store.js";
 import {event_column} from "../parts/events.js";
-import {disk_meter, fact_rows, memory_meter, poll_description, usage_section, vm_section} from "../parts/objects.js";
+import {disk_meter, fact_rows, memory_meter, poll_description, usage_section} from "../parts/objects.js";
 import {problem_list} from "../parts/problems.js";
+import {vm_section} from "../parts/vm_list.js";
 
 // "Confirm lost" is among the remedies of the host's problem, because the leader knows when it is safe to offer.
 function draw_heading({host, label, leads}) {

@@ -8,9 +8,10 @@ import {classify_resource} from "../live/states.js";
 import {find_resource} from "../live/store.js";
 import {backup_section, snapshot_section} from "../parts/copies.js";
 import {event_column} from "../parts/events.js";
-import {fact_rows, poll_description, vm_section} from "../parts/objects.js";
+import {fact_rows, poll_description} from "../parts/objects.js";
 import {problem_list} from "../parts/problems.js";
 import {draw_scaling, follow_scaling} from "../parts/scaling.js";
+import {vm_section} from "../parts/vm_list.js";
 
 function draw_heading(resource) {
   const {name, ensure, instances, scale, backup} = resource;

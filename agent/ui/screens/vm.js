@@ -8,8 +8,9 @@ import {find_vm} from "../live/store.js";
 import {backup_section, snapshot_section} from "../parts/copies.js";
 import {event_column} from "../parts/events.js";
 import {hardware_section} from "../parts/hardware.js";
-import {fact_rows, poll_description, usage_section, vm_section} from "../parts/objects.js";
+import {fact_rows, poll_description, usage_section} from "../parts/objects.js";
 import {problem_list} from "../parts/problems.js";
+import {vm_section} from "../parts/vm_list.js";
 
 const log_lines = 300;
 
