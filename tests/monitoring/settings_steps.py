@@ -62,7 +62,7 @@ def manage_a_token(page):
     secret = take_the_secret(page, "token")
 
     def status():
-        return ask(page.url, "GET /v1/resources/myweb", secret)[0]
+        return ask(page.url, "GET /v1/manifests", secret)[0]
 
     page.wait_until(lambda: status() == 200, "the token works")
     assert ask(page.url, "GET /v1/cluster/invitations", secret)[0] == 403
