@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 
 #include "manifests/join.hpp"
@@ -53,9 +54,12 @@ Diagnostic unknown_name(Position at, std::string what, std::string_view name,
                         std::vector<std::string> known, std::string expected) {
   Diagnostic result = error_at(std::move(at), std::move(what), std::move(expected));
   result.nearest = nearest(name, known).value_or("");
-  const bool means_memory = name == "memory" || name == "mem" || name == "ram";
-  if (means_memory && std::count(known.begin(), known.end(), "vm_mem") > 0)
-    result.nearest = "vm_mem";
+  static const std::map<std::string_view, std::string> names_of_other_tools = {
+      {"memory", "vm_mem"}, {"mem", "vm_mem"},    {"ram", "vm_mem"},
+      {"cpus", "vm_ncpu"},  {"cores", "vm_ncpu"}, {"disks", "volumes"}};
+  for (const auto& [theirs, ours] : names_of_other_tools) {
+    if (name == theirs && std::ranges::count(known, ours) > 0) result.nearest = ours;
+  }
   const std::size_t colon = name.find(':');
   if (colon != name.npos && name.substr(colon, 2) != "::") {
     result.expected += "; add a space after ':'";

@@ -124,6 +124,7 @@ TEST_F(SingleSettings, BadInputIsRefusedUnderItsKey) {
                          {"vm.interfaces.2.ip", "dhcp"}};
   for (const auto& [key, text] : bad) EXPECT_TRUE(set({{key, text}}).starts_with(key + "|")) << key;
   EXPECT_EQ(set({{"memory", "2G"}}), "memory|unknown setting; did you mean 'vm_mem'?");
+  EXPECT_EQ(set({{"disks", "2"}}), "disks|unknown setting; did you mean 'volumes'?");
   EXPECT_EQ(set({}, "db"), "role|must be one of vm, web");
   EXPECT_NE(set({{"vm_ncpu", "2\n    priority: 5"}}).find("from 1 to 512"), std::string::npos);
 }
