@@ -1,5 +1,6 @@
 // The jobs that read files from a backup. They run on this page's host. Their requests change nothing, so they may be repeated.
-import {get, path, pause, post, post_backup} from "../lib/api.js";
+import {api_url, get, path, pause, post, post_backup} from "../lib/api.js";
+import {authorization} from "../login/session.js";
 import {is_open} from "./states.js";
 
 const outage_ms = 30000, job_poll_ms = 1000, pause_ms = 100;
@@ -36,8 +37,10 @@ async function await_answer(id, send, {signal, report}) {
 // Lists the directories of `backup`, which is {repository, resource, id}.
 export function open_backup(backup) {
   let job = null;  // A promise of the ID.
+  // The request outlives the page. An idle job also ends by itself, but a few of them would hold up every download until then.
   const close = () => {
-    job?.then((id) => post(path`v1/jobs/${id}/directory`, {close: true})).catch(() => {});  // It also ends by itself.
+    job?.then((id) => fetch(api_url(path`v1/jobs/${id}/directory`),
+      {method: "POST", headers: authorization(), body: JSON.stringify({close: true}), keepalive: true})).catch(() => {});
     job = null;
   };
   async function list(request, progress) {

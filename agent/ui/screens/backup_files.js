@@ -128,7 +128,8 @@ export function backup_files_screen(view, name) {
     }
   }
   view.on_change(() => fragment === location.hash || load());
-  view.on_close(() => { stop.abort(); opened.close(); });
+  addEventListener("pagehide", opened.close);
+  view.on_close(() => { stop.abort(); opened.close(); removeEventListener("pagehide", opened.close); });
   return [heading("Files in backup " + id, dotted(link("resource", resource), repository)),
     view.list(make("div", {id: "downloads", role: "status"}), () => [...downloads.values()], draw_download),
     section("Location", null, form), section("Files", null, result)];
