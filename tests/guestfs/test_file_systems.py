@@ -6,6 +6,7 @@ import subprocess
 from harness import backups
 
 HOSTS = 1
+# The NTFS is hibernated, as Windows leaves it by default. The XFS is not unmounted.
 LAYOUT = r"""
 run
 wipefs /dev/sda
@@ -15,6 +16,7 @@ part-add /dev/sda p 40960 -1
 mkfs ntfs /dev/sda1
 mount /dev/sda1 /
 write "/a\xc3\xb1o" windows
+fill-pattern hibr 4096 /hiberfil.sys
 umount-all
 pvcreate /dev/sda2
 vgcreate my-vg /dev/sda2
@@ -26,6 +28,8 @@ mkdir-p /etc/deep
 write "/etc/a\x22\x0a!b\xff" odd
 ln-s /etc/shadow /etc/link
 fill 65 3000000 /etc/deep/large
+sync
+set-autosync false
 """
 
 

@@ -41,8 +41,8 @@ class Libguestfs {
   const std::string installation_, appliance_;
   const std::string marker_;  // It ends each answer. The appliance never learns it.
   TaskControl& control_;
-  std::unique_ptr<ConfinedProgram>
-      guestfish_;                // Null after an answer that was not read to its end.
+  // Null after an answer that was not read to its end.
+  std::unique_ptr<ConfinedProgram> guestfish_;
   std::string mounted_;          // A device of the appliance.
   std::optional<Outcome> boot_;  // A failed boot is not repeated.
 };

@@ -25,8 +25,8 @@ TEST(TaskQuestions, AClientNeverGetsTheAnswerToAnEarlierQuestion) {
   while (!is_busy) std::this_thread::yield();
   EXPECT_FALSE(task.ask("next"));
   is_busy = false;
-  for (const char* expected :
-       {"next2", "next3"}) {  // No answer is kept, so an error can be retried.
+  // No answer is kept, so an error can be retried.
+  for (const char* expected : {"next2", "next3"}) {
     std::optional<std::string> got;
     while (!(got = task.ask("next"))) std::this_thread::yield();
     EXPECT_EQ(*got, expected);
