@@ -66,16 +66,17 @@ export const storage_actions = {
     ...destructive(instance || resource, (body) => post_backup("restore", body), {resource, id, repository, instance}),
   })},
 
-  restore_copy: {label: "Restore a copy", dialog: (resource, id, repository) => ({
-    title: `Restore a copy of ${resource} from backup ${id}`,
-    fields: copy_fields(),
-    async preview(values) {
-      const answer = !find_resource(values.name) && await post_backup("restore", {resource, id, repository, ...values, dry_run: true});
+  restore_copy: {label: "Restore a copy", dialog(resource, id, repository) {
+    const send = (values, dry_run) => post_backup("restore", {resource, id, repository, ...values, dry_run});
+    async function preview(values) {
+      const answer = !find_resource(values.name) && await send(values, true);
       if (!answer.created) throw field_error("name", "A copy needs a name that no resource has.");
       return answer;
-    },
-    run: (values) => post_backup("restore", {resource, id, repository, ...values}),
-  })},
+    }
+    // The request would replace the disks of a resource that has taken the name while the dialog was open.
+    const run = (values) => preview(values).then(() => send(values, false));
+    return {title: `Restore a copy of ${resource} from backup ${id}`, fields: copy_fields(), preview, run};
+  }},
 
   verify_backup: {label: "Verify", dialog: (resource, id, repository) => ({
     title: `Verify ${id ? "backup " + id : "the newest backup"} of ${resource}`,
