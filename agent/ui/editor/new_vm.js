@@ -52,7 +52,8 @@ function show_plan({plan, manifest, notes, missing_image}) {
     !missing_image && toolbar(button("Continue in the editor", edit))];
 }
 
-const show_created = ({instance, ssh_command, notes}) => make("div", {class: "preview"}, make("p", {}, link("vm", instance), " is being created."),
+const show_created = ({instance, changes, ssh_command, notes}) => make("div", {class: "preview"},
+  make("p", {}, link("vm", instance), changes[0].change === "unchanged" ? " already exists." : " is being created."),
   ssh_command && make("p", {}, "Once its guest has booted, log in with ", make("code", {}, ssh_command)), bullets(notes));
 
 function draw_form(view, known) {
