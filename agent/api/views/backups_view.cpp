@@ -92,16 +92,14 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
 }
 
 // Without a lineage, the last backup is one of disks that have since been deleted or replaced.
-void add_backup_ages(const BackupRecords& records, const DesiredResource& desired,
-                     const BackupSummary& summary, ResourceRow& row) {
-  if (!summary.has_age_s() || value_or(records.histories, row.name()).lineage().empty()) return;
-  const std::set<RoleName> roles = desired.resource->backup.value_or(BackupPolicy{}).roles;
-  std::set<std::string_view> covered;
-  for (const Instance& one : desired.instances) {
-    if (is_backed_up(one, roles)) covered.insert(one.name.value);
-  }
+void add_backup_ages(const BackupRecords& records, std::int64_t now, ResourceRow& row) {
+  const backup::History* history = find_value(records.histories, row.name());
+  if (history == nullptr || history->lineage().empty()) return;
+  std::map<std::string_view, std::int64_t> times;
+  for (const auto& saved : history->saved()) times[saved.instance()] = saved.at();
   for (InstanceRow& one : *row.mutable_instances()) {
-    if (covered.contains(one.name())) one.set_backup_age_s(summary.age_s());
+    if (const std::int64_t* at = find_value(times, one.name()))
+      one.set_backup_age_s(static_cast<double>(std::max<std::int64_t>(now - *at, 0)));
   }
 }
 
@@ -113,7 +111,7 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
     const DesiredResource* found = leader.desired().find({row.name()});
     if (found == nullptr || found->resource->ensure == Ensure::absent) continue;
     BackupSummary summary = summarize(leader, *found, now);
-    add_backup_ages(leader.backups().records(), *found, summary, row);
+    add_backup_ages(leader.backups().records(), now, row);
     if (!summary.text().empty()) *row.mutable_backup() = std::move(summary);
   }
 }

@@ -102,8 +102,8 @@ const Registration vm_list_subcommand({.name = "list",
                                        .summary = "List the VMs with their sizes, load and backups",
                                        .description = R"(
 The sizes are the declared ones. LOAD is the use of the VM's CPUs. BACKUP is the
-last backup of its resource, if that covers the VM. A dash stands for none or
-unknown. `agentctl status` explains any problem.
+last backup that has the VM. A dash stands for none or unknown.
+`agentctl status` explains any problem.
 )",
                                        .examples = {"agentctl list", "agentctl list node2"}},
                                       declare_vm_list, run_vm_list);

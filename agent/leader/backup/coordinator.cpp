@@ -94,6 +94,7 @@ bool renew_lineage(const ClusterState& cluster, const jobs::Job& job, backup::Hi
   const std::string suffix = "-" + std::to_string(outdated);
   if (lineage.ends_with(suffix)) return false;
   history.set_lineage(job.id() + (outdated > 0 ? suffix : ""));
+  history.clear_saved();
   return true;
 }
 
@@ -101,6 +102,18 @@ bool renew_lineage(const ClusterState& cluster, const jobs::Job& job, backup::Hi
 bool uses_policy_repository(const DesiredResource& desired, const jobs::Job& job) {
   const auto& policy = desired.resource->backup;
   return !policy || policy->repository == job.backup().repository();
+}
+
+void note_saved_instances(const jobs::Job& job, backup::History& history) {
+  if (job.only_instance().empty()) history.clear_saved();
+  for (const backup::Part& part : job.parts()) {
+    if (part.instance().empty()) continue;
+    auto* saved =
+        find_by(*history.mutable_saved(), &backup::History::Saved::instance, part.instance());
+    if (saved == nullptr) saved = history.add_saved();
+    saved->set_instance(part.instance());
+    saved->set_at(job.started_at());
+  }
 }
 
 // The failure of a manual job does not change the schedule.
@@ -111,6 +124,7 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
   const backup::Listed none, &listed = result.backups().empty() ? none : result.backups(0);
   const bool is_bad = job.kind() == jobs::VERIFY && listed.verification_failed();
   if (is_bad) history.set_distrusted(true);
+  if (ok && job.kind() == jobs::BACKUP) note_saved_instances(job, history);
   // The status is about the whole resource. One instance shows only that a backup is bad.
   const bool is_partial = job.kind() == jobs::VERIFY && !listed.only_instance().empty();
   if (is_partial || (!job.only_instance().empty() && !is_bad)) return;
@@ -158,6 +172,7 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
 void note_clock_jump(std::int64_t seconds, backup::History& history) {
   const auto moved = [&](std::int64_t time) { return time == 0 ? 0 : time + seconds; };
   history.set_last_at(moved(history.last_at()));
+  for (auto& saved : *history.mutable_saved()) saved.set_at(moved(saved.at()));
   history.set_verified_at(moved(history.verified_at()));
   history.set_backup_scheduled_at(moved(history.backup_scheduled_at()));
   history.set_verify_scheduled_at(moved(history.verify_scheduled_at()));
@@ -558,12 +573,12 @@ void BackupCoordinator::finish(JobRound& round, jobs::Job job, const std::string
                       (untouched.size() == 1 ? "" : "; so do further external disks"));
     }
   }
-  job.clear_parts();
   if (desired != nullptr && uses_policy_repository(*desired, job)) {
     backup::History history = edited_.histories[job.resource()];
     note_result(job, result, deps_.wall_seconds(), deps_.cluster_id, history);
     put_history(round, job.resource(), history);
   }
+  job.clear_parts();
   // Routine pruning would push the other jobs out of the list.
   const bool is_routine = job.kind() == jobs::PRUNE && job.user().empty() && error.empty();
   if (!is_routine || !result.backups().empty()) round.ended.push_back(job);

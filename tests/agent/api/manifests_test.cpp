@@ -9,6 +9,7 @@
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/shared_state.hpp"
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/net/transport.hpp"
 #include "resources/os/subprocess.hpp"
 #include "tests/agent/api/router_fixture.hpp"
@@ -430,6 +431,19 @@ TEST_F(SettingsTest, TheStatusHasTheSizes) {
   EXPECT_EQ(vm.memory_bytes(), 512 << 20);
   EXPECT_EQ(vm.disk_bytes(), 96 << 20);
   EXPECT_FALSE(vm.has_backup_age_s());
+}
+
+TEST_F(SettingsTest, OnlyAVmThatABackupHasShowsItsAge) {
+  backup::History history;
+  history.set_lineage("3fa9c1d2");
+  history.set_last_at(1);
+  history.add_saved()->set_instance("shop-app-1");
+  put(shop);
+  catalog_.entries[backup_history_key("shop")] = history.SerializeAsString();
+  leader_->catalog_changed(catalog_);
+  const auto status = read<api::StatusView>(send_as(bob, "GET", "/v1/status"));
+  EXPECT_TRUE(status.resources(0).instances(0).has_backup_age_s());
+  EXPECT_FALSE(status.resources(0).instances(1).has_backup_age_s());
 }
 
 TEST(ComputeInChild, EndsAChildThatExceedsALimit) {

@@ -205,6 +205,9 @@ TEST_F(BackupJobs, TheBackupOfOneInstanceIsNotTheLastBackupOfItsResource) {
   EXPECT_EQ(started_.front().part().instance(), "shop-db-2");
   EXPECT_EQ(started_.front().only_instance(), "shop-db-2");
   EXPECT_EQ(history().last_id(), whole);
+  ASSERT_EQ(history().saved_size(), 2);
+  EXPECT_EQ(history().saved(0).at(), history().last_at());
+  EXPECT_GT(history().saved(1).at(), history().last_at());
 }
 
 TEST_F(BackupJobs, RunsThatWereMissedWithoutALeaderAreMadeUpOnce) {
