@@ -110,9 +110,12 @@ void submit_settings(Call call, const Leader& leader, const SettingsRequest& req
 
 }  // namespace
 
+// Only a child process may expand a quarantined resource, so it can be changed but not read here.
 void get_settings(const Call& call, Leader& leader) {
   const DesiredResource* found = find_settable(call, leader);
   if (found == nullptr) return;
+  if (const std::string& name = call.target.name; leader.desired().quarantined().contains({name}))
+    return call.answer(refused(name + " is quarantined", {}, "see: agentctl status " + name));
   reply_aside(call, leader, Lane::status, call.executor.now() + planning_limit,
               [resource = found->resource, type = found->type] {
                 return to_json(settings_view(*resource, *type));
