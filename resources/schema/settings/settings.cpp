@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <tuple>
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
@@ -101,6 +102,9 @@ class Editor {
       if (!edit.text.empty()) set(edit);
     }
     // In this order, each index means the element that had it before the change.
+    std::ranges::stable_sort(edits, {}, [](const Edit& edit) {
+      return std::tuple(edit.path.size(), edit.path.back().size(), edit.path.back());
+    });
     for (auto edit = edits.rbegin(); edit != edits.rend(); ++edit) {
       if (edit->text.empty()) unset(*edit);
     }
@@ -185,6 +189,9 @@ class Editor {
       for (const std::string& other : resource_keys()) known.push_back(other);
       for (const auto& [role, spec] : resource_.roles) known.push_back(role.value);
     }
+    if (std::ranges::count(known, name) == 0 && std::ranges::count(resource_keys(), name) > 0)
+      return reject(key,
+                    "applies to all roles; set it for " + resource_.name.value + " as a whole");
     if (std::ranges::count(known, name) == 0)
       return reject(key,
                     to_string(manifests::unknown_name({}, "unknown setting", name, known, "")));

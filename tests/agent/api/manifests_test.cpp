@@ -377,6 +377,23 @@ TEST_F(SettingsTest, ChangeNothingElseAndNeedNoInstalledType) {
   EXPECT_TRUE(stored() == expected);
 }
 
+TEST_F(SettingsTest, ChangeNothingElseInALabOrABuiltInType) {
+  const election::Catalog empty = catalog_;
+  for (const char* text :
+       {"lab:\n  shop: {ensure: running, seats: 2, ips: 10.0.0.11-19, image: a.qcow2}\n",
+        "web:\n  shop: {ensure: running, balancer: [10.0.0.10, a.qcow2], database: [10.0.0.11, "
+        "a.qcow2], server: {ips: 10.0.0.12-13, image: a.qcow2, health_check: {tcp: 80}}}\n"}) {
+    leader_->catalog_changed(catalog_ = empty);
+    put(text);
+    ASSERT_NE(writes_, 0U) << text;
+    Resource expected = stored();
+    EXPECT_EQ(set({{"vm_ncpu", "2"}}), "changed");
+    expected.vcpus = 2;
+    ++expected.revision;
+    EXPECT_TRUE(stored() == expected) << text;
+  }
+}
+
 TEST_F(SettingsTest, AnUntouchedFormKeepsTheStoredText) {
   put(one_vm_);
   const auto view = read<api::SettingsView>(send_as({Role::reader}, "GET", path_));

@@ -81,6 +81,9 @@ TEST_F(SingleSettings, OnlyWhatIsNamedIsRemoved) {
   EXPECT_EQ(set({{"cdrom.0", ""}, {"cdrom.1", ""}, {"volumes.data", ""}}), "");
   EXPECT_EQ(value("vm", "cdrom"), "c.iso");
   EXPECT_TRUE(resource_.volumes.empty());
+  EXPECT_EQ(set({{"pool", "[a, b, c, d, e, f, g, h, i, j, k, l]"}}), "");
+  EXPECT_EQ(set({{"pool.2", ""}, {"pool.10", ""}}), "");
+  EXPECT_EQ(manifests::join(resource_.pool, ""), "abdefghijl");
 }
 
 TEST_F(SingleSettings, InterfacesKeepTheirMacAddresses) {
