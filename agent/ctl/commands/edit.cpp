@@ -153,7 +153,10 @@ std::optional<api::PlanView> edit_until_valid(Context& context, const EditOption
   }
 }
 
-int run_edit(Context& context, const EditOptions& options) {
+int run_edit(Context& context, const EditOptions& given) {
+  EditOptions options = given;
+  // The user confirms a plan that names each restart, and cannot add an option in the editor.
+  if (context.interactive && !options.yes) options.allow_restart = true;
   const api::StatusView status = get_leader_status(context);
   const std::string name = resolve_name(status, options.name).resource;
   if (!find_named(status.resources(), name))

@@ -85,7 +85,7 @@ TEST_F(Editing, EditReopensTheTextAfterAnError) {
          {api::failure(400, "invalid", "", {"manifest:1:3: wrong"}), plan("shop", "7")});
   EXPECT_EQ(run({"edit", "shop", "--no-wait"}, "y\ny\n", true), 0) << err_;
   EXPECT_TRUE(has(err_, "/shop.") && has(err_, ":1:3: wrong")) << err_;
-  EXPECT_TRUE(last_request().target.ends_with("&planned=7"));
+  EXPECT_TRUE(last_request().target.ends_with("allow_restart=true&planned=7"));
   EXPECT_EQ(last_request().body, R"({"manifest":"# three"})");
   EXPECT_EQ(take_draft(), "");
 }
