@@ -622,7 +622,7 @@ std::vector<LossEffect> assume_lost(ClusterState cluster, const std::set<HostId>
   return simulation.try_loss(simulation.locate(), lost);
 }
 
-bool assume_each_lost(ClusterState cluster, const std::vector<std::set<HostId>>& losses,
+bool assume_each_lost(ClusterState& cluster, const std::vector<std::set<HostId>>& losses,
                       const LossVisitor& visit) {
   LossSimulation simulation(cluster);
   const Locations all = simulation.locate();

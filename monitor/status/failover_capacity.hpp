@@ -59,9 +59,10 @@ struct LossEffect {
                                                   const std::set<HostId>& lost);
 
 // Does the same for each loss in turn, without the `degraded` instances. It stops when `visit`
-// returns false or the work takes too long, and returns whether it has come to the end.
+// returns false or the work takes too long, and returns whether it has come to the end. A copy of
+// `cluster` would be expensive, so it marks the hosts there, and restores them before each visit.
 using LossVisitor = std::function<bool(const std::set<HostId>&, const std::vector<LossEffect>&)>;
-[[nodiscard]] bool assume_each_lost(ClusterState cluster,
+[[nodiscard]] bool assume_each_lost(ClusterState& cluster,
                                     const std::vector<std::set<HostId>>& losses,
                                     const LossVisitor& visit);
 

@@ -186,8 +186,8 @@ struct HostView : HostFacts, HostInventory {
   bool may_be_rebooting = false;    // From its orderly shutdown until shortly after its return.
   bool lacks_kvm = false;           // It has a `kvm_problem`, and another host has KVM.
   std::optional<std::set<InstanceName>> drain_restarts{};  // DrainOrder::restarts
-  bool is_loss_assumed =
-      false;  // Only a forecast has made it `lost`, which no text may state as a fact.
+  // Only a forecast has made it `lost`, which no text may state as a fact.
+  bool is_loss_assumed = false;
 
   void set_drain(const DrainOrder& order) {
     drain_restarts = order.restarts;

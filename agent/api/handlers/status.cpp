@@ -67,7 +67,6 @@ void keep_scope(const Identity& identity, StatusView& view) {
   view.clear_clouds();
   view.clear_failing_notify_targets();
   view.clear_failover_capacity();
-  view.clear_next_loss();
   for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
 }
 
@@ -122,25 +121,26 @@ void get_hosts(const Call& call) {
   call.reply(status_without_resources(call, call.cluster.active_leader()));
 }
 
-void collect_status(const Call& call, Leader& leader, std::function<void(StatusView&)> use,
-                    std::function<void()> then) {
+void collect_status(const Call& call, Leader& leader, WithNextLoss with_next_loss,
+                    std::function<void(StatusView&)> use, std::function<void()> then) {
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
   const auto now = std::make_shared<ClusterState>(leader.snapshot());
   const Time give_up = call.executor.now() + planning_limit;
-  const auto add_plan = [view, now, facts = failover_facts(call)] {
+  const auto add_plan = [view, now, with_next_loss, facts = failover_facts(call)] {
     const Plan planned = cierzo::plan(*now);
     append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), facts.hosts));
     add_instance_sizes(*now, *view);
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
     view->set_failover_hosts(losses_to_survive(*now));
-    NextLossView& next = *view->mutable_next_loss() = next_loss_view(facts, *now);
+    if (with_next_loss == WithNextLoss::yes)
+      *view->mutable_next_loss() = next_loss_view(facts, *now);
     const Reason reserve = missing_failover_capacity(std::move(*now));
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));
-    if (reserve.empty()) return;
+    if (reserve.empty() || !view->has_next_loss()) return;
     // That check also covers zones, and the VMs that have yet to start.
-    next.set_survival(Survival::at_risk);
-    next.set_reason(reserve.text);
+    view->mutable_next_loss()->set_survival(Survival::at_risk);
+    view->mutable_next_loss()->set_reason(reserve.text);
   };
   compute_aside(call, leader, Lane::status, give_up, add_plan, [=](Leader& still) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
@@ -159,8 +159,9 @@ void get_status(const Call& call) {
   Leader* leader = call.cluster.active_leader();
   if (leader == nullptr) return reply_with_local_status(call);
   const auto json = std::make_shared<std::string>();
+  // The N+1 state can name any resource, so a limited token does not get it.
   collect_status(
-      call, *leader,
+      call, *leader, call.request.identity.resources.empty() ? WithNextLoss::yes : WithNextLoss::no,
       [json, client = call.request.identity](StatusView& view) {
         keep_scope(client, view);
         problems::add_problem_rows(view);

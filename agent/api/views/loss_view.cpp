@@ -126,7 +126,7 @@ api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
   return judge_loss(facts, cluster, lost, assume_lost(cluster, lost));
 }
 
-api::NextLossView next_loss_view(const FailoverFacts& facts, const ClusterState& cluster) {
+api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster) {
   using api::Survival;
   const int number = losses_to_survive(cluster);
   if (number <= 0) return {};

@@ -21,8 +21,7 @@ struct FailoverFacts {
 [[nodiscard]] api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
                                       const std::set<HostId>& lost);
 
-// Tries every loss of losses_to_survive() further hosts.
-[[nodiscard]] api::NextLossView next_loss_view(const FailoverFacts& facts,
-                                               const ClusterState& cluster);
+// Tries every loss of losses_to_survive() further hosts. Leaves `cluster` as it was.
+[[nodiscard]] api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster);
 
 }  // namespace cierzo
