@@ -3,6 +3,7 @@
 #include "agent/api/child.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
+#include "agent/leader/controllers/fencing.hpp"
 #include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
 
@@ -10,8 +11,9 @@ namespace cierzo::api {
 
 FailoverFacts failover_facts(const Call& call) {
   FailoverFacts facts{call.cluster.members(), call.cluster.hosts()};
-  for (const auto& host : call.host.config().hosts) {
-    if (host.fence) facts.with_fence_agent.insert(host.id);
+  for (const HostFacts& host : facts.hosts) {
+    if (find_fence_device(call.host.config(), facts.members, host.id))
+      facts.with_fence_agent.insert(host.id);
   }
   facts.in_network_maintenance = call.cluster.network_maintenance().left > Duration::zero();
   return facts;

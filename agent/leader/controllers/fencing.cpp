@@ -17,15 +17,20 @@ void FencingController::after_plan(const ClusterState& /*cluster*/, const Plan& 
 
 // The key must match too. A replacement host with the same ID has another device, and powering off
 // the old device proves nothing about it.
-const FenceDevice* FencingController::device_of(HostId host) const {
-  const election::Member* member = context_.node.members().find(host);
-  for (const HostConfig& configured : context_.config.hosts) {
+const FenceDevice* find_fence_device(const Config& config, const election::Members& members,
+                                     HostId host) {
+  const election::Member* member = members.find(host);
+  for (const HostConfig& configured : config.hosts) {
     const bool same = member != nullptr && configured.id == host &&
                       (member->has_key(configured.key) ||
                        std::ranges::count(member->retired_keys, configured.key) > 0);
     if (same && configured.fence) return &*configured.fence;
   }
   return nullptr;
+}
+
+const FenceDevice* FencingController::device_of(HostId host) const {
+  return find_fence_device(context_.config, context_.node.members(), host);
 }
 
 // A host is fenced once it is lost, or once it has been unreachable for as long without a guard.

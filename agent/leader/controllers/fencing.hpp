@@ -9,6 +9,10 @@
 
 namespace cierzo {
 
+// Returns the device that powers this member off, or null.
+[[nodiscard]] const FenceDevice* find_fence_device(const Config& config,
+                                                   const election::Members& members, HostId host);
+
 class FencingController final : public Controller, private FenceTargets {
  public:
   FencingController(const ControllerContext& context, const Leader& leader, FenceRun run);
