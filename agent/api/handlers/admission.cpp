@@ -11,7 +11,9 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
+#include "resources/backup/policy.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/desired/host_access.hpp"
 #include "resources/desired/interfaces.hpp"
 #include "resources/desired/scaling.hpp"
@@ -448,6 +450,15 @@ void admit_stateful(Resource& resource, const Type& type, const Resource* stored
         ": the role is stateful, but autoscaling, overflow and a standby without "
         "volumes discard disks; if the disks have no data to keep, set stateful: false");
   }
+  // The parser has taken every role for a new one, but a stored role may have stayed stateless.
+  if (!stored || !resource.backup || resource.ensure == Ensure::absent) return;
+  const auto is_covered = [&](const Instance& vm) {
+    return is_backed_up(vm, resource.backup->roles);
+  };
+  if (std::ranges::any_of(expand(with_all_slots(resource), type), is_covered)) return;
+  errors.push_back(setting_place(places, "backup") + path_of(resource) +
+                   "backup: no role is stateful; set stateful: true, or name the roles to back up "
+                   "under `roles`");
 }
 
 // Adds the kinds of disk to the last change. A rollback or an import, which has a revision, is not

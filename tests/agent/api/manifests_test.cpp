@@ -160,6 +160,8 @@ TEST_F(StatefulDefault, LeavesAStoredStatelessRoleAloneUntilItGetsVolumes) {
   put(with(", stateful: false"));
   EXPECT_EQ(put(with("")), "unchanged");
   EXPECT_EQ(emptied(with("")), 2);
+  expect_part(refusal(409, with("") + "    backup: {to: a, every: never}\n"),
+              "no role is stateful");
   EXPECT_EQ(emptied(with(volume_)), 0);
 }
 
