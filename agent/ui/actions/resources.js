@@ -5,7 +5,7 @@ import {checkbox, href, input} from "../lib/widgets.js";
 import {find_resource} from "../live/store.js";
 
 // What an apply refuses unless the user allows it.
-export const apply_options = () => checkbox("new_disks", "Allow a new image to replace the disks of stateful VMs");
+export const apply_options = () => checkbox("new_disks", "Allow changes that replace or remove disks of stateful VMs");
 
 // A restart needs no checkbox, because the plan names each one, and the user confirms the plan by name.
 export const with_restarts = (options) => ({...options, allow_restart: true});
