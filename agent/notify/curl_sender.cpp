@@ -68,7 +68,8 @@ Outcome judge(const Target& target, CURLcode result, long status, const char* de
   if (target.is_mail() && status >= 400) text += " (SMTP reply " + std::to_string(status) + ")";
   if (result == CURLE_USE_SSL_FAILED)
     text += "; a relay without TLS needs a target with the setting no-tls";
-  if (result == CURLE_PEER_FAILED_VERIFICATION) text += "; for a private CA, use --ca-file";
+  if (result == CURLE_PEER_FAILED_VERIFICATION)
+    text += "; for a private CA, give the target its certificate (ca-file)";
   return {result == CURLE_OPERATION_TIMEDOUT ? FailureKind::timeout : FailureKind::other, text};
 }
 

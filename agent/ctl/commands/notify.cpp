@@ -22,6 +22,20 @@ std::string notify_path(const NotifyOptions& options) {
   return "/v1/notifications/" + encode_path_segment(options.name);
 }
 
+// The agent begins each error with the name of a field of the request.
+void name_notify_options(Refusal& refusal) {
+  const std::pair<std::string_view, const char*> options[] = {
+      {"to:", "--to:"},        {"from:", "--from:"},
+      {"user:", "--user:"},    {"password:", "--password-file:"},
+      {"ca:", "--ca-file:"},   {"no_tls:", "--no-tls:"},
+      {"after_s:", "--after:"}};
+  for (std::string& error : refusal.details) {
+    for (const auto& [field, option] : options) {
+      if (error.starts_with(field)) error = option + error.substr(field.size());
+    }
+  }
+}
+
 int run_notify_add(Context& context, const NotifyOptions& options) {
   if (options.url.empty() == options.url_file.empty()) {
     throw Refusal{exit_usage, "give either a URL or --url-file", "see: agentctl notify add --help"};
@@ -43,7 +57,10 @@ int run_notify_add(Context& context, const NotifyOptions& options) {
   api::append(*request.mutable_to(), options.to);
   request.set_after_s(
       static_cast<std::uint32_t>(std::min<std::uint64_t>(options.after, UINT32_MAX)));
-  const auto answer = api_post(context, "/v1/notifications", request);
+  auto reply = ask_view<api::ApplyAnswer>(context, "POST", "/v1/notifications",
+                                          api::to_request_json(request));
+  if (auto* refusal = std::get_if<Refusal>(&reply)) name_notify_options(*refusal);
+  const auto answer = value_or_throw(std::move(reply));
   return print_answer(context, answer,
                       show_changes(answer) + "to send a message now, run: " +
                           command_hint(context, "notify test " + options.name) + "\n");

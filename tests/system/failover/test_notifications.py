@@ -118,7 +118,7 @@ def test_a_test_reports_what_the_server_says(cluster, servers):
     assert attempt("smtp", STARTTLS, *ADDRESSES, *servers.ca, *servers.login) == "accepted"
     assert attempt("smtps", SMTPS, *ADDRESSES, *servers.ca) == "accepted"
     assert attempt("smtp", PLAIN, *ADDRESSES, "--no-tls") == "accepted"
-    assert "--ca-file" in attempt("smtp", STARTTLS, *ADDRESSES, *servers.login)
+    assert "ca-file" in attempt("smtp", STARTTLS, *ADDRESSES, *servers.login)
     assert "535" in attempt("smtp", STARTTLS, *ADDRESSES, *servers.ca, *wrong)
     assert "no-tls" in attempt("smtp", PLAIN, *ADDRESSES, *servers.login)
     assert "550" in attempt("smtp", PLAIN, *ADDRESSES, "--to", "nobody@example.org", "--no-tls")
