@@ -24,15 +24,11 @@ ApiTokenRow token_row(const ApiToken& token, std::int64_t now) {
   return row;
 }
 
-std::vector<FieldError> find_token_errors(const ApiTokenRequest& request, const Leader& leader) {
+std::vector<FieldError> find_token_errors(const ApiTokenRequest& request) {
   std::vector<FieldError> errors;
   const Role role = role_named(request.role());
   if (!is_name(request.name()))
     errors.push_back({"name", "must be at most 63 letters, digits, dots, hyphens and underscores"});
-  if (std::ranges::count(leader.tokens(), request.name(), &ApiToken::name) > 0) {
-    errors.push_back(
-        {"name", "token " + request.name() + " already exists; choose another name, or revoke it"});
-  }
   if (role < Role::reader) errors.push_back({"role", "must be reader, operator or admin"});
   if (request.seconds() != 0 && !(request.seconds() >= 1 && request.seconds() <= token_seconds_max))
     errors.push_back({"seconds", "the lifetime must be from 1 s to 100 years, or 0 for no limit"});
@@ -55,8 +51,12 @@ void list_tokens(const Call& call, Leader& leader) {
 }
 
 void create_token(const Call& call, Leader& leader, const ApiTokenRequest& request) {
-  if (const auto errors = find_token_errors(request, leader); !errors.empty())
+  if (const auto errors = find_token_errors(request); !errors.empty())
     return call.answer(invalid_fields(errors));
+  if (std::ranges::count(leader.tokens(), request.name(), &ApiToken::name) > 0) {
+    const FieldError error{"name", "token " + request.name() + " already exists"};
+    return call.answer(invalid_fields({error}, "choose another name, or revoke that token", 409));
+  }
   if (leader.tokens().size() >= api_tokens_max)
     return call.answer(refused("there are too many tokens", {}, "see: agentctl token list"));
   const std::string secret = "cierzo_" + call.host.random_secret();
