@@ -27,7 +27,8 @@ function add_notice(title, text, {id, state, warnings = []}) {
   // Two jobs can end with one result, as a stop and the forced stop that has overtaken it do.
   notices = [...notices.filter((one) => one.title !== title || one.text !== added.text), added];
   // A success is dropped first, so that those of a bulk action do not displace its failure.
-  if (notices.length > notices_max) dismiss((notices.find((notice) => notice.tone === "ok") ?? notices[0]).key);
+  const dropped = notices.find((notice) => notice.tone === "ok") ?? notices[0];
+  if (notices.length > notices_max && dropped !== added) dismiss(dropped.key);
   if (tone === "ok") setTimeout(() => dismiss(key), notice_ms);
 }
 
