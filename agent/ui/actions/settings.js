@@ -106,7 +106,7 @@ export const settings_actions = {
   })},
 
   invite_host: {label: "Invite a host", role: "admin", dialog: () => ({
-    text: "Anybody who has the token can add one host to the cluster.",
+    text: "Anybody who has the token can add one host to the cluster, and so become root on all hosts.",
     fields: field_row(input("name", "Host name (optional)"), choice("seconds", "Lifetime", [[hour, "1 hour"], [day, "1 day"], [7 * day, "7 days"]])),
     run: ({name, seconds}) => post("v1/cluster/invite", {name, seconds: Number(seconds)}),
     done: ({token, expires}) => show_secret(token, "Install Cierzo on the new host, run ", make("code", {}, "agentctl host join"),
