@@ -86,12 +86,12 @@ constexpr Duration port_release_limit = std::chrono::milliseconds(500);
 // Hashing needs no network, but a bandwidth limit may have been set to spare the disks.
 constexpr std::uint64_t hash_rate_factor = 8;
 
-LibvirtConfig provider_config(const Config& config) {
+LibvirtConfig provider_config(const Config& config, const HostNetworks& networks = {}) {
   LibvirtConfig made;
   made.uri = config.hypervisor;
   made.images_directory = config.images;
   made.state_directory = config.state;
-  made.networks = config.networks;
+  made.networks = networks;
   made.capacity = config.capacity;
   made.virtualization = config.virtualization;
   made.shared_storage = config.shared_storage;
@@ -140,8 +140,9 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                 api::find_groups(config.operators, !config.operators_given, config.readers,
                                  config.admins),
                 login::check_password, std::bind_front(&Agent::request, &agent_)},
-        drivers_(make_libvirt_drivers(provider_config(config))),
-        gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
+        networks_(config.networks),
+        drivers_(make_libvirt_drivers(provider_config(config, networks_))),
+        gateway_(wireguard::make_gateway(networks_, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
         crashes_(config.guard.shared_memory, boot_),
         check_probe_(io),
@@ -156,7 +157,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         backups_(*drivers_->backup, *drivers_->transfers, config.state + "/backup"),
         chains_(executor_, *this, *drivers_->backup, config.state + "/backup"),
         doctor_(executor_, *this,
-                doctor::make_host_probes(config, tunnel_config(config).address, resolve_address),
+                doctor::make_host_probes(config, networks_, tunnel_config(config).address,
+                                         resolve_address),
                 cierzo::random_id()),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
@@ -410,6 +412,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   EventStore events_, audit_;
   api::TokenTable tokens_;
   api::Logins logins_;
+  const HostNetworks networks_;
   const std::shared_ptr<const HostDrivers> drivers_;
   ec2::Driver ec2_;
   openstack::Driver openstack_;

@@ -212,8 +212,8 @@ void inspect_links(HostId self, const Question& question, Facts& facts) {
   }
 }
 
-void inspect_bridges(const std::vector<NetworkConfig>& networks, const Question&, Facts& facts) {
-  for (const NetworkConfig& network : networks) {
+void inspect_bridges(const HostNetworks& networks, const Question&, Facts& facts) {
+  for (const NetworkConfig& network : networks.list()) {
     GuestNetwork& row = *facts.add_networks();
     row.set_name(network.name);
     row.set_cidr(network.cidr);
@@ -232,10 +232,10 @@ void inspect_bridges(const std::vector<NetworkConfig>& networks, const Question&
   }
 }
 
-void probe_dns_servers(const std::vector<NetworkConfig>& networks, const Question&, Facts& facts) {
+void probe_dns_servers(const HostNetworks& networks, const Question&, Facts& facts) {
   constexpr std::uint32_t dns_port = 53;
   std::list<DnsAttempt> all;
-  for (const NetworkConfig& network : networks) {
+  for (const NetworkConfig& network : networks.list()) {
     for (const std::string& server : network.dns) {
       if (find_by(all, &DnsAttempt::server, server) == nullptr)
         all.push_back({begin_connection(server, dns_port, SOCK_DGRAM), server});

@@ -10,6 +10,7 @@
 #include "resources/model/network/network.hpp"
 #include "resources/model/storage/replication.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/providers/host_networks.hpp"
 
 namespace cierzo::doctor {
 
@@ -26,8 +27,8 @@ using Resolver = std::function<std::string(const std::string&)>;
 void probe_paths(HostId self, const Resolver& resolve, const Question& question, Facts& facts);
 
 void inspect_links(HostId self, const Question& question, Facts& facts);
-void inspect_bridges(const std::vector<NetworkConfig>& networks, const Question&, Facts& facts);
-void probe_dns_servers(const std::vector<NetworkConfig>& networks, const Question&, Facts& facts);
+void inspect_bridges(const HostNetworks& networks, const Question&, Facts& facts);
+void probe_dns_servers(const HostNetworks& networks, const Question&, Facts& facts);
 
 // Returns the stalls of an interface and of those below it. `directory` is in /sys/class/net. The
 // source is the kernel's Documentation/networking/bonding.rst.

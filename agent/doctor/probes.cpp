@@ -92,15 +92,15 @@ void read_clock_state(const Question&, Facts& facts) {
 
 }  // namespace
 
-HostProbes make_host_probes(const Config& config, const std::string& data_address,
-                            const Resolver& resolve) {
+HostProbes make_host_probes(const Config& config, const HostNetworks& networks,
+                            const std::string& data_address, const Resolver& resolve) {
   constexpr auto measure = Question::MEASURE;
   return {
       std::bind_front(listen_on_data_port, data_address, config.replication),
       {{measure, "ports", std::bind_front(probe_paths, config.self, resolve)},
        {measure, "links", std::bind_front(inspect_links, config.self)},
-       {measure, "bridges", std::bind_front(inspect_bridges, config.networks)},
-       {measure, "dns", std::bind_front(probe_dns_servers, config.networks)},
+       {measure, "bridges", std::bind_front(inspect_bridges, networks)},
+       {measure, "dns", std::bind_front(probe_dns_servers, networks)},
        {measure, "sync", std::bind_front(measure_syncs, config.state)},
        {measure, "space", std::bind_front(measure_space, std::vector{config.state, config.images})},
        {measure, "nfs", require_nfs_locks},

@@ -98,9 +98,15 @@ std::optional<NetworkQuery> NetworkHealth::begin_probe(Time now) {
 void NetworkHealth::take(const NetworkFindings& result, Time now) {
   if (sends_arp_) last_arp_taken_ = *last_probe_;
   if (result.networks.empty()) return;
+  std::erase_if(networks_, [&](const auto& one) { return !result.networks.contains(one.first); });
   for (const auto& [cidr, found] : result.networks) {
     Network& network = networks_[cidr];
     network.name = found.name;
+    // A mistyped gateway must not count as one that has stopped answering, which suspends repairs.
+    if (std::exchange(network.gateway_address, found.gateway) != found.gateway) {
+      network.gateway = {};
+      network.gateway_probed = network.gateway_has_answered = false;
+    }
     network.uplink.add(found.uplink_fault, now);
     if (!sends_arp_) continue;
     network.gateway_probed = found.gateway_answers.has_value();

@@ -61,7 +61,7 @@ class NetworkHealth {
   struct Network {
     History uplink, gateway;
     bool gateway_probed = false, gateway_has_answered = false;
-    std::string name;
+    std::string name, gateway_address;
   };
   struct Probed {
     ProbeTarget target;

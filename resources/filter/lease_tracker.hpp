@@ -24,6 +24,9 @@ class LeaseTracker {
  public:
   explicit LeaseTracker(LeaseRules rules) : rules_(std::move(rules)), state_{rules_.mac} {}
 
+  // The rules apply from the next reply on. The present lease stays.
+  void set_rules(LeaseRules rules) { rules_ = std::move(rules); }
+
   // These take whole Ethernet frames for the UDP ports 67 and 68 that have the interface's MAC
   // address in the client's field.
   void see_request(std::string_view frame);

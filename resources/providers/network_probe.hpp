@@ -33,7 +33,7 @@ struct NetworkFindings {
   struct Network {
     std::string uplink_fault{};             // As NetworkState::fault.
     std::optional<bool> gateway_answers{};  // None if it was not probed.
-    std::string name{};
+    std::string name{}, gateway{};
   };
   std::map<std::string, Network> networks{};  // By NetworkConfig::key().
   // As Reachability::fault. A target that could not be probed has no entry.

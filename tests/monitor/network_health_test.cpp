@@ -120,6 +120,15 @@ TEST_F(NetworkHealthTest, AFailedHealthCheckIsSuspectUntilAProbeHasSucceeded) {
   EXPECT_FALSE(vm().suspect);
 }
 
+TEST_F(NetworkHealthTest, AChangedGatewayAndARemovedNetworkLoseTheirHistory) {
+  (void)health_.begin_probe(now_);
+  health_.take({{{cidr_, {"", true, "lan", "10.0.0.1"}}, {"removed", {}}}}, now_);
+  health_.take({{{cidr_, {"", false, "lan", "10.0.0.2"}}}}, now_);
+  EXPECT_EQ(health_.networks(now_).size(), 1U);
+  EXPECT_EQ(network().gateway, GatewayState::unconfirmed);
+  EXPECT_FALSE(network().suspect);
+}
+
 TEST_F(NetworkHealthTest, AGatewayThatNeverAnsweredDoesNotSuspendRepairs) {
   gateway_ = false;
   run(30s);

@@ -115,17 +115,22 @@ void LeaseWatch::watch(const BridgePort& port, const NetworkConfig& network,
     (void)held_replies_.open(dhcp_log_group);  // state() reports a failure.
     const unsigned index = ::if_nametoindex(port.interface.c_str());
     std::shared_ptr<Tap> tap = value_or(taps_, port.interface);
+    // The network's addresses are not those of another VLAN on its bridge.
+    const std::string cidr =
+        port.vlan == network.vlan && !is_ipv6(network.cidr) ? network.cidr : "";
+    const LeaseRules rules{port.mac, network.dhcp_servers, cidr, network.gateway};
+    if (tap && tap->index == index) {  // The network may have been changed.
+      tap->cidr = cidr;
+      tap->may_probe = network.probe;
+      tap->tracker.set_rules(rules);
+    }
     if (index == 0 || (tap && tap->index == index && known.address.empty())) return;
     if (!tap || tap->index != index) {
       UniqueFd opened =
           open_packet_socket(port.interface, dhcp_filter(parse_mac(port.mac).value_or(0)));
       if (!opened) return;
-      // The network's addresses are not those of another VLAN on its bridge.
-      const std::string cidr =
-          port.vlan == network.vlan && !is_ipv6(network.cidr) ? network.cidr : "";
       tap = taps_[port.interface] = std::make_shared<Tap>(
-          Tap{port, index, cidr, network.probe, own_macs, std::move(opened),
-              LeaseTracker({port.mac, network.dhcp_servers, cidr, network.gateway})});
+          Tap{port, index, cidr, network.probe, own_macs, std::move(opened), LeaseTracker(rules)});
       const Stored stored = value_or(stored_, port.interface);
       if (stored.index == index) tap->tracker.adopt(stored.lease, lease_clock());
       stored_.erase(port.interface);

@@ -111,11 +111,13 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   const auto can_probe = [](const NetworkConfig* network) {
     return network != nullptr && network->probe && interface_kind(network->bridge) == "bridge";
   };
+  const std::vector<NetworkConfig> networks = networks_.list();
   NetworkFindings result;
   NeighborRequests all;
   std::map<std::string, Neighbor> gateways;
-  for (const NetworkConfig& network : networks_) {
+  for (const NetworkConfig& network : networks) {
     result.networks[network.key()].name = network.name;
+    result.networks[network.key()].gateway = network.gateway;
     std::string& fault = result.networks[network.key()].uplink_fault;
     if (network.probe) fault = check_uplinks(network.bridge);
     if (fault.empty() && network.vlan != 0) {
@@ -132,7 +134,7 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   const auto own = request.targets.empty() ? std::set<std::string>{} : all_own_addresses();
   for (const ProbeTarget& vm : request.targets) {
     const Interface interface = vm.declared.value_or(Interface{.addresses = {vm.address}});
-    const NetworkConfig* network = network_of(networks_, interface);
+    const NetworkConfig* network = network_of(networks, interface);
     const auto address = parse_address(vm.address);
     if (!can_probe(network) || vm.ports.empty() || !address) continue;
     if (own.contains(vm.address)) {

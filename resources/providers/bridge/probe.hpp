@@ -7,20 +7,21 @@
 #include <vector>
 
 #include "resources/providers/bridge/neighbors.hpp"
+#include "resources/providers/host_networks.hpp"
 #include "resources/providers/network_probe.hpp"
 
 namespace cierzo::bridge {
 
 class BridgeProbe final : public NetworkProbe {
  public:
-  explicit BridgeProbe(std::vector<NetworkConfig> networks) : networks_(std::move(networks)) {}
+  explicit BridgeProbe(HostNetworks networks) : networks_(std::move(networks)) {}
 
   NetworkFindings probe(const NetworkQuery& request) override;
 
  private:
   [[nodiscard]] std::string check_uplinks(const std::string& bridge);
 
-  const std::vector<NetworkConfig> networks_;
+  const HostNetworks networks_;
   // The physical uplinks that each bridge last had. A bridge that has never had one is routed.
   std::map<std::string, std::set<std::string>> last_uplinks_;
   NeighborProbe neighbors_;

@@ -149,7 +149,7 @@ HostPoll LibvirtCompute::poll() {
       // libvirt may still list a domain whose process has died.
       return hypervisor_.processes.state(row.name) == ProcessState::dead;
     });
-    for (const NetworkConfig& network : config_.networks) {
+    for (const NetworkConfig& network : config_.networks.list()) {
       if (!test_driver_ && !is_interface(network.bridge))
         poll.bridges_missing.insert(network.bridge);
       else
@@ -265,7 +265,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key.reveal());
   find_qcow2_sizes(input);
   find_direct_files(input);
-  find_attachments(config_.networks, input);
+  find_attachments(config_.networks.list(), input);
   if (qemu_probe_ && start.instance.domain_template.empty()) {  // It saves a failover a slow call.
     const HostPlatform platform = qemu_probe_->platform();
     for (const std::string_view type : names_in(platform.machine_types))
@@ -279,7 +279,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
     const auto& ssh = start.instance.ssh;
     const std::string key = start.instance.access == GuestAccess::ssh ? ssh_.public_key(ssh) : "";
     const std::vector<GuestInterface> settings =
-        guest_interfaces(interfaces_of(start.instance), config_.networks, read_mtu);
+        guest_interfaces(interfaces_of(start.instance), config_.networks.list(), read_mtu);
     input.seed_path = storage.make_seed(name, seed_files(start.instance, settings, disk_id, key));
   }
   ssh_.prepare(start.instance, disk_id);

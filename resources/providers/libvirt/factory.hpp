@@ -9,6 +9,7 @@
 #include "resources/model/capacity.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/providers/drivers.hpp"
+#include "resources/providers/host_networks.hpp"
 #include "resources/storage/ceph_config.hpp"
 
 namespace cierzo {
@@ -17,7 +18,7 @@ struct LibvirtConfig {
   std::string uri = "qemu:///system";
   std::string images_directory;
   std::string state_directory;  // It has the overlays in disks/ and the console logs in console/.
-  std::vector<NetworkConfig> networks;
+  HostNetworks networks;
   Capacity capacity;  // Running VMs count as used, whatever the limits are.
   // auto, kvm or qemu. `auto` selects KVM if /dev/kvm opens and the CPU has vmx or svm. The device
   // alone is not enough: under some hypervisors (PVM) it works, but no ordinary kernel boots.

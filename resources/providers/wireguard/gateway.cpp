@@ -249,7 +249,7 @@ class Router {
 
 class Gateway final : public GatewayDriver, private GuestChannel {
  public:
-  Gateway(std::vector<NetworkConfig> networks, std::string directory)
+  Gateway(HostNetworks networks, std::string directory)
       : networks_(std::move(networks)), directory_(std::move(directory)) {}
 
   Outcome open(GatewayProcess& process) override {
@@ -270,8 +270,8 @@ class Gateway final : public GatewayDriver, private GuestChannel {
       State state = current();
       if (!is_open()) refuse("the gateway's process has ended");
       watch_ports({});  // Some may be deleted now.
-      state.router->connect(settings, networks_);
-      watch_ports(state.router->port_by_bridge(networks_));
+      state.router->connect(settings, networks_.list());
+      watch_ports(state.router->port_by_bridge(networks_.list()));
       const auto before = std::exchange(state.launch_ids, {});
       for (const GatewayPeer& peer : settings.peers) {
         state.launch_ids[peer.instance] = peer.launch_id;
@@ -364,7 +364,7 @@ class Gateway final : public GatewayDriver, private GuestChannel {
   }
   Outcome set_clock(const InstanceName&) override { return {}; }  // It is never paused.
 
-  const std::vector<NetworkConfig> networks_;
+  const HostNetworks networks_;
   const std::string directory_;
   std::mutex mutex_;
   State state_;
@@ -372,8 +372,7 @@ class Gateway final : public GatewayDriver, private GuestChannel {
 
 }  // namespace
 
-std::unique_ptr<GatewayDriver> make_gateway(std::vector<NetworkConfig> networks,
-                                            std::string directory) {
+std::unique_ptr<GatewayDriver> make_gateway(HostNetworks networks, std::string directory) {
   return std::make_unique<Gateway>(std::move(networks), std::move(directory));
 }
 

@@ -18,11 +18,12 @@
 
 #include "resources/cloud/gateway_driver.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/providers/host_networks.hpp"
 
 namespace cierzo::wireguard {
 
 // `directory` receives the peers' SSH logins. Nothing is created before the first open().
-[[nodiscard]] std::unique_ptr<GatewayDriver> make_gateway(std::vector<NetworkConfig> networks,
+[[nodiscard]] std::unique_ptr<GatewayDriver> make_gateway(HostNetworks networks,
                                                           std::string directory);
 
 }  // namespace cierzo::wireguard

@@ -44,7 +44,8 @@ class BridgeProbeTest : public testing::Test {
     std::thread([&] {  // Only this thread enters the namespaces.
       ASSERT_EQ(unshare(CLONE_NEWNET | CLONE_NEWNS), 0);
       run(bridge_with_router + "ip link add up0 type " + type + "; ip link set up0 master br0 up");
-      bridge::BridgeProbe probe({{"front", cidr, "br0", "10.0.0.1", {}}});
+      bridge::BridgeProbe probe(
+          HostNetworks(std::vector{NetworkConfig{"front", cidr, "br0", "10.0.0.1", {}}}));
       EXPECT_NE(probe.probe({true}).networks.at(cidr).gateway_answers, false);
       run(fault);
       found = probe.probe({true}).networks.at(cidr);
@@ -80,7 +81,8 @@ TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddres
         bridge::open_packet_socket("other", {BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 12),
                                              BPF_JUMP(BPF_JMP | BPF_JEQ, ETH_P_ARP, 0, 1),
                                              BPF_STMT(BPF_RET, 128), BPF_STMT(BPF_RET, 0)});
-    bridge::BridgeProbe probe({{"front", "10.0.0.0/24", "br0", "10.0.0.1", {}}});
+    bridge::BridgeProbe probe(
+        HostNetworks(std::vector{NetworkConfig{"front", "10.0.0.0/24", "br0", "10.0.0.1", {}}}));
     ProbeTarget vm{InstanceName{"a"}, "10.0.0.5", {{"cz1-1", "br0", {}}}};
     const auto count_broadcasts = [&](bool seeks_conflicts) {
       vm.seeks_conflicts = seeks_conflicts;

@@ -64,7 +64,7 @@ class LibvirtTestHost : public TestHost {
       const auto image = config.images_directory + "/mini.qcow2";
       (void)run_program({"qemu-img", "create", "-q", "-f", "qcow2", image, "1M"}, 10s);
     }
-    config.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};
+    config.networks.replace({{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}});
     signal(SIGPIPE, SIG_IGN);  // As in agentd.
     drivers_ = make_libvirt_drivers(config);
     drivers_->compute.listen([this](const VmEvent& event) { note(event); });

@@ -49,7 +49,8 @@ class LibvirtSandbox final : public Sandbox {
     input.machine_types = machine_types(connection_);
     input.instance.isolation = {};  // It gets no tap device.
     // The bridge only selects the interface that has the address. isolated_xml() removes it.
-    const NetworkConfig* network = cierzo::network_of(config_.networks, instance.address);
+    const std::vector<NetworkConfig> networks = config_.networks.list();
+    const NetworkConfig* network = cierzo::network_of(networks, instance.address);
     input.attachments.assign(interfaces_of(instance).size(), {network ? network->bridge : "none"});
     input.virtualization =
         config_.virtualization == "auto" ? detect_virtualization() : config_.virtualization;
@@ -107,7 +108,7 @@ class LibvirtSandbox final : public Sandbox {
   }
 
   std::vector<GuestInterface> network_of(const Instance& instance) const override {
-    return guest_interfaces(interfaces_of(instance), config_.networks);
+    return guest_interfaces(interfaces_of(instance), config_.networks.list());
   }
 
  private:
@@ -120,7 +121,8 @@ class LibvirtSandbox final : public Sandbox {
     const std::vector<Interface> interfaces = interfaces_of(instance);
     const Interface* main = main_interface(interfaces);
     if (main == nullptr) return;
-    const NetworkConfig* network = cierzo::network_of(config_.networks, instance.address);
+    const std::vector<NetworkConfig> networks = config_.networks.list();
+    const NetworkConfig* network = cierzo::network_of(networks, instance.address);
     const auto cidr = parse_cidr(network ? network->cidr : "");
     TestAddress assigned{instance.address, cidr ? cidr->length : 24};
     if (assigned.address.empty()) {

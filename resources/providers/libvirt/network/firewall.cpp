@@ -44,13 +44,10 @@ void read_filter_state(const std::string& text, FilterInput& input) {
 Firewall::Firewall(const LibvirtConfig& config)
     : file_(config.state_directory + "/packet-filter"),
       shared_addresses_(config.shared_addresses),
+      networks_(config.networks),
       stored_(file_text(file_)) {
   read_filter_state(stored_, input_);
   for (const std::string& name : config.trusted_vms) input_.trusted.insert({name});
-  for (const NetworkConfig& network : config.networks) {
-    const std::vector<std::string>& servers = network.dhcp_servers;
-    input_.dhcp_servers.insert(input_.dhcp_servers.end(), servers.begin(), servers.end());
-  }
   input_.first_port = config.replication.first_port;
   input_.last_port = config.replication.last_port;
 }
@@ -109,6 +106,10 @@ std::string Firewall::load() {
   FilterInput input = input_;
   for (const auto& [instance, vm] : vms_) input.vms[instance] = vm.filters;
   lock.unlock();
+  for (const NetworkConfig& network : networks_.list()) {
+    const std::vector<std::string>& servers = network.dhcp_servers;
+    input.dhcp_servers.insert(input.dhcp_servers.end(), servers.begin(), servers.end());
+  }
   was_used_ = was_used_ || !input.vms.empty() || !input.replicas.empty();
   // One run serves all starts that have waited for it.
   const std::optional<std::uint32_t> before = was_used_ ? netfilter_.generation() : std::nullopt;

@@ -60,6 +60,7 @@ class Firewall {
 
   const std::string file_;
   const std::vector<std::string> shared_addresses_;
+  const HostNetworks networks_;
   std::mutex input_mutex_;  // For the next five. Starts add to them while nft runs.
   FilterInput input_;       // Its `vms` follow from vms_.
   Vms vms_;

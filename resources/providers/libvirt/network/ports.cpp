@@ -66,14 +66,14 @@ void Ports::admit(const DomainInput& input) {
       refuse("cannot attach the VM to VLAN " + std::to_string(one.vlan) + ": " + why);
     }
   }
-  firewall_.admit(instance.name, {input.incarnation,
-                                  port_filters(port_filter_of(instance),
-                                               declared_interfaces(instance), config_.networks)});
+  firewall_.admit(instance.name, {input.incarnation, port_filters(port_filter_of(instance),
+                                                                  declared_interfaces(instance),
+                                                                  config_.networks.list())});
 }
 
 void Ports::readmit(const VmMetadata& vm) {
-  firewall_.admit(vm.instance,
-                  {vm.incarnation, port_filters(vm.port_filter, vm.interfaces, config_.networks)});
+  firewall_.admit(vm.instance, {vm.incarnation, port_filters(vm.port_filter, vm.interfaces,
+                                                             config_.networks.list())});
 }
 
 void Ports::connect(const VmMetadata& vm, const Leases& known) {
@@ -94,8 +94,9 @@ void Ports::watch_leases(const VmMetadata& vm, const Leases& known) {
   const std::vector<Interface>& all = vm.interfaces.all;
   std::vector<std::string> macs;
   for (const Interface& one : all) macs.push_back(one.mac);
+  const std::vector<NetworkConfig> networks = config_.networks.list();
   for (std::size_t i = 0; i < all.size(); ++i) {
-    const NetworkConfig* network = network_of(config_.networks, all[i]);
+    const NetworkConfig* network = network_of(networks, all[i]);
     if (all[i].addressing == Addressing::fixed || !network || network->dhcp_servers.empty())
       continue;
     const BridgePort port{tap_name(vm.instance, static_cast<int>(i), false), network->bridge,
@@ -105,6 +106,7 @@ void Ports::watch_leases(const VmMetadata& vm, const Leases& known) {
 }
 
 void Ports::maintain_filter(const std::vector<DomainRow>& rows, HostPoll& poll) {
+  const std::vector<NetworkConfig> networks = config_.networks.list();
   Firewall::Vms vms;
   FilterReport& report = poll.host.filter;
   for (const DomainRow& row : rows) {
@@ -116,7 +118,7 @@ void Ports::maintain_filter(const std::vector<DomainRow>& rows, HostPoll& poll) 
       if (filter && plug.interface == tap_name(name, 0, false)) filter->mac = plug.mac;
     }
     vms[name] = {row.metadata->incarnation,
-                 port_filters(filter, row.metadata->interfaces, config_.networks)};
+                 port_filters(filter, row.metadata->interfaces, networks)};
     if (row.bypasses_filter) report.unfiltered.push_back(name);
   }
   std::ranges::sort(report.unfiltered);

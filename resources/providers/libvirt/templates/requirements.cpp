@@ -238,11 +238,12 @@ RequirementAnswer RequirementChecker::check(const Requirement& requirement) {
 }
 
 RequirementAnswer RequirementChecker::evaluate(Requirement need) {
-  if (need.kind == Need::route) return check_route(need, networks_);
+  const std::vector<NetworkConfig> networks = networks_.list();
+  if (need.kind == Need::route) return check_route(need, networks);
   if (need.kind == Need::first_interface || need.kind == Need::first_network) {
     const bool is_network = need.kind == Need::first_network;
-    if (!first_interface_stays(need, networks_)) {
-      if (!is_network && std::ranges::count(networks_, need.name, &NetworkConfig::bridge) > 0)
+    if (!first_interface_stays(need, networks)) {
+      if (!is_network && std::ranges::count(networks, need.name, &NetworkConfig::bridge) > 0)
         return {};
       return {Verdict::warning, "attaches the VM to the bridge of its address, not to the " +
                                     std::string(is_network ? "network " : "interface ") +
@@ -266,12 +267,16 @@ RequirementAnswer RequirementChecker::evaluate(Requirement need) {
   }
   const auto now = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
+  if (cached_for_ != networks) {
+    answers_.clear();
+    cached_for_ = networks;
+  }
   std::erase_if(answers_, [&](const auto& entry) { return entry.second.expires <= now; });
   if (const auto cached = answers_.find(need); cached != answers_.end())
     return cached->second.answer;
   lock.unlock();
   const RequirementAnswer answer = is_tc           ? check_traffic_control()
-                                   : need.declared ? check_guest_network(networks_, *need.declared)
+                                   : need.declared ? check_guest_network(networks, *need.declared)
                                                    : ask_libvirt(need);
   lock.lock();
   answers_[need] = {answer,

@@ -9,6 +9,7 @@
 
 #include "resources/domain_xml/requirements.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/providers/host_networks.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 
 namespace cierzo::libvirt {
@@ -19,8 +20,7 @@ namespace cierzo::libvirt {
 class RequirementChecker {
  public:
   // All arguments must outlive this object. `virtualization` is "kvm" or "qemu".
-  RequirementChecker(Link& link, const std::vector<NetworkConfig>& networks,
-                     const std::string& virtualization)
+  RequirementChecker(Link& link, const HostNetworks& networks, const std::string& virtualization)
       : link_(link), networks_(networks), virtualization_(virtualization) {}
 
   // As ComputeDriver::check_requirement().
@@ -35,10 +35,11 @@ class RequirementChecker {
   [[nodiscard]] RequirementAnswer ask_libvirt(const Requirement& need);
 
   Link& link_;
-  const std::vector<NetworkConfig>& networks_;
+  const HostNetworks& networks_;
   const std::string& virtualization_;
   std::mutex mutex_;
   std::map<Requirement, Cached> answers_;  // Those of libvirt, which are costly.
+  std::vector<NetworkConfig> cached_for_;  // The networks for which they hold.
 };
 
 }  // namespace cierzo::libvirt
