@@ -9,6 +9,7 @@
 #include "agent/api/token_auth.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
+#include "agent/cluster/networks.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/login/urls.hpp"
 #include "agent/problem_observer.hpp"
@@ -127,7 +128,6 @@ WorkerConfig Agent::worker_config() const {
   worker.boot = boot_;
   worker.state_id = node_.record().state_id;
   worker.process = process_;
-  worker.networks = config_.networks;
   worker.fresh_boot = !stored.last_boot.empty() && stored.last_boot != boot_;
   worker.high_water = stored.command_high_water;
   worker.unfinished = stored.unfinished;
@@ -162,6 +162,13 @@ bool Agent::choose_link(Action& action) {
 }
 
 void Agent::start() {
+  networks_record_ = value_or(deps_.store.loaded().notes, networks_key);
+  use_networks();
+  for (const NetworkConfig& network : config_.networks) {
+    if (std::ranges::count(deps_.networks.list(), network) > 0) continue;
+    log::info("the cluster's settings replace those of the network " + network.name +
+              " in agentd.yaml; see `agentctl network list`");
+  }
   deps_.drivers.compute.listen([this](const VmEvent& event) {
     deps_.executor.post([this, event] { worker_.event(event); });
   });
@@ -316,6 +323,18 @@ void Agent::take_shared_state(const std::string& text) {
   shared_ = decode_shared_state(text);
   worker_.set_shared_digest(shared_state_digest(text));
   use_shared_state();
+  if (shared_.networks == networks_record_ || !decode_networks(shared_.networks)) return;
+  // The packet filter of the next run needs them before there is a leader.
+  Batch batch;
+  batch.notes[networks_key] = networks_record_ = shared_.networks;
+  deps_.store.commit(std::move(batch), [] {});
+  use_networks();
+  worker_.storage().identify();
+}
+
+void Agent::use_networks() {
+  deps_.networks.replace(networks_in_force(decode_networks(networks_record_), config_.networks));
+  worker_.set_networks(deps_.networks.list());
 }
 
 void Agent::use_shared_state() {

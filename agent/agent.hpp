@@ -108,6 +108,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
 
   void take_shared_state(const std::string& text);
   void use_shared_state();
+  void use_networks();
   void load_host_events();
   // Emits the event "HOST `text`" and notifies the leader.
   void host_changed(HostId host, HostState state, const std::string& text);
@@ -155,6 +156,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   std::map<HostId, std::string> refused_peers_;  // With the reason; see peer_refused().
   bool is_crash_settled_ = false;  // The leader need no longer be told of the last crash.
   SharedState shared_;
+  std::string networks_record_;             // As this host has stored it.
   std::optional<std::string> shared_text_;  // None until a leader has sent it.
   std::optional<Time> leaderless_since_;
   std::map<std::string, std::string> host_events_;  // The last event of each host, by its name.

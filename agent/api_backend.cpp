@@ -4,6 +4,7 @@
 
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
+#include "agent/cluster/networks.hpp"
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/leader/upgrade/upgrades.hpp"
@@ -178,7 +179,9 @@ std::function<std::vector<ResourceStatus>()> ApiBackend::local_status() const {
 ClusterAddresses ApiBackend::addresses() const {
   const Leader* leader = parts_.leadership.leader();
   ClusterAddresses known;
-  known.networks = config_.networks;
+  // The leader's own copy lags behind a commit.
+  known.networks = leader ? networks_in_force(stored_networks(node_.committed()), config_.networks)
+                          : parts_.dependencies.networks.list();
   for (const election::Member& host : node_.members().all()) {
     for (const std::string& address : host.addresses()) {
       const auto endpoint = endpoint_of(address);

@@ -140,7 +140,6 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                 api::find_groups(config.operators, !config.operators_given, config.readers,
                                  config.admins),
                 login::check_password, std::bind_front(&Agent::request, &agent_)},
-        networks_(config.networks),
         drivers_(make_libvirt_drivers(provider_config(config, networks_))),
         gateway_(wireguard::make_gateway(networks_, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
@@ -273,6 +272,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     made.tokens = &tokens_;
     made.logins = &logins_;
     made.tasks = &tasks_;
+    made.networks = networks_;
     made.doctor = &doctor_;
     made.on_departure = std::bind_front(&ChainCourier::send, &chains_);
     made.crashes = crashes_.history();
@@ -412,7 +412,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   EventStore events_, audit_;
   api::TokenTable tokens_;
   api::Logins logins_;
-  const HostNetworks networks_;
+  const HostNetworks networks_{};
   const std::shared_ptr<const HostDrivers> drivers_;
   ec2::Driver ec2_;
   openstack::Driver openstack_;

@@ -20,6 +20,7 @@
 #include "resources/cloud/gateway_driver.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/providers/drivers.hpp"
+#include "resources/providers/host_networks.hpp"
 
 namespace cierzo {
 
@@ -81,6 +82,7 @@ struct AgentDependencies {
   CrashHistory crashes{};
   Migrator::Departed on_departure{};  // Without it the backup after a live migration is full.
   doctor::Service* doctor = nullptr;  // Without it no host can be checked.
+  HostNetworks networks{};            // The agent sets them for the drivers.
 };
 
 }  // namespace cierzo

@@ -151,6 +151,11 @@ void confirm_hosts_lost(const Call&, Leader&, const ConfirmRequest&);
 // Serves the internal request of Router::hold_self(). `run` is the ID of the stopping agent's run.
 void record_stopped_host(const Call&, HostId host, const std::string& run);
 
+// networks.cpp
+void list_networks(const Call&, Leader&);
+void put_network(const Call&, Leader&, const NetworkRow&);
+void remove_network(const Call&, Leader&);
+
 // timing.cpp
 void get_timing(const Call&);
 void set_timing(const Call&, const TimingView&);
@@ -479,6 +484,13 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<change_host, ApplyAnswer>},
     {"POST", "/v1/confirm-lost", "Confirm that hosts are powered off.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<confirm_hosts_lost, ConfirmView>},
+    {"GET", "/v1/networks", "List the guest networks.", Role::reader, ServedBy::leader, Mutates::no,
+     adapt<list_networks, NetworksView>, Scope::any},
+    // A network gives the VMs of operators access to any bridge and VLAN.
+    {"PUT", "/v1/networks/{network}", "Add or change a guest network.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<put_network, ApplyAnswer>},
+    {"DELETE", "/v1/networks/{network}", "Remove an unused guest network.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<remove_network, ApplyAnswer>},
     {"GET", "/v1/cluster/timing", "Show the timing settings.", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<get_timing, TimingView>},
     {"POST", "/v1/cluster/timing", "Change timing settings.", Role::admin, ServedBy::leader,

@@ -1,6 +1,6 @@
 // What every host must know although only voters have the catalog: the addresses of all hosts, for
-// its packet filter, the API tokens, and the notification targets. The leader sends it with each
-// ReportRequest, and repeats that until the host's report has its digest. Pure.
+// its packet filter, the guest networks, the API tokens, and the notification targets. The leader
+// sends it with each ReportRequest, and repeats that until the host's report has its digest. Pure.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -43,6 +43,7 @@ struct SharedState {
   std::map<HostId, std::vector<std::string>> addresses{};  // HostAddresses::reported
   std::vector<ApiToken> tokens{};
   std::vector<std::string> notify_targets{};  // They contain secrets.
+  std::string networks{};                     // The record of networks.hpp, if there is one.
 };
 
 // Equal states have equal texts. The text and the digest of an empty state are empty.

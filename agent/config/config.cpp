@@ -14,6 +14,7 @@
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/model/network/settings.hpp"
 
 namespace cierzo {
 namespace {
@@ -286,48 +287,14 @@ class Checks {
   void network(std::size_t i) {
     NetworkConfig& network = draft_.config.networks[i];
     const std::string path = "networks[" + std::to_string(i) + "].";
-    const auto cidr = parse_cidr(network.cidr);
-    if (!cidr && !network.cidr.empty()) {
-      refuse(path + "cidr", "must be a network such as 10.78.0.0/16, got '" + network.cidr + "'");
-    }
-    if (cidr) {
-      const IpPrefix first = cidr->truncated(cidr->bits());
-      const bool has_host_bits =
-          parse_address(network.cidr.substr(0, network.cidr.find('/'))) != first;
-      network.cidr = first.text() + "/" + std::to_string(cidr->length);
-      if (has_host_bits) refuse(path + "cidr", "has host bits set; use " + network.cidr);
-    }
-    const auto gateway = parse_address(network.gateway);
-    if (gateway) network.gateway = gateway->text();
-    // An IPv6 router is usually known by its link-local address.
-    const bool is_link_local = cidr && cidr->is_v6 && in_network(network.gateway, "fe80::/10");
-    if (network.cidr.empty() && !network.gateway.empty())
-      refuse(path + "gateway", "requires `cidr`");
-    if (cidr && !network.gateway.empty() && !is_link_local &&
-        !in_network(network.gateway, network.cidr)) {
-      refuse(path + "gateway",
-             "must be an address of " + network.cidr + ", got '" + network.gateway + "'");
-    } else if (cidr && !network.gateway.empty() && !is_link_local) {
-      // A gateway has the same restrictions as a guest's address.
-      NetworkConfig alone = network;
-      alone.gateway.clear();
-      const std::string why = address_error({{alone}, {}, {}}, network.gateway);
-      if (!why.empty()) refuse(path + "gateway", network.gateway + " " + why);
-    }
-    for (const std::string& server : network.dns) {
-      if (!parse_address(server))
-        refuse(path + "dns", "must be IP addresses, got '" + server + "'");
-    }
-    for (const std::string& server : network.dhcp_servers) {
-      if (!parse_ipv4(server))
-        refuse(path + "dhcp_servers", "must be IPv4 addresses, got '" + server + "'");
-    }
+    for (const auto& [key, message] : normalize_network(network)) refuse(path + key, message);
     for (std::size_t j = 0; j < i; ++j) {
       const NetworkConfig& other = draft_.config.networks[j];
       const std::string duplicate = " is already used by networks[" + std::to_string(j) + "]";
       if (!network.name.empty() && network.name == other.name)
         refuse(path + "name", network.name + duplicate);
-      if (cidr && network.cidr == other.cidr) refuse(path + "cidr", network.cidr + duplicate);
+      if (parse_cidr(network.cidr) && network.cidr == other.cidr)
+        refuse(path + "cidr", network.cidr + duplicate);
     }
   }
 

@@ -156,6 +156,15 @@ const std::vector<Key>& keys() {
        "The IPv4 address, or list of addresses, from which the guests may get DHCP replies: those "
        "of the servers, or of their relays. `ip: dhcp` requires it.",
        [](Draft& d, const Field& f) { d.config.networks.back().dhcp_servers = f.texts(); }},
+      {"networks[].range", "none",
+       "The IPv4 addresses that `agentctl create` gives to new VMs, such as `10.78.1.100-199`.",
+       [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().range); }},
+      {"networks[].cluster", "false",
+       "Whether the entry applies only to the first start. The cluster then stores it, and "
+       "`agentctl network set` changes it. "
+       "Any other entry is a network of this host alone, or gives this host's bridge for the "
+       "cluster's network of that name.",
+       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.networks.back().of_cluster); }},
       {"networks[].probe", "true",
        "Whether the host monitors the network: its uplink, and its VMs and gateway with ARP "
        "probes. Turn it off if "

@@ -4,14 +4,17 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <bit>
+#include <chrono>
 #include <climits>
 #include <filesystem>
 #include <memory>
+#include <random>
 #include <sstream>
 
 #include "agent/config/address.hpp"
@@ -19,7 +22,9 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/model/network/settings.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -30,16 +35,16 @@ bool is_local_only_bridge(const std::string& bridge) {
                      [&](const char* prefix) { return bridge.starts_with(prefix); });
 }
 
-std::string network_of_interface(const Interface& interface) {
-  const auto cidr = parse_cidr(interface.address + "/" + std::to_string(interface.prefix));
-  return cidr ? cidr->truncated(32).text() + "/" + std::to_string(cidr->length) : std::string();
-}
-
 std::string text_of(const sockaddr* address) {
   return print_ipv4(ntohl(reinterpret_cast<const sockaddr_in*>(address)->sin_addr.s_addr));
 }
 
 }  // namespace
+
+std::string network_of_interface(const Interface& interface) {
+  const auto cidr = parse_cidr(interface.address + "/" + std::to_string(interface.prefix));
+  return cidr ? cidr->truncated(32).text() + "/" + std::to_string(cidr->length) : std::string();
+}
 
 Guess guess(const std::vector<Interface>& interfaces, const std::optional<DefaultRoute>& route) {
   Guess result;
@@ -58,7 +63,6 @@ Guess guess(const std::vector<Interface>& interfaces, const std::optional<Defaul
   const bool routed = bridge != nullptr && route && bridge->name == route->interface;
   if (bridge == nullptr || (bridges > 1 && !routed)) return result;
   result.bridge = bridge->name;
-  if (!bridge->address.empty()) result.cidr = network_of_interface(*bridge);
   if (routed) result.gateway = route->gateway;
   return result;
 }
@@ -80,6 +84,85 @@ std::optional<DefaultRoute> read_default_route(std::string_view text) {
     return DefaultRoute{interface, address == 0 ? std::string() : print_ipv4(address)};
   }
   return std::nullopt;
+}
+
+std::vector<std::string> read_name_servers(const std::string& text) {
+  std::vector<std::string> servers;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    std::string key, value;
+    std::istringstream(line) >> key >> value;
+    if (key == "nameserver") servers.push_back(value);
+  }
+  return servers;
+}
+
+std::vector<std::string> choose_guest_dns(const std::vector<std::string>& candidates,
+                                          const NetworkConfig& network) {
+  constexpr std::size_t servers_max = 3;  // The C library ignores any further ones.
+  // No router forwards to these. The last is the resolver of a Tailscale client.
+  const std::vector<std::string> unrouted{"169.254.0.0/16", "fe80::/10", "100.100.100.100/32"};
+  std::vector<std::string> chosen;
+  for (const std::string& server : candidates) {
+    if (!parse_address(server) || !dns_server_error(server).empty()) continue;
+    const bool is_routed = !network.gateway.empty() && is_ipv6(server) == is_ipv6(network.cidr) &&
+                           !cidr_of(unrouted, server);
+    if (!is_routed && !in_network(server, network.cidr)) continue;
+    if (chosen.size() < servers_max && std::ranges::count(chosen, server) == 0)
+      chosen.push_back(server);
+  }
+  return chosen;
+}
+
+std::vector<std::string> host_name_servers() {
+  std::string text;
+  for (const char* file : {"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf",
+                           "/run/NetworkManager/no-stub-resolv.conf", "/run/dnsmasq/resolv.conf"})
+    text += file_text(file) + "\n";
+  return read_name_servers(text);
+}
+
+// The request has the bridge's own MAC address, because DHCP snooping drops any other. The socket
+// receives only broadcasts, so it takes no reply away from the host's own DHCP client.
+DhcpSurvey survey_dhcp(const std::string& bridge) {
+  using Clock = std::chrono::steady_clock;
+  // dnsmasq pings an address for 3 s before it offers it.
+  constexpr std::chrono::seconds limit(4), repeat_after(2);
+  constexpr int on = 1, poll_ms = 100;
+  DhcpSurvey survey;
+  const std::uint64_t mac =
+      parse_mac(file_text("/sys/class/net/" + bridge + "/address").substr(0, 17)).value_or(0);
+  const sockaddr_in client{AF_INET, htons(68), {INADDR_BROADCAST}, {}};
+  const sockaddr_in server{AF_INET, htons(67), {INADDR_BROADCAST}, {}};
+  const UniqueFd fd(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (mac == 0 || ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+      ::setsockopt(fd.get(), SOL_SOCKET, SO_BROADCAST, &on, sizeof on) != 0 ||
+      ::setsockopt(fd.get(), SOL_SOCKET, SO_BINDTODEVICE, bridge.data(),
+                   static_cast<socklen_t>(bridge.size())) != 0 ||
+      ::bind(fd.get(), reinterpret_cast<const sockaddr*>(&client), sizeof client) != 0) {
+    return survey;
+  }
+  const std::uint32_t transaction = std::random_device()();
+  const std::string request = make_dhcp_discover(mac, transaction);
+  const Clock::time_point begin = Clock::now();
+  for (auto next = begin, now = begin; now < begin + limit; now = Clock::now()) {
+    if (now >= next) {
+      ::sendto(fd.get(), request.data(), request.size(), 0,
+               reinterpret_cast<const sockaddr*>(&server), sizeof server);
+      next += repeat_after;
+    }
+    pollfd readable{fd.get(), POLLIN, 0};
+    ::poll(&readable, 1, poll_ms);
+    char reply[2048];
+    sockaddr_in from{};
+    auto* source = reinterpret_cast<sockaddr*>(&from);
+    socklen_t size = sizeof from;
+    const ssize_t length = ::recvfrom(fd.get(), reply, sizeof reply, 0, source, &size);
+    if (length > 0)
+      add_dhcp_offer(survey, text_of(source), {reply, static_cast<std::size_t>(length)},
+                     transaction);
+  }
+  return survey;
 }
 
 std::string host_name() {

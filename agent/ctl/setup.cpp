@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <sstream>
 
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
@@ -34,8 +35,9 @@ constexpr const char* start_command = "systemctl enable --now cierzo-guard agent
 constexpr const char* config_header =
     R"(# Configuration of the Cierzo agent on this host. See man agentd.yaml.
 #
-# `hosts` and `timing` apply only to the first start. After that the cluster stores them (see
-# agentctl host list and agentctl cluster timing). After changing any other key, run:
+# `hosts`, `timing` and the networks with `cluster: true` apply only to the first start. After that
+# the cluster stores them (see agentctl host list, agentctl cluster timing and agentctl network
+# list). After changing any other key, run:
 # agentd --check && systemctl restart agentd
 )";
 
@@ -56,6 +58,9 @@ std::string network_line(const api::NetworkRow& network) {
   if (network.vlan() != 0) out += ", vlan: " + std::to_string(network.vlan());
   if (!network.dhcp_servers().empty())
     out += ", dhcp_servers: [" + manifests::join(network.dhcp_servers(), ", ", double_quoted) + "]";
+  if (!network.range().empty()) out += ", range: " + double_quoted(network.range());
+  if (network.no_probe()) out += ", probe: false";
+  if (network.of_cluster()) out += ", cluster: true";
   return out + "}\n";
 }
 
@@ -110,6 +115,31 @@ std::vector<Option> declare_setup_options(SetupOptions& options) {
           Option("--no-start", &options.no_start, "Do not start the guard and the agent")};
 }
 
+void add_address_options(AddressOptions& options, std::vector<Option>& all) {
+  all.insert(all.end(),
+             {Option("--gateway ADDRESS", &options.gateway, "Default gateway of the guests"),
+              Option("--range FIRST-LAST", &options.range, "Unused addresses for new VMs"),
+              Option("--dns ADDRESS,...", &options.dns, "DNS servers of the guests"),
+              Option("--dhcp-servers ADDRESS,...", &options.dhcp_servers,
+                     "DHCP servers and relays that may answer guests")});
+}
+
+void apply_address_options(const AddressOptions& options, api::NetworkRow& network) {
+  const auto set = [](const std::string& given, std::string* value) {
+    if (!given.empty()) *value = given == "none" ? "" : given;
+  };
+  const auto set_list = [](const std::string& given, auto* list) {
+    if (!given.empty()) list->Clear();
+    std::istringstream items(given == "none" ? "" : given);
+    for (std::string item; std::getline(items >> std::ws, item, ',');) *list->Add() = item;
+  };
+  set(options.cidr, network.mutable_cidr());
+  set(options.gateway, network.mutable_gateway());
+  set(options.range, network.mutable_range());
+  set_list(options.dns, network.mutable_dns());
+  set_list(options.dhcp_servers, network.mutable_dhcp_servers());
+}
+
 std::string config_text(const ConfigFile& file) {
   std::string out = config_header;
   out += "host: {id: " + std::to_string(file.id) + ", name: " + double_quoted(file.name) + "}\n";
@@ -118,13 +148,8 @@ std::string config_text(const ConfigFile& file) {
   if (listen != default_listen) out += "listen: " + double_quoted(listen.substr(6)) + "\n";
   out += "secret_key_file: " + double_quoted(file.key_file) + "\nhosts:\n";
   for (const api::MemberRow& host : file.hosts) out += host_line(host);
-  if (file.networks.empty()) {
-    out +=
-        "# networks:\n#   - {name: guests, cidr: 10.77.0.0/16, bridge: br0, gateway: 10.77.0.1}\n";
-  } else {
-    out += "networks:\n";
-    for (const api::NetworkRow& network : file.networks) out += network_line(network);
-  }
+  if (!file.networks.empty()) out += "networks:\n";
+  for (const api::NetworkRow& network : file.networks) out += network_line(network);
   if (!file.local_console) out += http_section(file);
   return out + sections(file.settings);
 }

@@ -19,6 +19,15 @@ struct SetupOptions {
 
 [[nodiscard]] std::vector<Option> declare_setup_options(SetupOptions& options);
 
+// The options of `cluster init` and `network` for the addresses of a guest network. An empty value
+// changes nothing, "none" clears the setting, and a list has commas.
+struct AddressOptions {
+  std::string cidr, gateway, range, dns, dhcp_servers;
+};
+// Declares all but `cidr`, whose option has another name in each command.
+void add_address_options(AddressOptions& options, std::vector<Option>& all);
+void apply_address_options(const AddressOptions& options, api::NetworkRow& network);
+
 using Warnings = google::protobuf::RepeatedPtrField<std::string>;
 
 // The content of a new agentd.yaml.

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "agent/cluster/networks.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/controllers/maintenance.hpp"
 #include "agent/leader/controllers/storage.hpp"
@@ -150,6 +151,10 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
     shared_.notify_targets = std::move(targets);
     publish_shared_state();
   }
+  if (auto networks = value_or(catalog.entries, networks_key); networks != shared_.networks) {
+    shared_.networks = std::move(networks);
+    publish_shared_state();
+  }
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   for (const HostFacts& host : deps_.election.all_hosts()) names_[host.id] = host.name;
   for (const HostFacts& host : deps_.election.usable_hosts())
@@ -213,7 +218,7 @@ void Leader::want_report(HostId host, const std::string& digest) {
       report != nullptr && inventory_.digest(host) == digest &&
       report->images_asked == images_wanted_ && storage_->is_covered_by(*report) &&
       std::ranges::equal(report->originals, originals_wanted_, {}, &OriginalVm::uuid) &&
-      report->shared_digest == shared_digest_ && !dispatcher_.awaits_report(host);
+      has_shared_state(host) && !dispatcher_.awaits_report(host);
   if (!current) request_report(host);
 }
 

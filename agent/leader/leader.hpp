@@ -111,6 +111,10 @@ class Leader {
   [[nodiscard]] const std::vector<ApiToken>& tokens() const { return shared_.tokens; }
   // Returns the host's last report of this term, or null.
   [[nodiscard]] const Report* report_of(HostId host) const { return inventory_.of(host); }
+  // True if the host has confirmed the current SharedState.
+  [[nodiscard]] bool has_shared_state(HostId host) const {
+    return report_of(host) != nullptr && report_of(host)->shared_digest == shared_digest_;
+  }
   [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }
   // Returns the instances that may run on the host, including those of pending commands. (rule 14)
   [[nodiscard]] std::vector<InstanceName> possible_instances(HostId host) const;

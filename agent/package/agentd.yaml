@@ -8,5 +8,5 @@ hosts:
   - {id: 2, name: node2, address: 192.0.2.12, key: "public key of node2"}
   - {id: 3, name: node3, address: 192.0.2.13, key: "public key of node3"}
 networks:
-  - {name: guests, cidr: 10.77.0.0/16, bridge: br0, gateway: 10.77.0.1}
+  - {name: guests, cidr: 10.77.0.0/16, bridge: br0, gateway: 10.77.0.1, dns: 10.77.0.2, cluster: true}
 # capacity: {reserved_memory: 1 GiB}  # Memory for the host itself, which VMs cannot use.

@@ -13,6 +13,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/network/settings.hpp"
 #include "resources/storage/space_judge.hpp"
 
 namespace cierzo::problems {
@@ -331,7 +332,7 @@ void check_bridges(const Checkup& checkup, const Findings& found) {
   for (const CheckedHost* host : hosts) {
     if (host->has_answered && host->facts.networks().empty()) {
       found.warn(*host, "no network for VMs is configured",
-                 "add a bridge under `networks` in agentd.yaml, and restart agentd");
+                 "add one with: agentctl network add NAME --bridge BRIDGE");
     }
     bool lacks_bridge = false;
     for (const doctor::GuestNetwork& network : host->facts.networks()) {
@@ -340,7 +341,7 @@ void check_bridges(const Checkup& checkup, const Findings& found) {
       if (network.mtu() == 0) {
         lacks_bridge = true;
         found.error(*host, bridge + " does not exist",
-                    "create it, or correct `networks` in agentd.yaml and restart agentd");
+                    "create it, or correct the network; see: agentctl network list");
       } else if (network.lacks_uplink() && hosts.size() > 1) {
         found.warn(*host, bridge + " has no uplink to the other hosts",
                    "unless the network is routed, add a network card to the bridge");
@@ -360,11 +361,10 @@ void check_bridges(const Checkup& checkup, const Findings& found) {
 
 // A host's firewall or route may differ from that of its guests, so a failed query proves nothing.
 void check_dns(const Checkup& checkup, const Findings& found) {
-  const std::string hint =
-      "set `dns` of the network in agentd.yaml to a server that the guests reach, and restart "
-      "agentd";
   for (const CheckedHost* host : hosts_for_vms(checkup)) {
     for (const doctor::GuestNetwork& network : host->facts.networks()) {
+      const std::string hint = "choose a server that the guests reach: agentctl network set " +
+                               network.name() + " --dns ADDRESS";
       if (network.dns().empty() && !network.cidr().empty()) {
         found.warn(
             *host,
@@ -374,8 +374,8 @@ void check_dns(const Checkup& checkup, const Findings& found) {
       for (const std::string& server : network.dns()) {
         const std::string name = "the DNS server " + server + " of the network " + network.name();
         const auto* fault = find_by(host->facts.dns_faults(), &doctor::DnsFault::server, server);
-        if (server.starts_with("127.") || server == "::1") {
-          found.error(*host, name + " is a loopback address, so each guest asks itself", hint);
+        if (const std::string why = dns_server_error(server); !why.empty()) {
+          found.error(*host, name + " " + why, hint);
         } else if (fault != nullptr) {
           found.warn(*host, name + " fails a query from the host: " + fault->error(),
                      "repair it, or " + hint);

@@ -41,6 +41,8 @@ class StorageMonitor {
   [[nodiscard]] const StorageIdentities& identities() const { return answers_.identities; }
   [[nodiscard]] const auto& requirements() const { return answers_.requirements; }
   [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
+  // Answers the leader's questions again.
+  void identify();
 
  private:
   struct Questions {
@@ -57,7 +59,6 @@ class StorageMonitor {
     bool operator==(const Answers&) const = default;
   };
 
-  void identify();
   void identify(const std::string& strand, const Questions& questions);
   [[nodiscard]] std::vector<RetainedDisk> time_retention(const DiskInventory& disks);
   void evict(const DiskInventory& disks, const std::string& storage_class);

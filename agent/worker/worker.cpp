@@ -499,7 +499,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
       if (last_poll_.bridges_missing.contains(bridge)) continue;
       deps_.log.warn("bridge " + bridge +
                      " does not exist, so no VM on its network can start here. Create it, or "
-                     "correct `networks` in agentd.yaml");
+                     "see: agentctl network list");
     }
     last_poll_ = *poll;
     take_vms(*poll);
@@ -766,7 +766,7 @@ Report Worker::report() const {
   if (report.networks.empty() && !config_.networks.empty()) {
     report.networks.emplace_back("none");  // An empty list would accept every address.
   }
-  report.network_states = network_.health().networks(now);
+  if (!config_.networks.empty()) report.network_states = network_.health().networks(now);
   if (!migrator_.able() && report.supports(Capability::live_migration))
     report.capabilities.erase(Capability::live_migration);
   for (const auto& [name, local] : locals_) {

@@ -104,6 +104,7 @@ class Worker final : private MigratorOwner {
   void retire();
   // Sets the originals of imported VMs that the host holds and reports on.
   void ask_originals(std::vector<std::string> uuids);
+  void set_networks(std::vector<NetworkConfig> networks) { config_.networks = std::move(networks); }
   // Sets Report::shared_digest.
   void set_shared_digest(std::string digest) { shared_digest_ = std::move(digest); }
   // Sets the size of the cluster, whose hosts share a budget of ARP broadcasts.

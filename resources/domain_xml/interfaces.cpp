@@ -138,7 +138,7 @@ void set_interfaces(xml_node devices, const DomainInput& input, const std::strin
 std::string describe_vlan_removal(xml_node vlan) {
   return std::string("the VLAN tag ") + vlan.child("tag").attribute("id").value() +
          " is removed if its interface gets the VM's address, unless it is on the Open vSwitch "
-         "bridge of that network. Check that the network's bridge in agentd.yaml is in that VLAN";
+         "bridge of that network. Check that the network's bridge is in that VLAN";
 }
 
 }  // namespace cierzo

@@ -12,8 +12,24 @@
 namespace cierzo {
 namespace {
 
-enum class DhcpType : std::uint64_t { discover = 1, request = 3, ack = 5, nak = 6, inform = 8 };
-enum class DhcpOption : unsigned char { seconds = 51, overload = 52, type = 53, client_id = 61 };
+enum class DhcpType : std::uint64_t {
+  discover = 1,
+  offer = 2,
+  request = 3,
+  ack = 5,
+  nak = 6,
+  inform = 8
+};
+enum class DhcpOption : unsigned char {
+  dns = 6,
+  seconds = 51,
+  overload = 52,
+  type = 53,
+  server = 54,
+  client_id = 61
+};
+
+constexpr std::uint64_t dhcp_magic_number = 0x63825363;
 
 std::uint64_t read_big_endian(std::string_view bytes) {
   std::uint64_t value = 0;
@@ -43,20 +59,12 @@ struct DhcpMessage {
   }
 };
 
-// Returns none for a fragment, and for anything that is truncated or is not DHCP.
-std::optional<DhcpMessage> read_dhcp(std::string_view frame) {
-  constexpr std::size_t ethernet = 14, udp = 8, fixed = 240, magic_cookie = 0x63825363;
-  if (frame.size() < ethernet + 20) return std::nullopt;
-  std::string_view ip = frame.substr(ethernet);
-  const std::size_t header = (read_big_endian(ip.substr(0, 1)) & 0xf) * 4;
-  const std::size_t total = read_big_endian(ip.substr(2, 2));
-  const bool is_fragment = (read_big_endian(ip.substr(6, 2)) & 0x3fff) != 0;
-  if (read_big_endian(ip.substr(0, 1)) >> 4 != 4 || header < 20) return std::nullopt;
-  if (is_fragment || total > ip.size() || total < header + udp + fixed) return std::nullopt;
-  const std::string_view body = ip.substr(header + udp, total - header - udp);
-  if (read_big_endian(body.substr(236, 4)) != magic_cookie) return std::nullopt;
-  DhcpMessage message{ipv4_text(ip.substr(12, 4)), std::string(body.substr(4, 4)),
-                      ipv4_text(body.substr(16, 4)), body[0] == 2};
+std::optional<DhcpMessage> read_dhcp_payload(const std::string& source, std::string_view body) {
+  constexpr std::size_t fixed = 240;
+  if (body.size() < fixed || read_big_endian(body.substr(236, 4)) != dhcp_magic_number)
+    return std::nullopt;
+  DhcpMessage message{source, std::string(body.substr(4, 4)), ipv4_text(body.substr(16, 4)),
+                      body[0] == 2};
   message.read_options(body.substr(fixed));
   const std::uint64_t overload = read_big_endian(value_or(message.options, DhcpOption::overload));
   if ((overload & 1) != 0) message.read_options(body.substr(108, 128));
@@ -64,7 +72,55 @@ std::optional<DhcpMessage> read_dhcp(std::string_view frame) {
   return message;
 }
 
+// Returns none for a fragment, and for anything that is truncated or is not DHCP.
+std::optional<DhcpMessage> read_dhcp(std::string_view frame) {
+  constexpr std::size_t ethernet = 14, udp = 8;
+  if (frame.size() < ethernet + 20) return std::nullopt;
+  std::string_view ip = frame.substr(ethernet);
+  const std::size_t header = (read_big_endian(ip.substr(0, 1)) & 0xf) * 4;
+  const std::size_t total = read_big_endian(ip.substr(2, 2));
+  const bool is_fragment = (read_big_endian(ip.substr(6, 2)) & 0x3fff) != 0;
+  if (read_big_endian(ip.substr(0, 1)) >> 4 != 4 || header < 20) return std::nullopt;
+  if (is_fragment || total > ip.size() || total < header + udp) return std::nullopt;
+  return read_dhcp_payload(ipv4_text(ip.substr(12, 4)),
+                           ip.substr(header + udp, total - header - udp));
+}
+
 }  // namespace
+
+std::string make_dhcp_discover(std::uint64_t mac, std::uint32_t transaction) {
+  std::string payload(300, '\0');  // Relays may drop a shorter one. (RFC 1542)
+  const auto put = [&](std::size_t offset, std::size_t size, std::uint64_t value) {
+    for (; size > 0; value >>= 8) payload[offset + --size] = static_cast<char>(value & 0xff);
+  };
+  put(0, 3, 0x01'01'06);  // A request over Ethernet.
+  put(4, 4, transaction);
+  put(10, 2, 0x8000);  // The broadcast flag.
+  put(28, 6, mac);
+  put(236, 4, dhcp_magic_number);
+  put(240, 7, 0x350101'370106'ff);  // The type, a request for the DNS servers, and the end.
+  return payload;
+}
+
+void add_dhcp_offer(DhcpSurvey& survey, const std::string& source, std::string_view payload,
+                    std::uint32_t transaction) {
+  const auto message = read_dhcp_payload(source, payload);
+  if (!message || !message->is(DhcpType::offer) ||
+      read_big_endian(message->transaction) != transaction)
+    return;
+  const auto add = [](std::vector<std::string>& list, const std::string& address) {
+    constexpr std::size_t entries_max = 8;
+    if (address != "0.0.0.0" && list.size() < entries_max && std::ranges::count(list, address) == 0)
+      list.push_back(address);
+  };
+  add(survey.servers, source);
+  // A server behind a relay answers renewals itself.
+  add(survey.servers, ipv4_text(value_or(message->options, DhcpOption::server)));
+  add(survey.addresses, message->offered);
+  const std::string dns = value_or(message->options, DhcpOption::dns);
+  for (std::size_t at = 0; at + 4 <= dns.size(); at += 4)
+    add(survey.dns, ipv4_text(dns.substr(at, 4)));
+}
 
 // The server may read anything but the three harmless messages as a release, and give the address
 // to another system.

@@ -13,6 +13,17 @@
 
 namespace cierzo {
 
+// What the DHCP servers of a link have offered.
+struct DhcpSurvey {
+  std::vector<std::string> servers{};  // The servers and their relays.
+  std::vector<std::string> addresses{}, dns{};
+};
+// Returns the UDP payload of a DISCOVER that asks for broadcast replies. It takes no lease.
+[[nodiscard]] std::string make_dhcp_discover(std::uint64_t mac, std::uint32_t transaction);
+// Adds a UDP payload that has come from `source`, if it is an offer for that transaction.
+void add_dhcp_offer(DhcpSurvey& survey, const std::string& source, std::string_view payload,
+                    std::uint32_t transaction);
+
 struct LeaseRules {
   std::string mac{};                   // That of the interface.
   std::vector<std::string> servers{};  // The permitted source addresses of replies.

@@ -550,9 +550,9 @@ HostQuestions storage_to_probe(const Declarations& request, const Desired& desir
   return questions_for_hosts(all);
 }
 
-OperatorAllowances operator_allowances(const Config& config) {
+OperatorAllowances operator_allowances(const Config& config, const ClusterAddresses& addresses) {
   OperatorAllowances allowed{config.images, config.operator_directories};
-  for (const NetworkConfig& network : config.networks) allowed.bridges.insert(network.bridge);
+  for (const NetworkConfig& network : addresses.networks) allowed.bridges.insert(network.bridge);
   return allowed;
 }
 

@@ -40,6 +40,7 @@ struct Declared {
 // declared() can find every disk that two VMs would share.
 [[nodiscard]] HostQuestions storage_to_probe(const Declarations& request, const Desired& desired);
 
-[[nodiscard]] OperatorAllowances operator_allowances(const Config& config);
+[[nodiscard]] OperatorAllowances operator_allowances(const Config& config,
+                                                     const ClusterAddresses& addresses);
 
 }  // namespace cierzo

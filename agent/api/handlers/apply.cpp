@@ -515,9 +515,9 @@ class Submission : public std::enable_shared_from_this<Submission> {
     former.set_cluster(leader.backups().cluster_id());
     former.set_until(leader.backups().make_job({}, jobs::BACKUP, {}, {}).sequence());
     const auto admission = std::make_shared<Admission>(Admission{
-        call_.request.identity, operator_allowances(call_.host.config()), leader.desired(),
-        leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), generate,
-        leader.upcoming_incarnation(), leader.backups().cluster_id(), source_,
+        call_.request.identity, operator_allowances(call_.host.config(), call_.cluster.addresses()),
+        leader.desired(), leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(),
+        generate, leader.upcoming_incarnation(), leader.backups().cluster_id(), source_,
         call_.cluster.hosts(), leader.jobs().records(), call_.request.user, wall_clock(), former,
         dry_run_, call_.may_fork});
     return [admission, input = input_](const election::Catalog& catalog) -> Verdict {

@@ -662,7 +662,7 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
                        now.jobs().records().contains(job.id()),
                        now.cluster(),
                        {},
-                       operator_allowances(call.host.config()),
+                       operator_allowances(call.host.config(), call.cluster.addresses()),
                        call.request.identity.role,
                        now.wall_seconds()};
     add_rows(now, from, *found, input.rows);

@@ -6,6 +6,7 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/cluster/membership.hpp"
+#include "agent/cluster/networks.hpp"
 #include "agent/cluster/timing.hpp"
 #include "agent/cluster/zones.hpp"
 #include "agent/config/config.hpp"
@@ -82,7 +83,6 @@ void revoke_invitations(const Call& call, const InviteRequest& request) {
 // Returns the settings that a joining host copies to its configuration file, without defaults.
 JoinView cluster_settings(const Config& own, const election::Timing& timing) {
   JoinView view;
-  for (const NetworkConfig& network : own.networks) *view.add_networks() = network_row(network);
   const auto add = [&view](const std::string& key, const std::string& value) {
     *view.add_settings() = setting_row(key, value);
   };
@@ -180,6 +180,9 @@ void admit_host(const Call& call, const JoinRequest& request) {
       return call.catalog.write(std::move(changes), next);
     case JoinDecision::Step::answer: {
       JoinView view = cluster_settings(call.host.config(), call.cluster.timing());
+      for (const NetworkConfig& network :
+           listed_networks(stored_networks(call.cluster.committed()), call.host.config().networks))
+        *view.add_networks() = network_row(network);
       view.set_id(judged.id.value);
       append(*view.mutable_members(), rows(call.cluster.members()));
       return call.reply(view);

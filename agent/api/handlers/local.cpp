@@ -3,6 +3,7 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
 #include "agent/api/views/hosts_view.hpp"
+#include "agent/cluster/networks.hpp"
 #include "agent/usage/service.hpp"
 #include "monitor/metrics/prometheus.hpp"
 
@@ -31,7 +32,8 @@ void get_local_host(const Call& call) {
   view.set_hypervisor(config.hypervisor);
   view.set_shutdown_migration_seconds(
       std::chrono::duration<double>(config.shutdown_migration_time).count());
-  for (const NetworkConfig& network : config.networks) *view.add_networks() = network_row(network);
+  for (const NetworkConfig& network : call.cluster.addresses().networks)
+    *view.add_networks() = network_row(network);
   for (const election::Member& member : call.cluster.members().all()) {
     if (member.id != config.self) continue;
     view.set_witness(member.witness);

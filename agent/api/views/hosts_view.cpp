@@ -27,18 +27,6 @@ std::string suggest_host(const std::string& name, const std::vector<HostFacts>& 
   return manifests::did_you_mean(name, known, "see: agentctl host list");
 }
 
-api::NetworkRow network_row(const NetworkConfig& network) {
-  api::NetworkRow row;
-  row.set_name(network.name);
-  row.set_cidr(network.cidr);
-  row.set_bridge(network.bridge);
-  row.set_gateway(network.gateway);
-  api::append(*row.mutable_dns(), network.dns);
-  row.set_vlan(network.vlan);
-  api::append(*row.mutable_dhcp_servers(), network.dhcp_servers);
-  return row;
-}
-
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left,
                      const Report* report, const std::string& upgrade) {
   const HostId host{row.id()};

@@ -1,4 +1,4 @@
-// Converts networks, drains, maintenance and rebalancing to the rows of the API. Pure.
+// Converts drains, maintenance and rebalancing to the rows of the API. Pure.
 #pragma once
 #include <set>
 #include <string>
@@ -9,7 +9,6 @@
 #include "agent/proto/request.hpp"
 #include "election/node.hpp"
 #include "monitor/inventory/report.hpp"
-#include "resources/model/network/network.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
@@ -18,8 +17,6 @@ namespace cierzo {
 // Returns the hint for a name that is not one of the hosts.
 [[nodiscard]] std::string suggest_host(const std::string& name,
                                        const std::vector<HostFacts>& hosts);
-
-[[nodiscard]] api::NetworkRow network_row(const NetworkConfig& network);
 
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
 // `upgrade` is the ID of the job that is upgrading the host, or empty.

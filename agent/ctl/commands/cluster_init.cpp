@@ -1,14 +1,16 @@
 // agentctl cluster init: creates a cluster that consists of this host. It detects and prints the
 // settings that are not given. Running it again changes nothing.
+#include "agent/cluster/networks.hpp"
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
 #include "agent/ctl/setup.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
-struct InitOptions : SetupOptions {
-  std::string network, gateway;
+struct InitOptions : SetupOptions, AddressOptions {
   std::string timing;  // "default", "fast" or empty.
 };
 
@@ -42,15 +44,24 @@ std::vector<std::string> differences(const InitOptions& options, const Config& c
   };
   compare("name", options.name, view.name());
   compare("address", options.address, view.address());
-  const NetworkConfig first = config.networks.empty() ? NetworkConfig{} : config.networks.front();
-  compare("bridge", options.bridge, first.bridge);
-  compare("network", options.network, first.cidr);
-  compare("gateway", options.gateway, first.gateway);
   const bool fast = config.timing == election::fast_timing();
   compare("timing", options.timing, fast ? "fast" : "default");
   if (options.local_console && !config.http.is_loopback())
     compare("http.listen", "127.0.0.1", config.http.listen);
   return found;
+}
+
+// Refuses options that contradict the network with which the cluster has started.
+void require_same_network(const InitOptions& options, const Config& config) {
+  const NetworkConfig first = config.networks.empty() ? NetworkConfig{} : config.networks.front();
+  api::NetworkRow row = network_row(first);
+  apply_address_options(options, row);
+  if (!options.bridge.empty()) row.set_bridge(options.bridge);
+  NetworkConfig wanted = network_of_row(row);
+  if (normalize_network(wanted).empty() && wanted == first) return;
+  throw Refusal{exit_failed, options.config + " exists with another network; nothing was changed",
+                "to change the networks, see: agentctl network --help",
+                describe_network_change(first, wanted)};
 }
 
 int check_existing_config(Context& context, const InitOptions& options) {
@@ -69,6 +80,7 @@ int check_existing_config(Context& context, const InitOptions& options) {
     refusal.hint = "edit the file, then run: agentd --check && systemctl restart agentd";
     throw refusal;
   }
+  require_same_network(options, *read.config);
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   finish_setup(context, view);
@@ -77,6 +89,63 @@ int check_existing_config(Context& context, const InitOptions& options) {
 
 std::string given_or(const std::string& given, const std::string& found) {
   return given.empty() ? found : given;
+}
+
+// Detects the DHCP and DNS servers that the options do not give.
+void detect_servers(const InitOptions& options, NetworkConfig& network, Warnings& warnings) {
+  const DhcpSurvey survey =
+      options.dhcp_servers.empty() ? survey_dhcp(network.bridge) : DhcpSurvey{};
+  if (options.dhcp_servers.empty()) network.dhcp_servers = survey.servers;
+  if (options.dns.empty()) network.dns = choose_guest_dns(host_name_servers(), network);
+  if (options.dns.empty() && network.dns.empty())
+    network.dns = choose_guest_dns(survey.dns, network);
+  const std::string command = "agentctl network set " + network.name;
+  if (network.dns.empty() && !network.cidr.empty()) {
+    warnings.Add("guests have no DNS server, which cloud images need; run: " + command +
+                 " --dns ADDRESS");
+  }
+  if (network.range.empty() && network.dhcp_servers.empty()) {
+    warnings.Add("new VMs get no address by themselves; run: " + command +
+                 " --range FIRST-LAST (or --dhcp-servers ADDRESS)");
+  }
+  for (const std::string& address : survey.addresses) {
+    if (std::ranges::count(range_addresses(network), address) == 0) continue;
+    warnings.Add("a DHCP server offers " + address +
+                 ", which is in the range for new VMs; choose another with: " + command +
+                 " --range FIRST-LAST");
+  }
+}
+
+// Returns the cluster's first network, or none if there is no bridge.
+std::optional<NetworkConfig> detect_network(const InitOptions& options, const Guess& found,
+                                            Warnings& warnings) {
+  const std::string bridge = given_or(options.bridge, found.bridge);
+  api::NetworkRow row;
+  const std::vector<Interface> all = interfaces();
+  if (const Interface* own = find_by(all, &Interface::name, bridge))
+    row.set_cidr(network_of_interface(*own));
+  if (bridge == found.bridge && in_network(found.gateway, given_or(options.cidr, row.cidr())))
+    row.set_gateway(found.gateway);
+  apply_address_options(options, row);
+  NetworkConfig network = network_of_row(row);
+  if (bridge.empty() && network == NetworkConfig{}) return std::nullopt;
+  network.name = "guests";
+  network.bridge = bridge;
+  network.of_cluster = true;
+  Refusal refusal{
+      exit_failed, "the VM network is invalid; nothing was changed",
+      "specify it like this: agentctl cluster init --bridge br0 --network 10.77.0.0/16"};
+  if (bridge.empty()) refusal.details.push_back("bridge: none was detected");
+  for (const auto& [key, message] : normalize_network(network))
+    refusal.details.push_back(key + ": " + message);
+  for (const std::string& server : network.dns) {
+    if (const std::string why = dns_server_error(server); !why.empty())
+      refusal.details.push_back("dns: " + server + " " + why);
+  }
+  if (!refusal.details.empty()) throw refusal;
+  if (!has_interface(bridge)) warnings.Add("bridge " + bridge + " does not exist on this host yet");
+  detect_servers(options, network, warnings);
+  return network;
 }
 
 ConfigFile detect_settings(const InitOptions& options, Warnings& warnings) {
@@ -96,25 +165,12 @@ ConfigFile detect_settings(const InitOptions& options, Warnings& warnings) {
                   "cannot detect the address of this host, because it has no default route",
                   "specify it with: agentctl cluster init --address ADDRESS"};
   }
-  api::NetworkRow network;
-  network.set_name("guests");
-  network.set_bridge(given_or(options.bridge, found.bridge));
-  const bool is_detected = network.bridge() == found.bridge;
-  network.set_cidr(given_or(options.network, is_detected ? found.cidr : std::string()));
-  network.set_gateway(given_or(options.gateway, is_detected ? found.gateway : std::string()));
-  if (!network.bridge().empty() && !network.cidr().empty()) {
-    file.networks.push_back(network);
-    if (!has_interface(network.bridge())) {
-      warnings.Add("bridge " + network.bridge() + " does not exist on this host yet");
-    }
-  } else if (!options.bridge.empty() || !options.network.empty()) {
-    throw Refusal{exit_failed, "the VM network needs both a bridge and an address range",
-                  "specify both with: agentctl cluster init --bridge br0 --network 10.77.0.0/16"};
+  if (const auto network = detect_network(options, found, warnings)) {
+    file.networks.push_back(network_row(*network));
   } else {
     warnings.Add(
-        "no bridge for VMs was found, so VMs have no network; add one under networks: in " +
-        options.config +
-        " and restart agentd. A single host can use libvirt's bridge; see "
+        "no bridge for VMs was found, so VMs have no network; see: agentctl network add --help. A "
+        "single host can use libvirt's bridge; see "
         "/usr/share/doc/cierzo/docs/guides/small-clusters.md");
   }
   return file;
@@ -138,8 +194,8 @@ int run_cluster_init(Context& context, const InitOptions& options) {
   view.set_name(file.name);
   view.set_address(file.address);
   for (const api::NetworkRow& network : file.networks) {
-    context.err << "VM network: " << network.cidr() << " on " << network.bridge()
-                << (network.gateway().empty() ? ", no gateway" : ", gateway " + network.gateway())
+    context.err << "VM network " << network.name() << ":\n  "
+                << manifests::join(describe_network_change({}, network_of_row(network)), "\n  ")
                 << "\n";
   }
   set_up_console(view);
@@ -154,13 +210,12 @@ const Registration cluster_group({.name = "cluster",
 
 std::vector<Option> declare_cluster_init(InitOptions& options) {
   std::vector<Option> all = declare_setup_options(options);
-  all.insert(
-      all.end(),
-      {Option("--network CIDR", &options.network, "VM network on the bridge (default: detected)"),
-       Option("--gateway ADDRESS", &options.gateway, "Gateway of the VM network"),
-       Option("--timing PROFILE", &options.timing,
-              "Timing profile: default, or fast for quicker failover on a reliable network")
-           .accept({"default", "fast"})});
+  all.push_back(Option("--network CIDR", &options.cidr, "Subnet of the VMs on the bridge"));
+  add_address_options(options, all);
+  all.push_back(
+      Option("--timing PROFILE", &options.timing,
+             "Timing profile: default, or fast for quicker failover on a reliable network")
+          .accept({"default", "fast"}));
   return all;
 }
 
@@ -170,8 +225,11 @@ const Registration cluster_init_subcommand(
      .description = R"(
 Writes the configuration, the host key and the web console's certificate, then
 starts the guard and the agent. It never overwrites a file. Needs root.
+It detects the VM network with its gateway and its DNS and DHCP servers. The
+value none leaves a setting empty.
 )",
-     .examples = {"agentctl cluster init --bridge br0 --network 10.77.0.0/16"}},
+     .examples = {"agentctl cluster init --range 10.77.1.100-199",
+                  "agentctl cluster init --bridge br0 --network 10.77.0.0/16"}},
     declare_cluster_init, run_cluster_init);
 
 }  // namespace

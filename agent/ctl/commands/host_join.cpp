@@ -89,11 +89,17 @@ api::JoinView read_join_response(const api::ApiResponse& response) {
 
 // Adapts the cluster's networks to the bridge of this host.
 void adapt_networks(const SetupOptions& options, ConfigFile& file, Warnings& warnings) {
+  const std::string first = file.networks.empty() ? "" : file.networks.front().bridge();
   for (api::NetworkRow& network : file.networks) {
-    if (!options.bridge.empty()) network.set_bridge(options.bridge);
+    // A network on another bridge must stay apart from the first.
+    if (!options.bridge.empty() && options.bridge != first && network.bridge() == first) {
+      network.set_bridge(options.bridge);
+      network.set_of_cluster(false);
+    }
     if (!has_interface(network.bridge())) {
       warnings.Add("bridge " + network.bridge() + " of network " + network.name() +
-                   " does not exist on this host; create it, or set another bridge in " +
+                   " does not exist on this host; create it, or set another bridge and `cluster: "
+                   "false` in " +
                    options.config);
     }
   }

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include "agent/cluster/networks.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/images/originals.hpp"
 #include "agent/ctl/images/space_guard.hpp"
@@ -150,14 +151,7 @@ AddressingOptions addressing_options(const ImportOptions& options) {
 
 std::vector<NetworkConfig> guest_networks(const api::LocalHostView& host) {
   std::vector<NetworkConfig> networks;
-  for (const api::NetworkRow& row : host.networks()) {
-    NetworkConfig& network = networks.emplace_back();
-    network.name = row.name();
-    network.cidr = row.cidr();
-    network.bridge = row.bridge();
-    network.vlan = row.vlan();
-    network.dhcp_servers.assign(row.dhcp_servers().begin(), row.dhcp_servers().end());
-  }
+  for (const api::NetworkRow& row : host.networks()) networks.push_back(network_of_row(row));
   return networks;
 }
 

@@ -109,6 +109,9 @@ struct ControllerContext {
     const ControllerContext& context, Leader& leader);
 // Remembers the platforms of the hosts, and pins the machine versions of resources.
 [[nodiscard]] std::unique_ptr<Controller> make_platform_controller(CatalogWriter& catalog);
+// Stores the first guest networks of a new cluster.
+[[nodiscard]] std::unique_ptr<Controller> make_initial_networks_controller(
+    const ControllerContext& context);
 // Fills in ClusterState::overdue.
 [[nodiscard]] std::unique_ptr<Controller> make_overdue_controller();
 // Stops the labs whose `expires` has passed by the cluster's time.

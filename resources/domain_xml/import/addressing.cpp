@@ -53,7 +53,7 @@ class InterfaceChooser {
     if (made_.error.empty()) made_ = {std::move(error), std::move(hint)};
   }
   std::string name_them() const {
-    return "name a network for each interface with --network; agentd.yaml has: " +
+    return "name a network for each interface with --network; the networks are: " +
            manifests::join(networks_, ", ", &NetworkConfig::name);
   }
   std::string subject(std::size_t i) const {
@@ -160,7 +160,7 @@ class InterfaceChooser {
       declared.addresses = {ip};
       network = network_of(networks_, ip);
       if (!network && !networks_.empty())
-        return fail(ip + " is in no guest network", "see `networks` in agentd.yaml");
+        return fail(ip + " is in no guest network", "see: agentctl network list");
       if (!options_.networks.empty() && !share_link(network, links_[i]))
         return fail(ip + " is not in the network " + options_.networks[i], name_them());
       note_new_address(own, ip);

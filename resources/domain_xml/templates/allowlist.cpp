@@ -209,7 +209,7 @@ HostUse check_template(const Instance& instance, const TemplateAllowances& allow
   const xml_node domain = document.document_element();
   remove_original_settings(domain);
   set_size(domain, instance);
-  // Cierzo replaces these. Without a network in agentd.yaml, the interface stays where it is.
+  // Cierzo replaces these. Without a guest network, the interface stays where it is.
   xml_node boot_disk = own_disk(domain.child("devices"));
   for (const char* name : {"source", "auth", "encryption"}) remove_all(boot_disk, name);
   for (const char* name : {"type", "device"}) boot_disk.remove_attribute(name);

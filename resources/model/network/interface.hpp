@@ -18,7 +18,7 @@ enum class Addressing { fixed, dhcp, unmanaged };
 
 // An interface as a manifest declares it.
 struct Interface {
-  // A name from `networks` in agentd.yaml. If it is empty, the first address selects the network,
+  // The name of a guest network. If it is empty, the first address selects the network,
   // and DHCP selects the only one with DHCP servers.
   std::string network{};
   Addressing addressing = Addressing::fixed;

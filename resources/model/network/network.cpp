@@ -47,13 +47,7 @@ std::string static_address_problem(const std::vector<NetworkConfig>& networks,
 }  // namespace
 
 std::vector<std::string> range_addresses(const NetworkConfig& network) {
-  const std::size_t dash = network.range.find('-');
-  const auto first = parse_ipv4(network.range.substr(0, dash));
-  const auto last = parse_ipv4(network.range.substr(dash + 1));
-  std::vector<std::string> all;
-  if (!first || !last || *last - *first >= range_size_max) return all;
-  for (std::uint32_t i = 0; i <= *last - *first; ++i) all.push_back(print_ipv4(*first + i));
-  return all;
+  return parse_range(network.range).value_or(std::vector<std::string>{});
 }
 
 const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
@@ -74,17 +68,17 @@ std::string interface_problem(const std::vector<NetworkConfig>& networks,
                               const Interface& interface) {
   const NetworkConfig* network = network_of(networks, interface);
   if (network && interface.addressing == Addressing::dhcp && !has_dhcp(*network))
-    return "has no `dhcp_servers` for the network " + network->name + " in its agentd.yaml";
+    return "has no DHCP servers in the settings of the network " + network->name;
   if (network) return static_address_problem(networks, interface, *network);
   if (!interface.network.empty()) {
     const std::string names = manifests::join(networks, ", ", &NetworkConfig::name);
-    return "has no network named " + interface.network + " in its agentd.yaml" +
+    return "has no network named " + interface.network +
            (names.empty() ? "" : " (it has " + names + ")");
   }
   if (!interface.addresses.empty()) return "has no network that contains " + interface.addresses[0];
   return std::ranges::any_of(networks, has_dhcp)
              ? "has several networks with DHCP, so `interfaces` must name one"
-             : "has no network with `dhcp_servers` in its agentd.yaml";
+             : "has no network with DHCP servers (see: agentctl network list)";
 }
 
 const std::string* cidr_of(const std::vector<std::string>& cidrs, std::string_view address) {
@@ -139,8 +133,7 @@ std::string address_error(const ClusterAddresses& cluster, std::string_view addr
 }
 
 std::string no_network(const std::string& address) {
-  return "no network of this host contains " + address +
-         "; add one to `networks` in its agentd.yaml";
+  return "no network of this host contains " + address + "; see: agentctl network list";
 }
 
 std::string network_difference(const std::vector<std::string>& cidrs, std::string_view from,

@@ -51,8 +51,6 @@ struct NetworkConfig {
   [[nodiscard]] const std::string& key() const { return cidr.empty() ? name : cidr; }
 };
 
-inline constexpr std::uint32_t range_size_max = 65536;
-
 // Returns the addresses of the network's `range` in order. Hosts and servers may have some of them.
 [[nodiscard]] std::vector<std::string> range_addresses(const NetworkConfig& network);
 

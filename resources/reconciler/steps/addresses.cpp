@@ -142,9 +142,7 @@ Decision await_address(Context& ctx, const Subject& s) {
   return ctx.wait(
       s.name, ReasonCode::guest_booting,
       std::string("waiting for a DHCP lease") +
-          (is_late ? ". Check the DHCP server, and `dhcp_servers` in the agentd.yaml of " +
-                         ctx.index.host_name(vm.host)
-                   : ""));
+          (is_late ? ". Check the DHCP server, and its address in: agentctl network list" : ""));
 }
 
 std::string describe_interface_fault(const ClusterState& cluster, const Instance& instance,
@@ -156,8 +154,8 @@ std::string describe_interface_fault(const ClusterState& cluster, const Instance
       !is_past_boot(cluster, instance, vm)) {
     return {};
   }
-  return "it has no DHCP lease from a permitted server. Check the server and `dhcp_servers` in "
-         "agentd.yaml, then run: agentctl restart " +
+  return "it has no DHCP lease from a permitted server. Check the server and the settings of the "
+         "network, then run: agentctl restart " +
          instance.name.value;
 }
 

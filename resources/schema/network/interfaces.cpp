@@ -47,7 +47,7 @@ class InterfaceReader : FieldReport {
       column.common.network = scalar_text(entry->value).value_or("");
       if (column.common.network.size() > 63 ||
           !manifests::is_alnum_or(column.common.network, "-_."))
-        reject(entry->value, "network", "must be the name of a network in agentd.yaml");
+        reject(entry->value, "network", "must be the name of a guest network");
     } else if (column.common.addressing == Addressing::unmanaged) {
       error(value.at,
             "an unmanaged interface requires a network, as in `interfaces: [{network: NAME, ip: "

@@ -22,7 +22,7 @@ TEST(GuessTest, TheDefaultRouteSelectsTheAddress) {
   const Guess result = guess({bridge, uplink, libvirt_bridge}, DefaultRoute{"eth0", "192.0.2.1"});
   EXPECT_EQ(result.address, "192.0.2.11");
   EXPECT_EQ(result.bridge, "br0");
-  EXPECT_EQ(result.cidr, "10.77.0.0/16");
+  EXPECT_EQ(network_of_interface(bridge), "10.77.0.0/16");
   EXPECT_EQ(result.gateway, "") << "the gateway is on another network";
 }
 
@@ -53,6 +53,29 @@ TEST(GuessTest, TheKernelRoutingTableIsParsed) {
   EXPECT_FALSE(read_default_route(""));
 }
 
+TEST(GuessTest, GuestsGetOnlyDnsServersThatTheyCanReach) {
+  const auto servers = read_name_servers(
+      "nameserver 127.0.0.53\n#nameserver 10.77.0.9\nnameserver fe80::1%br0\nnameserver fd00::1\n"
+      "nameserver 169.254.169.254\nnameserver\t9.9.9.9\nnameserver 10.77.0.2\nnameserver 9.9.9.9");
+  NetworkConfig network{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}};
+  EXPECT_EQ(choose_guest_dns(servers, network), (std::vector<std::string>{"9.9.9.9", "10.77.0.2"}));
+  network.gateway.clear();
+  EXPECT_EQ(choose_guest_dns(servers, network), std::vector<std::string>{"10.77.0.2"});
+}
+
+TEST(GuessTest, ARelayedOfferNamesTheRelayAndTheServer) {
+  const std::string discover = make_dhcp_discover(0x525400000001, 7);
+  const std::string offer =
+      discover.substr(0, 240) + "\x35\x01\x02\x36\x04\x0a\x01\x01\x01\x06\x04\x09\x09\x09\x09\xff";
+  DhcpSurvey survey;
+  add_dhcp_offer(survey, "10.77.0.66", offer, 8);
+  add_dhcp_offer(survey, "10.77.0.66", discover, 7);
+  add_dhcp_offer(survey, "10.77.0.66", offer.substr(0, 100), 7);
+  add_dhcp_offer(survey, "10.77.0.1", offer, 7);
+  EXPECT_EQ(survey.servers, (std::vector<std::string>{"10.77.0.1", "10.1.1.1"}));
+  EXPECT_EQ(survey.dns, std::vector<std::string>{"9.9.9.9"});
+}
+
 class CtlSetup : public Ctl {
  protected:
   std::vector<std::string> init(std::vector<std::string> more = {}) {
@@ -80,6 +103,19 @@ TEST_F(CtlSetup, InitCreatesAOneHostClusterOnlyOnce) {
   EXPECT_NE(out_.find("unchanged"), std::string::npos);
   EXPECT_EQ(run({"cluster", "init", "--config", config_, "--name", "other"}), exit_failed);
   EXPECT_NE(err_.find("name is 'node1' in the file, not 'other'"), std::string::npos) << err_;
+}
+
+TEST_F(CtlSetup, InitSetsTheNetworkForTheWholeCluster) {
+  EXPECT_EQ(run(init({"--dns", "127.0.0.53"})), exit_failed);
+  const auto words = init({"--range", "10.77.1.100-199", "--dns", "10.77.0.2,10.77.0.3"});
+  ASSERT_EQ(run(words), exit_done) << err_;
+  const NetworkConfig network = load_config(config_).config->networks.at(0);
+  EXPECT_TRUE(network.of_cluster);
+  EXPECT_EQ(network.range, "10.77.1.100-10.77.1.199");
+  EXPECT_EQ(network.dns.size(), 2U);
+  EXPECT_EQ(run(words), exit_done) << err_;
+  EXPECT_EQ(run(init({"--dns", "10.77.0.4"})), exit_failed);
+  EXPECT_NE(err_.find("agentctl network"), std::string::npos) << err_;
 }
 
 TEST_F(CtlSetup, InitKeepsTheConsoleOnLoopbackOnRequest) {

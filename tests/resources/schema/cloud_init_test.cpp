@@ -43,7 +43,7 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
 
 TEST(Seed, AMissingNetworkIsReported) {
   EXPECT_EQ(no_network("10.9.0.1"),
-            "no network of this host contains 10.9.0.1; add one to `networks` in its agentd.yaml");
+            "no network of this host contains 10.9.0.1; see: agentctl network list");
 }
 
 Instance server() {

@@ -165,16 +165,17 @@ TEST(Interfaces, AHostSaysWhatItsNetworksLack) {
   EXPECT_EQ(problem({{}, Addressing::dhcp}), "");
   EXPECT_EQ(problem({{}, Addressing::fixed, {"10.0.0.1", "fd00::1"}}), "");
   EXPECT_EQ(problem({"lan", Addressing::dhcp}),
-            "has no `dhcp_servers` for the network lan in its agentd.yaml");
+            "has no DHCP servers in the settings of the network lan");
   EXPECT_EQ(problem({"wna", Addressing::dhcp}),
-            "has no network named wna in its agentd.yaml (it has lan, lan6, wan, dmz)");
+            "has no network named wna (it has lan, lan6, wan, dmz)");
   EXPECT_EQ(problem({{}, Addressing::fixed, {"10.5.0.1"}}),
             "has no network that contains 10.5.0.1");
   EXPECT_EQ(
       problem({{}, Addressing::fixed, {"10.9.0.1", "fd00::1"}}),
       "has fd00::1 in the network lan6, which is on another bridge or VLAN than the network dmz");
   const Interface dhcp{{}, Addressing::dhcp};
-  EXPECT_EQ(interface_problem({}, dhcp), "has no network with `dhcp_servers` in its agentd.yaml");
+  EXPECT_EQ(interface_problem({}, dhcp),
+            "has no network with DHCP servers (see: agentctl network list)");
   EXPECT_EQ(interface_problem({three_networks[2], three_networks[2]}, dhcp),
             "has several networks with DHCP, so `interfaces` must name one");
 }

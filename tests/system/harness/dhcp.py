@@ -12,9 +12,9 @@ GATEWAY6 = "fd00:88::1"
 class DhcpCluster(FrontCluster):
     """The server has not been started yet."""
 
-    def __init__(self, hosts):
+    def __init__(self, hosts, **options):
         self.server = None
-        super().__init__(hosts)
+        super().__init__(hosts, **options)
         run("ip", "address", "add", f"{GATEWAY6}/64", "dev", "front", "nodad")
 
     def configuration(self, host):

@@ -18,8 +18,8 @@ GATEWAY = "10.88.0.1"
 class FrontCluster(Cluster):
     """The agents are started, and each host has a /srv of its own."""
 
-    def __init__(self, hosts):
-        super().__init__(hosts=hosts, own={"/srv": "srv"})
+    def __init__(self, hosts, **options):
+        super().__init__(hosts=hosts, own={"/srv": "srv"}, **options)
         run("ip", "link", "add", "front", "type", "bridge")
         run("ip", "address", "add", f"{GATEWAY}/24", "dev", "front")
         run("ip", "link", "set", "front", "up")
