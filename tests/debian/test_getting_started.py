@@ -1,13 +1,12 @@
-"""Runs every command of docs/getting-started.md on a terminal of the host that its prompt names.
+"""Runs the commands of docs/getting-started.md, and then those of docs/tutorial.md.
 
-The hosts are clean systems with the package. With CIERZO_REWRITE=1 the test replaces the output in
-the document with the actual output.
+Each runs on a terminal of the host that its prompt names. The hosts are clean systems with the
+package. With CIERZO_REWRITE=1 the tests replace the output in the documents with the actual output.
 """
 
 import fcntl
 import json
 import os
-import pathlib
 import pty
 import re
 import select
@@ -20,18 +19,30 @@ import urllib.request
 import pytest
 
 from harness import enclosure, virtualization
+from harness.internet import MIRROR, Internet
 from harness.network import Switch
 from harness.cluster import CACHE, IMAGES
 from harness.waiting import wait_until
 from clean import clean_host, power_on
 
 GUIDE = enclosure.REPOSITORY / "docs" / "getting-started.md"
+TUTORIAL = GUIDE.with_name("tutorial.md")
+HOME = "/var/root"  # The hosts share /root with this computer.
 COMMAND = re.compile(r"    (node\d)# (.+)")
 ACT = re.compile(r"<!-- (pull the plug of|switch on|wait for) (node\d|all to vote) -->")
-TIMEOUT = 300
+TIMEOUT = 600
 
-# These commands are skipped: the harness has installed the package and provides the images.
-DONE_BEFORE = ("apt ", "/usr/share/cierzo/images/build ")
+# These commands are skipped: the harness has built and installed the package.
+DONE_BEFORE = ("./build-package ", "scp ", "apt ")
+
+# The host resolves names as with systemd-resolved, whose address is useless to a guest.
+PREPARE = """sed -i 's|:/root:|:{home}:|' /etc/passwd
+mkdir -p {home}/.ssh /run/systemd/resolve
+ssh-keygen -q -t ed25519 -N '' -f {home}/.ssh/id_ed25519
+rm -f /etc/resolv.conf
+echo nameserver 127.0.0.53 >/etc/resolv.conf
+echo nameserver {dns} >/run/systemd/resolve/resolv.conf
+"""
 
 # A fake systemctl that starts the guard and the agent. It limits the hosts' capacity, so that the
 # VMs are placed as in the document. node2 and node3 also have capacity for the replica.
@@ -54,7 +65,8 @@ class Hosts:
         self.hosts = {}
         kind = virtualization.probe(IMAGES, CACHE / "virtualization.json")
         for number in (1, 2, 3):
-            host = clean_host(number, enclosure.scratch(), self.switch, IMAGES)
+            host = clean_host(number, enclosure.scratch(), self.switch, "images")
+            host.run("sh", "-ec", PREPARE.format(home=HOME, dns=self.switch.network.control))
             self.hosts[host.name] = host
             host.run("sh", "-c", 'printf %s "$1" >"$0" && chmod 755 "$0"', "/usr/bin/systemctl",
                      SYSTEMCTL.format(kind=kind, cpus=2 if number == 1 else 3))
@@ -91,8 +103,15 @@ class Hosts:
         if command.startswith("curl "):
             with urllib.request.urlopen(command.split()[-1], timeout=30) as page:
                 return page.read().decode()
-        shown = on_terminal([*self.hosts[name].enter, "sh", "-c", f"cd /var/tmp && {command}"],
-                            {"host invite: ": self.token, "[y/N] ": "y"})
+        if command.startswith("/usr/share/cierzo/images/build "):
+            for host in self.hosts.values():
+                host.run("cp", "-r", *(str(IMAGES / file) for file in
+                                       ("boot", "web.qcow2.yaml", "web.qcow2")), command.split()[-1])
+            return ""
+        shown = on_terminal([*self.hosts[name].enter, "env", "-u", "SUDO_USER", f"HOME={HOME}",
+                             "sh", "-c", f"cd && {command}"],
+                            {"host invite: ": self.token, "[y/N] ": "y",
+                             "[fingerprint])? ": "yes", "$ ": "exit"})
         found = re.search(r"^cierzo1_\S+$", shown, re.MULTILINE)
         self.token = found[0] if found else self.token
         return shown
@@ -110,7 +129,8 @@ def on_terminal(command, answers):
     master, slave = pty.openpty()
     fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 80, 0, 0))
     text, answered, give_up = "", 0, time.monotonic() + TIMEOUT
-    with subprocess.Popen(command, stdin=slave, stdout=slave, stderr=slave,
+    # ssh asks its questions on the controlling terminal.
+    with subprocess.Popen(["setsid", "--ctty", *command], stdin=slave, stdout=slave, stderr=slave,
                           env={**os.environ, "NO_COLOR": "1"}) as process:
         os.close(slave)
         while time.monotonic() < give_up:
@@ -129,15 +149,17 @@ def on_terminal(command, answers):
     os.close(master)
     # Drop the progress lines that were overwritten.
     text = re.sub(r"[^\n]*\r\x1b\[K", "", text.replace("\r\n", "\n"))
+    text = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]|\x1b\].*?\x07|\r", "", text)  # From the guest's shell.
     assert process.returncode == 0, f"{command[-1]}: {text}"
     return text
 
 
-@pytest.fixture(name="hosts")
+@pytest.fixture(scope="module", name="hosts")
 def three_hosts():
     """Three clean hosts on a switch."""
     result = Hosts()
-    yield result
+    with Internet(result.switch.network):
+        yield result
     result.close()
 
 
@@ -155,16 +177,30 @@ def without_output(text):
                   flags=re.MULTILINE).splitlines()
 
 
-def test_every_command_of_the_guide_succeeds(hosts):
-    result, typed = [], 0
-    for line in without_output(GUIDE.read_text(encoding="utf-8")):
+def follow(document, hosts):
+    """Runs the commands of a document, and returns its lines with their actual output."""
+    result = []
+    for line in without_output(document.read_text(encoding="utf-8")):
         command, act = COMMAND.fullmatch(line), ACT.fullmatch(line)
         result.append(line)
         if act:
             hosts.act(act[1], act[2])
         if command and not command[2].startswith(DONE_BEFORE):
             result += in_text(hosts.type(command[1], command[2]))
-            typed += 1
-    assert typed > 10
     if os.environ.get("CIERZO_REWRITE"):
-        pathlib.Path(GUIDE).write_text("\n".join(result) + "\n", encoding="utf-8")
+        document.write_text("\n".join(result) + "\n", encoding="utf-8")
+    return result
+
+
+def test_twelve_commands_end_in_ssh_to_a_replicated_vm(hosts):
+    lines = follow(GUIDE, hosts)
+    commands = [found[2] for found in map(COMMAND.fullmatch, lines) if found]
+    assert len(commands) <= 12 and not re.search("[;&|]", "".join(commands))
+    login = commands[-1]
+    assert login.startswith("ssh ") and f"    {login}" in lines, "create prints the command"
+    assert MIRROR in hosts.type("node1", f"{login} getent hosts {MIRROR}")
+    assert "in sync" in hosts.type("node1", "agentctl status wiki")
+
+
+def test_every_command_of_the_tutorial_succeeds(hosts):
+    assert "    myweb: deleted" in follow(TUTORIAL, hosts)
