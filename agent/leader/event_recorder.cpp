@@ -16,7 +16,8 @@ bool is_routine(ReasonCode code) {
   return code == ReasonCode::none || code == ReasonCode::action_planned ||
          code == ReasonCode::action_in_progress || code == ReasonCode::guest_booting ||
          code == ReasonCode::health_check_pending || code == ReasonCode::new_disk ||
-         code == ReasonCode::replica_sync || code == ReasonCode::replica_missing;
+         code == ReasonCode::link_down || code == ReasonCode::replica_sync ||
+         code == ReasonCode::replica_missing;
 }
 
 // Returns whether a change of state gets an event. `before` is empty if this leader sees the

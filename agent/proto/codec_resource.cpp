@@ -83,6 +83,7 @@ void describe(Table<VmSettings>& table) {
   table.add("standby", &VmSettings::standby);
   table.add("display", &VmSettings::display);
   table.add("os", &VmSettings::os);
+  table.add("link_down", &VmSettings::link_down);
   table.add("cdroms", &VmSettings::cdroms);
   table.add("failover_delay", &VmSettings::failover_delay, duration);
   table.add("storage_class", &VmSettings::storage_class);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/spec.hpp"
 
 namespace cierzo {
@@ -20,6 +21,7 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
   local.watch->describe(seen);
   const Time since = std::max(local.since, local.watch->answers_since());
   const VmMetadata& metadata = local.vm->metadata;
+  if (value_or(metadata.spec.settings, "link") == "down") return std::nullopt;
   const bool may_be_up = seen.takes_commands() || metadata.spec.access == GuestAccess::ssh;
   const HangDetector& hang = local.hang;
   const bool is_due = (!seen.network_digest.empty() && may_be_up) ||

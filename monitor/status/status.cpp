@@ -259,6 +259,10 @@ class Reporter {
     if (copy && copy->run == RunState::running && ensure == Ensure::running) {
       add_network_fault(reconciler::describe_network_fault(cluster_, index_, instance, *copy),
                         status);
+      if (instance.link_down && value_or(copy->spec.settings, "link") == "down") {
+        append(status.reason,
+               {ReasonCode::link_down, "its network is disconnected, and no health checks run"});
+      }
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
     }
     if (status.state == InstanceState::absent && status.reason.empty() &&
@@ -577,7 +581,7 @@ class Reporter {
     for (const InstanceStatus& instance : status.instances) {
       const ReasonCode code = instance.reason.code;
       if (code == ReasonCode::none || code == ReasonCode::new_disk ||
-          code == ReasonCode::stopped_by_user) {
+          code == ReasonCode::link_down || code == ReasonCode::stopped_by_user) {
         continue;
       }
       if (instance.state == InstanceState::unknown || is_faulty(instance)) return code;

@@ -191,6 +191,28 @@ SharedDigests shared_digests(const DesiredResource& desired, const ScriptDigests
   return digests;
 }
 
+// The scripts and health checks of a disconnected VM would fail, and their repair would reset it.
+std::shared_ptr<const Type> without_disconnected_services(std::shared_ptr<const Type> type,
+                                                          const std::vector<Instance>& instances) {
+  std::set<RoleName> disconnected;
+  for (const Instance& one : instances) {
+    if (one.link_down) disconnected.insert(one.roles.begin(), one.roles.end());
+  }
+  if (disconnected.empty()) return type;
+  const auto reduced = std::make_shared<Type>(*type);
+  for (RoleType& role : reduced->roles) {
+    std::erase_if(role.member_of, [&](const Edge& edge) { return disconnected.contains(edge.on); });
+    if (!disconnected.contains(role.name)) continue;
+    role.start = role.stop = role.pre_backup = role.post_backup = std::nullopt;
+    role.check.reset();
+    role.metrics.reset();
+    role.drain.reset();
+    role.member_of.clear();
+    role.outputs.clear();
+  }
+  return reduced;
+}
+
 }  // namespace
 
 bool reports_cpu(const Resource& resource, const RoleName& role) {
@@ -218,9 +240,10 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
                              std::shared_ptr<const Type> type, std::map<RoleKey, Outputs> outputs) {
   DesiredResource desired;
   desired.resource = resource;
-  desired.type = type;
   desired.outputs = std::move(outputs);
   desired.instances = expand(*resource, *type);
+  type = without_disconnected_services(type, desired.instances);
+  desired.type = type;
   desired.surplus = surplus_instances(*resource, *type, desired.instances);
   if (resource->ensure == Ensure::running) desired.warm = warm_instances(*resource);
   const ScriptDigests scripts = script_digests(*type);
@@ -260,7 +283,7 @@ Configure make_configure(const DesiredResource& desired, const Instance& instanc
           instance.name.value,
           hosts,
           configure_digest(*desired.type, instance, sha256(hosts)),
-          instance.network,
+          instance.link_down ? NetworkBy::image : instance.network,
           instance.interfaces,
           roles_before_services(*desired.type, instance)};
 }

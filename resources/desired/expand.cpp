@@ -154,6 +154,8 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     const bool has_data = !instance.volumes.empty() || instance.image == blank_image;
     if (has_firmware_state(instance))
       instance.volumes[firmware_volume] = {.bytes = firmware_volume_bytes, .thin = true};
+    if (instance.link_down && instance.access == GuestAccess::ssh)
+      instance.access = GuestAccess::none;
     instance.spec = spec_of(instance);
     if (has_original_vm(resource) && instance.allowed_addresses.empty())
       instance.allowed_addresses = {any_address};

@@ -8,6 +8,7 @@ namespace cierzo {
 
 // True when the instance cannot serve before its guest runs commands.
 [[nodiscard]] inline bool needs_guest(const DesiredResource& desired, const Instance& instance) {
+  if (instance.link_down) return false;
   if (!mounted_volumes(instance.volumes).empty()) return true;  // The guest mounts them.
   return std::ranges::any_of(instance.roles, [&](const RoleName& name) {
     const RoleType* role = desired.type->role(name);

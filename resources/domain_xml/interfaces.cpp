@@ -128,6 +128,7 @@ void set_interfaces(xml_node devices, const DomainInput& input, const std::strin
   int position = 0;
   for (const xml_node interface : devices.children("interface")) {
     ++position;
+    if (input.instance.link_down) set_attribute(child(interface, "link"), "state", "down");
     if (std::ranges::count(nodes, interface) == 0 &&
         !has_value(interface.child("mac"), "type", "static")) {
       set_mac(interface, mac_from_uuid(uuid, position));

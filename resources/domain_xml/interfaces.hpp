@@ -23,7 +23,7 @@ namespace cierzo {
 // neither a bridge nor an element.
 //
 // The other elements get MAC addresses that are derived from `uuid`, unless theirs are marked
-// type='static'.
+// type='static'. `link: down` applies to all elements.
 void set_interfaces(pugi::xml_node devices, const DomainInput& input, const std::string& uuid);
 
 // Returns the warning for the <vlan> of an interface. Only a host knows whether it is removed.

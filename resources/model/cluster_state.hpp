@@ -52,9 +52,11 @@ struct DesiredDigests {
 // A resource with what follows from it. Only make_desired() makes one, so its members agree.
 struct DesiredResource {
   std::shared_ptr<const Resource> resource;  // Never null.
-  std::shared_ptr<const Type> type;          // Never null. It is the version that `resource` names.
-  SharedVector<Instance> instances;          // The cached result of expand().
-  SharedVector<DesiredDigests> wanted;       // Parallel to `instances`.
+  // Never null. It is the version that `resource` names, but a role with `link: down` has no
+  // scripts or health checks. Its `files` are complete.
+  std::shared_ptr<const Type> type;
+  SharedVector<Instance> instances;     // The cached result of expand().
+  SharedVector<DesiredDigests> wanted;  // Parallel to `instances`.
   // The instances that were scaled in or removed from the manifest. None is also in `instances`.
   // Their VMs must be stopped.
   SharedMap<InstanceName, Instance> surplus;

@@ -64,6 +64,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::affinity_violated, "affinity_violated"},
     {ReasonCode::outdated, "outdated"},
     {ReasonCode::new_disk, "new_disk"},
+    {ReasonCode::link_down, "link_down"},
     {ReasonCode::stopped_by_user, "stopped_by_user"},
     {ReasonCode::forced_off, "forced_off"},
 };

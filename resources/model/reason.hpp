@@ -76,6 +76,7 @@ enum class ReasonCode {
   // Remarks on a VM that runs.
   outdated,  // Its settings or its host differ from what is declared now.
   new_disk,
+  link_down,  // It has `link: down`.
 
   stopped_by_user,  // A remark on an instance that `agentctl stop` has stopped by itself.
   forced_off,  // A remark on a stopped VM: its guest did not shut down in time.

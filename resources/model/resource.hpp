@@ -178,6 +178,7 @@ struct VmSettings {
   std::string machine_version{};  // Such as "7.2". Empty means the template's, or the pinned one.
   IoLimits limits{};
   GuestOs os = GuestOs::other;
+  bool link_down = false;  // No interface has a link. (docs/design/CLONES.md, "Disconnected VMs")
   bool operator==(const VmSettings&) const = default;
 };
 

@@ -100,7 +100,7 @@ class LeaseRecorder {
 
 bool has_address(const Instance& instance, const Observed& vm) {
   const Interface* chosen = main_interface(instance.interfaces);
-  if (!chosen || chosen->addressing != Addressing::dhcp ||
+  if (instance.link_down || !chosen || chosen->addressing != Addressing::dhcp ||
       !has_same_interfaces(vm.spec, instance.spec)) {
     return true;
   }

@@ -194,7 +194,8 @@ void check_interfaces(const ResourceContext& context) {
   const Resource& resource = context.resource;
   std::map<std::string, std::pair<RoleName, const Slot*>> listed;  // By vm_key().
   for (const auto& [role, spec] : resource.roles) {
-    const bool uses_ssh = vm_settings_of({role}, resource).access == GuestAccess::ssh;
+    const VmSettings settings = vm_settings_of({role}, resource);
+    const bool uses_ssh = settings.access == GuestAccess::ssh && !settings.link_down;
     for (const Slot& slot : spec.slots) {
       if (slot.interfaces.empty()) continue;
       const std::string vm = vm_key(resource.name, role, slot);
