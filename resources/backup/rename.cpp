@@ -9,7 +9,9 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/interfaces.hpp"
+#include "resources/domain_xml/domain.hpp"
 #include "resources/lab/seats.hpp"
+#include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
 namespace {
@@ -29,7 +31,7 @@ std::string change_addresses(Resource& resource, const Renaming& renaming) {
   for (const auto& [from, to] : renaming.addresses) {
     const auto old = parse_address(from);
     if (!old || !declared.contains(*old)) {
-      return "the backup has no address " + from + "; it has " +
+      return resource.name.value + " has no address " + from + "; it has " +
              manifests::join(declared, ", ", [](const auto& one) { return one.first.text(); });
     }
     changed[old->text()] = to;
@@ -63,13 +65,13 @@ std::string change_addresses(Resource& resource, const Renaming& renaming) {
 }
 
 // Names the VMs of a copy after it. The leader chooses their MAC addresses.
-void give_new_identities(Resource& copy, const Type& type) {
+void give_new_identities(Resource& copy, const Type& type, const ResourceName& original) {
   std::map<std::string, InstanceName> names;  // By the vm_key() of the original.
   for (const RoleType& role : type.roles) {
     if (!copy.roles.contains(role.name)) continue;
     for (Slot& slot : copy.roles.at(role.name).slots) {
       const std::string key = vm_key(copy.name, role.name, slot);
-      slot.vm = {};
+      slot.vm = {slot.vm.value == original.value ? copy.name.value : ""};
       slot.vm = names.emplace(key, instance_name(copy.name, role.name, slot)).first->second;
       slot.mac.clear();
       for (Interface& one : slot.interfaces) one.mac.clear();
@@ -80,12 +82,49 @@ void give_new_identities(Resource& copy, const Type& type) {
   copy.in_cloud.clear();
 }
 
+// True if the guest may use an address that Cierzo does not set. Even its DHCP client may ask for
+// the lease of the original, because the client ID is on the disk.
+bool keeps_own_address(const Instance& vm) {
+  return vm.network == NetworkBy::image || !vm.allowed_addresses.empty() ||
+         find_by(vm.interfaces, &Interface::addressing, Addressing::unmanaged) ||
+         has_undeclared_interfaces(vm);
+}
+
+// Sets `link: down` for the roles, or for the resource if it has no others.
+void disconnect_roles(Resource& resource, const std::set<RoleName>& roles) {
+  if (roles.empty()) return;
+  const auto is_listed = [&](const auto& entry) { return roles.contains(entry.first); };
+  resource.link_down = resource.link_down || std::ranges::all_of(resource.roles, is_listed);
+  const VmSettings down{.link_down = true};
+  for (auto& [role, spec] : resource.roles) {
+    if (roles.contains(role))
+      set_override(spec.overrides, *find_built_in("link"), resource.link_down ? nullptr : &down);
+  }
+}
+
 // What identifies a VM to the administrator, apart from its name. It may be empty.
 std::string outward_key(const RoleName& role, const Slot& slot) {
   return slot.seat.empty() ? slot.address : role.value + " " + slot.seat;
 }
 
 }  // namespace
+
+std::string copy_name_error(const std::string& name) {
+  if (!name.empty() && name.size() <= 40 && name[0] != '-' && manifests::is_alnum_or(name, "-"))
+    return {};
+  return "must consist of at most 40 letters, digits and hyphens, got '" + name + "'";
+}
+
+std::string describe_disconnection(const DesiredResource& copy) {
+  const Instance* first = find_by(copy.instances, &Instance::link_down, true);
+  if (first == nullptr) return {};
+  const std::string& name =
+      copy.resource->link_down ? copy.resource->name.value : first->name.value;
+  return name +
+         " starts with its network disconnected, because its guest may still use an address "
+         "of the original. Change that at its console, and then connect it: agentctl set " +
+         name + " link=up";
+}
 
 std::string rename_resource(Resource& resource, const Type& type, const Renaming& renaming) {
   resource.leaving.clear();
@@ -101,22 +140,20 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
     }
   }
   const std::vector<Instance> moved = expand(resource, type);
-  for (std::size_t i = 0; i < moved.size(); ++i) {
-    if (moved[i].network != NetworkBy::image) continue;
-    const std::vector<Interface> was = interfaces_of(before[i]), is = interfaces_of(moved[i]);
-    const auto changed =
-        std::ranges::mismatch(was, is, {}, &Interface::addresses, &Interface::addresses).in1;
-    if (changed == was.end()) continue;
-    return before[i].name.value +
-           " has `network: image`, so its guest would still use the address " +
-           manifests::join(changed->addresses, " and ");
-  }
   const std::string& name = renaming.name;
-  if (name.empty() || name == resource.name.value) return {};
-  if (name.size() > 40 || name[0] == '-' || !manifests::is_alnum_or(name, "-"))
-    return "a name must consist of at most 40 letters, digits and hyphens, got '" + name + "'";
+  const bool is_copy = !name.empty() && name != resource.name.value;
+  std::set<RoleName> disconnected;
+  for (std::size_t i = 0; i < moved.size(); ++i) {
+    const bool stays = std::ranges::equal(interfaces_of(before[i]), interfaces_of(moved[i]), {},
+                                          &Interface::addresses, &Interface::addresses);
+    if (is_copy ? keeps_own_address(moved[i]) : !stays && moved[i].network == NetworkBy::image)
+      disconnected.insert(moved[i].roles.begin(), moved[i].roles.end());
+  }
+  disconnect_roles(resource, disconnected);
+  if (!is_copy) return {};
+  if (const std::string error = copy_name_error(name); !error.empty()) return "a name " + error;
   resource.name = {name};
-  give_new_identities(resource, type);
+  give_new_identities(resource, type, original.name);
   resource.first_mac.clear();
   resource.backup.reset();
   // With another address, the copy of an imported VM may run beside that VM's original.

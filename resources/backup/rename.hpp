@@ -1,5 +1,4 @@
-// Turns the declaration in a backup into that of a copy with another name and other addresses.
-// Pure.
+// Turns a declaration into that of a copy with another name and other addresses. Pure.
 #pragma once
 #include <map>
 #include <string>
@@ -15,9 +14,16 @@ struct Renaming {
 };
 
 // Changes the resource, and returns an error or an empty string. A copy with another name has no
-// backup policy, and its shared disks get files of their own beside the original's.
+// backup policy, and its shared disks get files of their own beside the original's. A VM gets
+// `link: down` if its guest may still use an address of the original.
 [[nodiscard]] std::string rename_resource(Resource& resource, const Type& type,
                                           const Renaming& renaming);
+
+// Returns "must consist of ...", or an empty string for a valid name.
+[[nodiscard]] std::string copy_name_error(const std::string& name);
+
+// Returns the warning for a copy that has a VM with `link: down`, or else an empty string.
+[[nodiscard]] std::string describe_disconnection(const DesiredResource& copy);
 
 // Gives the VMs of a backup's declaration the names of those that are to get their disks. A VM that
 // still exists gets its own. If `target` was declared again, the addresses or seats decide, because

@@ -563,6 +563,13 @@ std::string find_attachment_error(const VmSettings& vm) {
   return {};
 }
 
+bool has_undeclared_interfaces(const Instance& instance) {
+  pugi::xml_document document;
+  if (!load_template(instance, document)) return false;
+  const auto all = document.document_element().child("devices").children("interface");
+  return std::distance(all.begin(), all.end()) > std::ssize(interfaces_of(instance));
+}
+
 std::string metadata_xml(const VmMetadata& metadata) {
   pugi::xml_document document;
   fill_metadata(document.append_child("instance"), metadata, "");

@@ -76,4 +76,7 @@ inline constexpr const char* metadata_prefix = "cierzo";
 // Returns the serial console's device ("/dev/pts/3") from the XML of a running domain, or "".
 [[nodiscard]] std::string console_device(const std::string& xml);
 
+// True if the template has further interfaces, whose addresses only the guest knows.
+[[nodiscard]] bool has_undeclared_interfaces(const Instance& instance);
+
 }  // namespace cierzo

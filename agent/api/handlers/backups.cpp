@@ -21,6 +21,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/lab/expiry.hpp"
+#include "resources/schema/new_vm/copy_addresses.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -289,29 +290,6 @@ std::string single_instance_hint(const std::string& name) {
   return "name a resource or one of its instances; see: agentctl status " + name.substr(0, slash);
 }
 
-// Returns "the address A is used by B" for a static address of `restored` that another resource
-// has, or an empty string.
-std::string find_address_user(const ClusterState& cluster, const DesiredResource& restored) {
-  std::set<std::string> wanted;
-  for (const Instance& instance : restored.instances) {
-    for (const Interface& one : interfaces_of(instance))
-      wanted.insert(one.addresses.begin(), one.addresses.end());
-  }
-  for (const DesiredResource* declared : cluster.declared()) {
-    const DesiredResource& other = *declared;
-    if (other.resource->ensure == Ensure::absent) continue;
-    for (const Instance& instance : other.instances) {
-      for (const Interface& one : interfaces_of(instance)) {
-        const auto used = std::ranges::find_if(
-            one.addresses, [&](const std::string& address) { return wanted.contains(address); });
-        if (used != one.addresses.end())
-          return "the address " + *used + " is used by " + instance.name.value;
-      }
-    }
-  }
-  return {};
-}
-
 // What the child process needs to decide a restore. Whoever can write to the repository has chosen
 // the declaration, so the agent itself never expands it.
 struct RestoreInput {
@@ -325,6 +303,7 @@ struct RestoreInput {
   OperatorAllowances allowed;
   Role role;
   std::int64_t now;
+  ClusterAddresses addresses;
 };
 
 // `next` is a job or, if the answer is `pending`, the JSON that declares the resource.
@@ -455,12 +434,15 @@ Verdict decide_restore(const RestoreInput& input, const election::Catalog&) {
   // The resource may have been renamed since the backup.
   if (resource.name.value != listed.resource())
     resource.former_names.push_back(std::exchange(resource.name, {listed.resource()}));
-  error = rename_resource(resource, *stored->type,
-                          {request.name(),
-                           {request.addresses().begin(), request.addresses().end()},
-                           request.first_address()});
-  if (!error.empty()) return refused(error, {});
-  const DesiredResource* target = input.cluster.find_desired(resource.name);
+  const Renaming renaming{request.name(),
+                          {request.addresses().begin(), request.addresses().end()},
+                          request.first_address()};
+  const DesiredResource* target =
+      input.cluster.find_desired({request.name().empty() ? listed.resource() : request.name()});
+  error = target ? rename_resource(resource, *stored->type, renaming)
+                 : rename_to_free_addresses(resource, *stored->type, renaming, input.addresses,
+                                            input.cluster);
+  if (!error.empty()) return invalid_fields({{"first_address", error}}, copy_address_advice, 409);
   if (target != nullptr) {
     name_after_target(resource, *target->resource, !input.rows.backups(0).other_cluster());
   }
@@ -477,11 +459,8 @@ Verdict decide_restore(const RestoreInput& input, const election::Catalog&) {
         "; make sure that its VMs no longer run with the same addresses");
   }
   if (target != nullptr) return restore_into(input, source, *target, listed, names, answer);
-  if (const std::string used = find_address_user(input.cluster, source); !used.empty()) {
-    return refused(
-        used, {},
-        "give the restored VMs free addresses with --first-address IP or --address OLD=NEW");
-  }
+  if (const std::string warning = describe_disconnection(source); !warning.empty())
+    answer.add_warnings(warning);
   if (auto refusal = refuse_host_access(input, source, listed.id())) return *refusal;
   const std::string expired = describe_expiry(resource, input.now);
   if (!expired.empty())
@@ -641,6 +620,9 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
+  if (const std::string error = copy_name_error(request.name());
+      !request.name().empty() && !error.empty())
+    return call.answer(invalid_fields({{"name", error}}));
   const bool is_in_place = request.name().empty() && leader.desired().find({request.resource()});
   if (!request.instance().empty() && !is_in_place) {
     return call.answer(
@@ -664,7 +646,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
                        {},
                        operator_allowances(call.host.config(), call.cluster.addresses()),
                        call.request.identity.role,
-                       now.wall_seconds()};
+                       now.wall_seconds(),
+                       call.cluster.addresses()};
     add_rows(now, from, *found, input.rows);
     for (const auto& [name, known] : now.backups().records().repositories)
       input.repositories.insert(name);

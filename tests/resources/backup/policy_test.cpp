@@ -149,7 +149,7 @@ TEST(RestoredCopy, GetsOtherNamesAddressesAndMacsButNoPolicy) {
   EXPECT_FALSE(copy.backup);
 }
 
-TEST(RestoredCopy, NeverUsesTheSharedDiskOrTheBuiltInAddressOfTheOriginal) {
+TEST(RestoredCopy, NeverUsesTheSharedDiskOfTheOriginal) {
   const auto renamed = [](const std::string& field, std::string& error) {
     Read read = read_manifest(
         "generic: {g: {ensure: running, vm: {ip: 10.0.0.1, image: /nfs/a.img, " + field + "}}}",
@@ -159,8 +159,7 @@ TEST(RestoredCopy, NeverUsesTheSharedDiskOrTheBuiltInAddressOfTheOriginal) {
   };
   std::string error;
   EXPECT_EQ(renamed("disk: shared", error), "/nfs/copy-a.img");
-  renamed("network: image", error);
-  EXPECT_NE(error.find("would still use the address 10.0.0.1"), std::string::npos);
+  EXPECT_EQ(error, "");
 }
 
 TEST(VerificationGroups, AreTheSeatsOfALabWithUnchangedInputs) {
