@@ -1,8 +1,8 @@
 // Snapshots of disks, an optional capability of a compute driver. (docs/design/SNAPSHOTS.md)
 //
-// The two calls that take a snapshot run on the thread of a task, block for as long as the work
-// takes, and throw Refused. They refuse an ID that the disk has, so that one ID never stands for
-// two instants. drivers.hpp has the rules for the other calls.
+// The calls that take or export a snapshot run on the thread of a task, block for as long as the
+// work takes, and throw Refused. Those that take one refuse an ID that the disk has, so that one ID
+// never stands for two instants. drivers.hpp has the rules for the other calls.
 #pragma once
 #include <functional>
 #include <set>
@@ -28,6 +28,15 @@ struct SnapshotOrder {
   std::function<void()> signal_replicas = [] {}, await_replicas = [] {};
 };
 
+// The disks to read for a clone.
+struct ExportOrder {
+  InstanceName instance;
+  std::string id;  // Of the snapshot. Empty reads the present RBD disks, which no VM may have open.
+  bool pooled = false;  // These two are as in SnapshotHolder.
+  std::uint64_t replica = 0;
+  VolumePaths targets{};  // The raw file to write for each volume.
+};
+
 class SnapshotDriver {
  public:
   SnapshotDriver() = default;
@@ -43,6 +52,10 @@ class SnapshotDriver {
   virtual void create_on_replica(const InstanceName& name, std::uint64_t generation,
                                  const std::string& id, bool running,
                                  const std::function<void()>& await_instant) = 0;
+
+  // Returns the targets that it has written, which lack the volumes that this host does not have.
+  [[nodiscard]] virtual VolumePaths export_disks(const ExportOrder& order,
+                                                 TaskControl& control) = 0;
 
   [[nodiscard]] virtual Outcome remove(const InstanceName& name, const DeleteSnapshot& work) = 0;
   // Takes minutes for a large disk in the Ceph pool.

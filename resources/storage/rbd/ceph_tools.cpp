@@ -159,12 +159,16 @@ class CephTools final : public Pool {
               bulk_limit));
   }
   std::string read(const std::string& image) override {
-    const json file = {{"driver", "rbd"},
-                       {"pool", config_.pool},
-                       {"image", image},
-                       {"user", config_.user},
-                       {"conf", conf_path_}};
-    return read_small_disk("json:" + json{{"file", file}}.dump(), "raw", canceled_.get());
+    return read_small_disk(qemu_name(image, {}), "raw", canceled_.get());
+  }
+  std::string qemu_name(const std::string& image, const std::string& tag) const override {
+    json file = {{"driver", "rbd"},
+                 {"pool", config_.pool},
+                 {"image", image},
+                 {"user", config_.user},
+                 {"conf", conf_path_}};
+    if (!tag.empty()) file["snapshot"] = tag;
+    return "json:" + json{{"file", file}}.dump();
   }
   void clone(const std::string& base, const std::string& image) override {
     call("rbd", {"clone", features, snapshot(base), spec(image)});

@@ -55,6 +55,9 @@ class Pool {
   virtual void write(const Image& file, const std::string& image) = 0;
   // Returns the whole content of a small image.
   [[nodiscard]] virtual std::string read(const std::string& image) = 0;
+  // Returns the file name by which QEMU's tools open the image, or its snapshot if one is given.
+  [[nodiscard]] virtual std::string qemu_name(const std::string& image,
+                                              const std::string& snapshot) const = 0;
   // Creates a copy-on-write clone of an imported image.
   virtual void clone(const std::string& base, const std::string& image) = 0;
   virtual void grow(const std::string& image, std::uint64_t bytes) = 0;  // It never shrinks.

@@ -55,6 +55,24 @@ void RbdSnapshots::remove(const InstanceName& name, const std::string& id) {
   storage_.monitor_->changed();
 }
 
+VolumePaths RbdSnapshots::find_sources(const InstanceName& name, const std::string& id) {
+  const Index index = storage_.read_index();
+  const std::string tag = id.empty() ? id : snapshot_tag(id);
+  VolumePaths found;
+  const auto add = [&](const ImageSet& disks) {
+    for (const auto& [volume, device] : devices_of(disks)) {
+      if (!device.name.empty() &&
+          (id.empty() || storage_.pool_->snapshots(device.name).contains(tag)))
+        found.emplace(volume, storage_.pool_->qemu_name(device.name, tag));
+    }
+  };
+  add(value_or(index.disks, name));
+  for (const auto& [key, retained] : index.retained) {
+    if (retained.instance == name && !id.empty()) add(retained.disks);
+  }
+  return found;
+}
+
 // Ceph cannot fence the program that rolls an image back, because its address is not known in time.
 // Each host therefore writes its note before it reads those of the others, and the versions of
 // later commands. Returns the index that it has read.

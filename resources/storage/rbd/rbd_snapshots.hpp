@@ -24,6 +24,9 @@ class RbdSnapshots {
   // Announces and takes the snapshot of an instance without a VM.
   void create(const InstanceName& name, const std::string& id);
   void remove(const InstanceName& name, const std::string& id);
+  // Returns the Pool::qemu_name() of the snapshot in each current or retained image that has it, by
+  // volume. Without an ID, it returns those of the current images themselves.
+  [[nodiscard]] VolumePaths find_sources(const InstanceName& name, const std::string& id);
   // Precondition: this host has no VM of the instance.
   void roll_back(const InstanceName& name, const RollBackDisk& work);
 

@@ -159,6 +159,23 @@ VolumePaths files_for_snapshot(const Disks& disks, const InstanceName& name) {
   return files;
 }
 
+VolumePaths find_snapshot_files(const Disks& disks, const InstanceName& name,
+                                const std::string& id) {
+  VolumePaths found;
+  const auto add = [&](const VolumePaths& files) {
+    for (const auto& file : files) {
+      if (path_exists(file.second) && has_snapshot(file.second, id)) found.insert(file);
+    }
+  };
+  add(disks.files(name));
+  for (const RetainedDisk& disk : disks.retention().list()) {
+    if (disk.instance != name) continue;
+    add({{"", disks.retention().disk_path(name, disk.id)}});
+    add(disks.retention().volumes(name, disk.id));
+  }
+  return found;
+}
+
 void snapshot_disk(const Disks& disks, const InstanceName& name, const std::string& id) {
   const VolumePaths files = files_for_snapshot(disks, name);
   require_new_snapshot(files, id);

@@ -29,6 +29,11 @@ void prepare_snapshot(const VolumePaths& files, const std::string& id);
 // has its latest writes.
 [[nodiscard]] VolumePaths files_for_snapshot(const Disks& disks, const InstanceName& name);
 
+// Returns the files of the instance that have the snapshot. Its retained disks supply the volumes
+// for which its current disk has none.
+[[nodiscard]] VolumePaths find_snapshot_files(const Disks& disks, const InstanceName& name,
+                                              const std::string& id);
+
 // ---- The instance's disk, while it has no VM
 
 void snapshot_disk(const Disks& disks, const InstanceName& name, const std::string& id);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <utility>
 #include <vector>
@@ -210,6 +211,25 @@ void roll_back_file(const std::string& path, const std::string& snapshot, bool k
   });
   remove_file(scratch);
   require_ok(applied);
+}
+
+// No lock is needed, because QEMU never overwrites what a snapshot uses. qemu-img reads as many
+// bytes as the disk has now, whatever the size of the snapshot is.
+void export_snapshot(const std::string& path, const std::string& snapshot, const std::string& to,
+                     const TaskControl& control) {
+  const auto require_size = [&] {
+    const auto all = Qcow2Reader(path).snapshots();
+    if (!all || !all->contains(snapshot)) refuse("the snapshots of " + path + " have changed");
+    return all->at(snapshot).disk_bytes;
+  };
+  const std::uint64_t bytes = require_size();
+  if (bytes > virtual_size(path))
+    refuse("a rollback has made the disk smaller than the snapshot; start its VM once");
+  write_whole_file(to, "");
+  run_to_end({"qemu-img", "convert", "-U", "-l", "snapshot.name=" + snapshot, "-O", "raw",
+              chain_name(read_chain(path)), to},
+             control, std::filesystem::path(to).parent_path());
+  std::filesystem::resize_file(to, require_size());
 }
 
 }  // namespace cierzo

@@ -27,4 +27,9 @@ namespace cierzo {
 // that cannot be kept is removed. After an interruption, repeat the call without `keeps_bitmaps`.
 void roll_back_file(const std::string& path, const std::string& snapshot, bool keeps_bitmaps);
 
+// Writes the content of the snapshot to `to`, as a sparse raw file with mode 0600. The file may be
+// in use, but its snapshots must not change. It keeps the reserve of require_free_space().
+void export_snapshot(const std::string& path, const std::string& snapshot, const std::string& to,
+                     const TaskControl& control);
+
 }  // namespace cierzo

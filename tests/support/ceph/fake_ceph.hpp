@@ -74,6 +74,9 @@ class FakePool final : public rbd::Pool {
               const std::function<void()>& verify) override;
   void write(const Image& file, const std::string& image) override;  // See read_fake_writes().
   std::string read(const std::string&) override { return {}; }
+  std::string qemu_name(const std::string& image, const std::string& snapshot) const override {
+    return image + "@" + snapshot;
+  }
   void clone(const std::string& base, const std::string& image) override;
   void grow(const std::string& image, std::uint64_t bytes) override;
   void remove(const std::string& image) override;

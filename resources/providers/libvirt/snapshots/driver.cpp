@@ -1,9 +1,12 @@
 #include "resources/providers/libvirt/snapshots/driver.hpp"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "resources/model/storage/metadata_cache.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/space_reserve.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/snapshot/local_snapshots.hpp"
@@ -109,6 +112,27 @@ void LibvirtSnapshots::create_on_replica(const InstanceName& name, std::uint64_t
   await_instant();
   const auto no_step = replication_.exclude_steps(name);
   snapshot_replica(replica, id, running, change);
+}
+
+VolumePaths LibvirtSnapshots::export_disks(const ExportOrder& order, TaskControl& control) {
+  const InstanceName& name = order.instance;
+  if (!order.pooled || !order.id.empty()) check_snapshot_names(name, order.id);
+  const VolumePaths sources =
+      order.pooled         ? pooled_.find_sources(name, order.id)
+      : order.replica != 0 ? replication_.replicas().directory_of(name, order.replica).files()
+                           : find_snapshot_files(disks_, name, order.id);
+  VolumePaths written = order.targets;
+  std::erase_if(written, [&](const auto& target) { return !sources.contains(target.first); });
+  for (const auto& [volume, to] : written) {
+    if (order.pooled) {
+      write_whole_file(to, "");  // It is private from the start.
+      run_to_end({"qemu-img", "convert", "-f", "raw", "-O", "raw", sources.at(volume), to}, control,
+                 std::filesystem::path(to).parent_path());
+    } else {
+      export_snapshot(sources.at(volume), snapshot_tag(order.id), to, control);
+    }
+  }
+  return written;
 }
 
 void LibvirtSnapshots::remove_from_vm(const DomainFound& vm, const std::string& id) {

@@ -22,6 +22,7 @@ class LibvirtSnapshots final : public SnapshotDriver {
   bool create(const SnapshotOrder& order, TaskControl& control) override;
   void create_on_replica(const InstanceName& name, std::uint64_t generation, const std::string& id,
                          bool running, const std::function<void()>& await_instant) override;
+  VolumePaths export_disks(const ExportOrder& order, TaskControl& control) override;
   Outcome remove(const InstanceName& name, const DeleteSnapshot& work) override;
   Outcome roll_back(const InstanceName& name, const RollBackDisk& work) override;
   std::vector<SnapshotHolder> list(const HostPoll& poll) override;

@@ -267,5 +267,17 @@ TEST_F(LocalSnapshotsTest, AReplicaCanBePromotedAfterItsSnapshotsHaveChanged) {
   EXPECT_EQ(list_snapshots(volume()), std::set{snapshot_tag(second_)});
 }
 
+TEST_F(LocalSnapshotsTest, AnExportHasTheContentAndTheSizeOfTheSnapshot) {
+  snapshot_disk(*disks_, name_, "0000000a");
+  run_vm("write -P 2 0 2M");
+  grow_disk(disks_->overlay_path(name_), 8 * mib);
+  EXPECT_TRUE(find_snapshot_files(*disks_, name_, "0000000b").empty());
+  const VolumePaths found = find_snapshot_files(*disks_, name_, "0000000a");
+  ASSERT_EQ(found, disks_->files(name_));
+  const std::string raw = directory_ + "/export.raw";
+  export_snapshot(found.at(""), snapshot_tag("0000000a"), raw, TaskControl());
+  EXPECT_TRUE(file_text(raw) == std::string(mib, 1) + std::string(3 * mib, 0));
+}
+
 }  // namespace
 }  // namespace cierzo::local_snapshots_test
