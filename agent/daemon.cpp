@@ -250,6 +250,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         return perform_scrub(running, *drivers_->scrub);
       case jobs::BUILD:
         return images::perform_build(running, socket);
+      case jobs::CLONE:
+        return backups_.clone(running, *drivers_);
       case jobs::SNAPSHOT:
         return backups_.take_snapshot(running, *drivers_->snapshots);
       default:

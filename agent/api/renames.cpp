@@ -163,7 +163,7 @@ std::vector<std::string> find_jobs_in_the_way(const std::vector<Rename>& renames
   std::vector<std::string> errors;
   for (const Rename& rename : renames) {
     for (const auto& [id, job] : jobs) {
-      if (rename.from == rename.to || job.resource() != rename.from.value || has_ended(job.state()))
+      if (rename.from == rename.to || !concerns(job, rename.from.value) || has_ended(job.state()))
         continue;
       errors.push_back(rename.from.value + " cannot be renamed during its " +
                        kind_name(job.kind()) + " job; wait for that: agentctl job wait " + id);

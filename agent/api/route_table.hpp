@@ -186,6 +186,9 @@ void create_snapshot(const Call&, Leader&, const SnapshotRequest&);
 void roll_back_snapshot(const Call&, Leader&, const SnapshotRequest&);
 void delete_snapshot(const Call&, Leader&, const SnapshotRequest&);
 
+// ../jobs/clone_job.cpp
+void clone_resource(const Call&, Leader&, const CloneRequest&);
+
 // ../jobs/instance_jobs.cpp
 void start_instance(const Call&, Leader&, const InstanceJobRequest&);
 void stop_instance(const Call&, Leader&, const InstanceJobRequest&);
@@ -435,6 +438,9 @@ inline constexpr Route route_table[] = {
      Scope::resource},
     {"POST", "/v1/resources/{resource}/snapshots/delete", "Delete a snapshot.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<delete_snapshot, SnapshotAnswer>, Scope::resource},
+    {"POST", "/v1/resources/{resource}/clone", "Begin to copy a resource or one of its VMs.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<clone_resource, CloneAnswer>,
+     Scope::resource},
     {"GET", "/v1/jobs", "List the current and recent jobs.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_jobs, JobsView>},
     // The output can come from a guest, like its logs.

@@ -152,6 +152,13 @@ const api::JobRow& JobFollower::await_success() {
       exit_failed, job_.message(), job_.hint(), {job_.errors().begin(), job_.errors().end()}};
 }
 
+std::string finish_or_leave_job(Context& context, const WaitOptions& options, api::JobRow& job) {
+  if (options.no_wait)
+    return "job " + job.id() + " was created; see: agentctl job wait " + job.id();
+  job = JobFollower(context, job, options.timeout).await_success();
+  return job.message();
+}
+
 void await_health_after(Context& context, const WaitOptions& options, const api::JobRow& job) {
   const std::string& name = job.resource();
   WaitOptions limit = options;

@@ -45,6 +45,10 @@ class JobFollower {
   void (*former_handler_)(int) = nullptr;
 };
 
+// Updates the job once it has succeeded, unless --no-wait is given. Returns the line to print.
+[[nodiscard]] std::string finish_or_leave_job(Context& context, const WaitOptions& options,
+                                              api::JobRow& job);
+
 // Waits until the resource or the instance whose data the job has replaced is healthy, if it is to
 // run. Throws Refusal if it does not become healthy.
 void await_health_after(Context& context, const WaitOptions& options, const api::JobRow& job);

@@ -195,7 +195,7 @@ struct ClusterState {
   std::map<InstanceName, std::string> stopped{};
   std::map<InstanceName, InstanceRequest> requests{};
   std::set<InstanceName> overdue{};     // Only the status uses them. (monitor/status/overdue.hpp)
-  std::set<ResourceName> backing_up{};  // A backup is reading their disks.
+  std::set<ResourceName> backing_up{};  // A backup or a clone is reading their disks.
   std::map<ResourceName, Quarantined> quarantined{};
   Duration failover_delay{};  // For the roles that set none. (rule 33)
   // The hosts that are missing since a loss of quorum, and whose VMs may only be paused.

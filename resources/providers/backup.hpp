@@ -111,12 +111,14 @@ class BackupDriver {
   // Captures the disks of a running VM, or the local disks of a stopped one. When it returns or
   // throws, the guest is thawed and the scripts `after` have run; otherwise recover() does that.
   // The task is canceled when the VM is to start, to migrate, or to gain or lose a replica.
-  // With `running`, it refuses a stopped VM, whose disk may be outdated.
+  // With `running`, it refuses a stopped VM, whose disk may be outdated. Messages call the
+  // capture `what`, such as "backup".
   [[nodiscard]] virtual std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                                              const BackupScripts& scripts,
                                                              const ChangeTracking& tracking,
                                                              const std::string& directory,
-                                                             TaskControl& control) = 0;
+                                                             TaskControl& control,
+                                                             const char* what) = 0;
 
   // Returns CapturedDisk::identity by volume for a VM that has arrived with that disk ID.
   [[nodiscard]] virtual std::map<std::string, std::string> identify_disks(

@@ -91,7 +91,7 @@ const std::vector<Library>& libraries() {
       {"agent/tunnel"},
       {"agent/leader",
        false,
-       {"backup", "controllers", "jobs", "planning", "snapshots", "upgrade"}},
+       {"backup", "clone", "controllers", "jobs", "planning", "snapshots", "upgrade"}},
       {"agent/telemetry"},
       {"agent/problems", true},
       {"agent/ui"},

@@ -529,7 +529,9 @@ class Submission : public std::enable_shared_from_this<Submission> {
         return verdict;
       };
       if (const auto* compose = std::get_if<Composer>(input.get()))
-        return (*compose)(admission->cluster, admission->addresses, judge);
+        return (*compose)({admission->cluster, admission->addresses, admission->desired, catalog,
+                           admission->made.resources},
+                          judge);
       const auto* json = std::get_if<std::string>(input.get());
       auto parsed = json ? read_declarations(*json) : std::get<Declarations>(*input);
       if (const auto* error = std::get_if<JsonError>(&parsed))

@@ -20,8 +20,8 @@ class NewVmComposer {
   NewVmComposer(NewVmRequest request, Role role, TypesRead types)
       : request_(std::move(request)), role_(role), types_(std::move(types)) {}
 
-  Verdict operator()(ClusterState& cluster, const ClusterAddresses& addresses,
-                     const JudgeDeclarations& judge) const {
+  Verdict operator()(const AdmissionState& state, const JudgeDeclarations& judge) const {
+    ClusterState& cluster = state.cluster;
     const ResourceName name{request_.name()};
     const DesiredResource* existing = cluster.find_desired(name);
     const bool exists = existing != nullptr;
@@ -29,7 +29,7 @@ class NewVmComposer {
     if (cluster.unreadable.contains(name)) return refuse_name("already exists");
     if (exists && existing->resource->ensure == Ensure::absent)
       return refuse_name("is still being deleted");
-    auto [answer, errors] = draft_new_vm(request_, cluster, addresses, existing);
+    auto [answer, errors] = draft_new_vm(request_, cluster, state.addresses, existing);
     if (!answer.missing_image().empty()) {
       for (HostView& host : cluster.hosts) {
         if (host.state != cierzo::HostState::online || !host.hypervisor_error.empty()) continue;

@@ -14,14 +14,8 @@ std::string snapshots_path(const std::string& resource) {
 api::SnapshotAnswer run_snapshot_job(Context& context, const WaitOptions& options,
                                      const std::string& path, const api::SnapshotRequest& request) {
   auto answer = api_post<api::SnapshotAnswer>(context, path, request);
-  api::JobRow& job = *answer.mutable_job();
-  if (options.no_wait) {
-    answer.set_message("job " + job.id() + " was created; see: agentctl job wait " + job.id());
-    return answer;
-  }
-  job = JobFollower(context, job, options.timeout).await_success();
-  answer.set_message(job.message());
-  *answer.mutable_warnings() = job.warnings();
+  answer.set_message(finish_or_leave_job(context, options, *answer.mutable_job()));
+  *answer.mutable_warnings() = answer.job().warnings();
   return answer;
 }
 

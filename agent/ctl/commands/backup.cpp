@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "agent/ctl/backup/addresses.hpp"
 #include "agent/ctl/backup/file_receiver.hpp"
 #include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/job_follower.hpp"
@@ -54,12 +55,7 @@ api::BackupRequest backup_request(const BackupOptions& options) {
   request.set_first_address(options.first_address);
   request.set_all_clusters(options.all_clusters);
   request.set_full(options.full);
-  for (const std::string& pair : options.addresses) {
-    const std::size_t equals = pair.find('=');
-    if (equals == pair.npos)
-      throw Refusal{exit_usage, "--address must be OLD=NEW, got '" + pair + "'"};
-    (*request.mutable_addresses())[pair.substr(0, equals)] = pair.substr(equals + 1);
-  }
+  add_address_pairs(request, options.addresses);
   return request;
 }
 

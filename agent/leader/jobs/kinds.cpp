@@ -21,6 +21,7 @@ constexpr std::pair<jobs::Job::DetailsCase, JobKindFactory*> job_kinds[] = {
     {jobs::Job::kRequest, make_instance_jobs},
     {jobs::Job::kScrub, make_kind<Scrubs>},
     {jobs::Job::kUpgrade, make_kind<Upgrades>},
+    {jobs::Job::kClone, make_clone_jobs},
 };
 
 }  // namespace

@@ -26,7 +26,8 @@ bool has_begun(const jobs::Job& job) {
 }
 
 bool works_on_disks(const jobs::Job& job) {
-  return job.has_snapshot() || job.kind() == jobs::BACKUP || job.kind() == jobs::RESTORE;
+  return job.has_snapshot() || job.has_clone() || job.kind() == jobs::BACKUP ||
+         job.kind() == jobs::RESTORE;
 }
 
 // "snapshot a of shop", "rollback of shop to snapshot a"
@@ -86,8 +87,9 @@ void finish_snapshot_job(JobRound& round, jobs::Job job, jobs::State end, const 
 }  // namespace
 
 bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
-  return (one.has_snapshot() || other.has_snapshot()) && works_on_disks(one) &&
-         works_on_disks(other) && one.resource() == other.resource();
+  return (!one.has_backup() || !other.has_backup()) && works_on_disks(one) &&
+         works_on_disks(other) &&
+         (concerns(other, one.resource()) || concerns(other, one.clone().source()));
 }
 
 RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
@@ -125,6 +127,7 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
   for (const auto& [id, job] : jobs_.records()) {
     if (!has_begun(job) || !works_on_disks(job) || job.kind() == jobs::SNAPSHOT_DELETE) continue;
     known.busy.insert({job.resource()});
+    if (job.has_clone()) known.busy.insert({job.clone().source()});
     if (job.snapshot().has_taken()) known.names[id] = job.snapshot().taken().name();
     if (job.kind() == jobs::SNAPSHOT_ROLLBACK && job.cluster() == deps_.cluster_id)
       known.rollbacks[{job.resource()}] = rollback_of(job);

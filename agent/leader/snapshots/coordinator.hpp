@@ -16,7 +16,7 @@ namespace cierzo {
 // For each resource. The snapshots that undo a rollback count, but are never refused.
 inline constexpr std::size_t snapshots_max = 32;
 
-// True when one job is for a snapshot, and both work on the disks of the same resource.
+// True when one job is for a snapshot or a clone, and both work on the disks of the same resource.
 [[nodiscard]] bool excludes_each_other(const jobs::Job& one, const jobs::Job& other);
 
 // plan_rollback(), with the hint that a change of the manifest calls for.

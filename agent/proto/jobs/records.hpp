@@ -32,6 +32,11 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
   return job.has_request() && !has_ended(job.state());
 }
 
+// True if the job changes or copies that resource.
+[[nodiscard]] inline bool concerns(const jobs::Job& job, const std::string& resource) {
+  return !resource.empty() && (job.resource() == resource || job.clone().source() == resource);
+}
+
 // Returns "backup", "verify" and so on.
 [[nodiscard]] std::string kind_name(jobs::Kind kind);
 

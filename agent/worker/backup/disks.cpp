@@ -89,6 +89,24 @@ std::string find_full_reason(const backup::Chain::Disk* parent, const CapturedDi
   return {};
 }
 
+UniqueFd create_raw_disk(const std::string& path, std::uint64_t bytes) {
+  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file || ::ftruncate(file.get(), static_cast<off_t>(bytes)) != 0) refuse_errno(path);
+  return file;
+}
+
+void write_unless_zeros(const UniqueFd& file, const std::string& path, std::uint64_t offset,
+                        std::span<const char> bytes) {
+  if (is_all_zeros(bytes)) return;
+  while (!bytes.empty()) {
+    const ssize_t count =
+        ::pwrite(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (count < 0) refuse_errno(path);
+    offset += static_cast<std::size_t>(count);
+    bytes = bytes.subspan(static_cast<std::size_t>(count));
+  }
+}
+
 class DiskWriter {
  public:
   DiskWriter(Restic& repository, const DiskToStore& source, TaskControl& control)
@@ -257,21 +275,13 @@ StoredDisk store_disk(Restic& repository, const DiskToStore& source, const backu
 // The top layer comes first, so each cluster is written once and no hole needs to be punched.
 bool fetch_disk(Restic& repository, const backup::Manifest::Disk& disk, const std::string& to,
                 TaskControl& control) {
-  const UniqueFd file(::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file || ::ftruncate(file.get(), static_cast<off_t>(disk.bytes())) != 0) refuse_errno(to);
+  const UniqueFd file = create_raw_disk(to, disk.bytes());
   const std::string directory = std::filesystem::path(to).parent_path();
   LayerMap settled(disk.bytes());
   const auto put = [&](std::uint64_t offset, std::span<const char> bytes) {
     if (settled.at(offset) != LayerMap::Content::absent) return;
     settled.set(offset, 1, LayerMap::Content::data);
-    if (is_all_zeros(bytes)) return;
-    while (!bytes.empty()) {
-      const ssize_t count =
-          ::pwrite(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
-      if (count < 0) refuse_errno(to);
-      offset += static_cast<std::size_t>(count);
-      bytes = bytes.subspan(static_cast<std::size_t>(count));
-    }
+    write_unless_zeros(file, to, offset, bytes);
   };
   std::uint64_t done = 0;
   for (int number = disk.layers_size(); number-- > 0;) {
@@ -289,6 +299,32 @@ bool fetch_disk(Restic& repository, const backup::Manifest::Disk& disk, const st
     if (!reader.is_complete()) return false;
   }
   return !disk.layers().empty();
+}
+
+void copy_disk(DiskCapture& capture, const CapturedDisk& disk, const std::string& to,
+               const std::string& step, TaskControl& control) {
+  // Frequent syncs keep the writes of the guests and of the agent fast, which may share the drive.
+  constexpr std::uint64_t piece_bytes = 1 << 20, unsynced_bytes_max = 32 << 20;
+  const LayerMap map = capture.find_data(disk);
+  require_free_space(std::filesystem::path(to).parent_path(), map.data_bytes());
+  control.begin_step(step, map.data_bytes());
+  const UniqueFd file = create_raw_disk(to, disk.bytes);
+  std::vector<char> piece;
+  std::uint64_t end = 0, done = 0, synced = 0;
+  while (const auto at = map.next_data(end)) {
+    end = *at;
+    while (end < std::min(disk.bytes, *at + piece_bytes) && map.at(end) == LayerMap::Content::data)
+      end += layer_cluster_bytes;
+    piece.resize(std::min(end, disk.bytes) - *at);
+    capture.read(disk, *at, piece);
+    write_unless_zeros(file, to, *at, piece);
+    control.set_done(done += piece.size());
+    if (done - synced < unsynced_bytes_max) continue;
+    if (::fdatasync(file.get()) != 0) refuse_errno(to);
+    synced = done;
+    capture.check();
+  }
+  capture.check();
 }
 
 }  // namespace cierzo

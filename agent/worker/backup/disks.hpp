@@ -68,4 +68,8 @@ struct DiskToStore {
 [[nodiscard]] bool fetch_disk(Restic& repository, const backup::Manifest::Disk& disk,
                               const std::string& to, TaskControl& control);
 
+// Writes a captured disk as such a file. `step` is for the progress.
+void copy_disk(DiskCapture& capture, const CapturedDisk& disk, const std::string& to,
+               const std::string& step, TaskControl& control);
+
 }  // namespace cierzo

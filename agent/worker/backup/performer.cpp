@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "agent/runtime/log.hpp"
+#include "agent/worker/backup/clone.hpp"
 #include "agent/worker/backup/snapshot.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/common/work_scope.hpp"
@@ -40,6 +41,12 @@ void BackupPerformer::take_snapshot(RunningTask& running, SnapshotDriver& snapsh
   begin_recovery();
   make_qemu_directory(directory_);
   perform_snapshot_task(running, snapshots, driver_);
+}
+
+void BackupPerformer::clone(RunningTask& running, const HostDrivers& drivers) {
+  begin_recovery();
+  make_qemu_directory(directory_);
+  perform_clone_task(running, drivers, directory_);
 }
 
 void BackupPerformer::perform(RunningTask& running) {

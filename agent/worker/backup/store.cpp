@@ -116,7 +116,7 @@ class PartWriter {
     context_.control.begin_step("capturing the disks of " + part_.instance);
     const auto capture = context_.driver.capture(
         instance, task_.part().running(), backup_scripts_of(desired_, instance), record.tracking(),
-        directory_.path, context_.control);
+        directory_.path, context_.control, "backup");
     backup::Chain chain;
     chain.set_backup(label_.id);
     for (const CapturedDisk& disk : capture->disks)

@@ -162,7 +162,7 @@ class Capturer::Capture final : public DiskCapture {
     control_.check();
     if (!marker_.uuid.empty() &&
         hypervisor_.processes.state({name_.value, marker_.uuid, marker_.id}) == ProcessState::dead)
-      refuse(name_.value + " stopped during the backup");
+      refuse(name_.value + " stopped during the " + what_);
     require_free_space(directory_);
   }
 
@@ -295,7 +295,7 @@ class Capturer::Capture final : public DiskCapture {
   DomainFound find_captured_vm() {
     auto found = hypervisor_.find(name_);
     if (!found || found->name.uuid != marker_.uuid || found->name.id != marker_.id)
-      refuse(name_.value + " stopped during the backup");
+      refuse(name_.value + " stopped during the " + what_);
     return std::move(*found);
   }
 
@@ -334,7 +334,7 @@ class Capturer::Capture final : public DiskCapture {
   const InstanceName name_;
   const std::string directory_;
   TaskControl& control_;
-  const std::string what_;  // "backup" or "snapshot"
+  const std::string what_;  // "backup", "copy" or "snapshot"
   Marker marker_;           // Its UUID is empty for a stopped VM.
   ChangeTracking tracking_;
   std::map<std::string, std::unique_ptr<CapturedDiskReader>> readers_;  // By volume.
@@ -366,9 +366,10 @@ std::string Capturer::marker_path(const InstanceName& name) const {
 std::unique_ptr<DiskCapture> Capturer::capture(const Instance& instance, bool running,
                                                const BackupScripts& scripts,
                                                const ChangeTracking& tracking,
-                                               const std::string& directory, TaskControl& control) {
+                                               const std::string& directory, TaskControl& control,
+                                               const char* what) {
   make_qemu_directory(markers_);
-  auto made = std::make_unique<Capture>(*this, instance.name, directory, control);
+  auto made = std::make_unique<Capture>(*this, instance.name, directory, control, what);
   made->begin(instance, running, scripts, tracking);
   return made;
 }

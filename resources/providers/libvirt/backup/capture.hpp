@@ -25,7 +25,7 @@ class Capturer {
                                                      const BackupScripts& scripts,
                                                      const ChangeTracking& tracking,
                                                      const std::string& directory,
-                                                     TaskControl& control);
+                                                     TaskControl& control, const char* what);
   // Calls `work` at the instant at which capture() would begin its job, with the same scripts,
   // freeze and guarantees. It gets the VM, or null if there is none, and that must agree with
   // `running`. Returns false if the guest could not be frozen.

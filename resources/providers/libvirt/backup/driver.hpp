@@ -21,9 +21,9 @@ class LibvirtBackup final : public BackupDriver {
                                   const std::optional<std::string>& storage_class) override;
   std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                        const BackupScripts& scripts, const ChangeTracking& tracking,
-                                       const std::string& directory,
-                                       TaskControl& control) override {
-    return capturer_.capture(instance, running, scripts, tracking, directory, control);
+                                       const std::string& directory, TaskControl& control,
+                                       const char* what) override {
+    return capturer_.capture(instance, running, scripts, tracking, directory, control, what);
   }
   std::map<std::string, std::string> identify_disks(const InstanceName& name,
                                                     const std::string& disk_id) override;

@@ -1,0 +1,122 @@
+#include "agent/leader/clone/assignment.hpp"
+
+#include <algorithm>
+
+#include "agent/leader/snapshots/assignment.hpp"
+#include "manifests/join.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "resources/storage/damage.hpp"
+
+namespace cierzo {
+namespace {
+
+Assignment refuse_clone(std::string why) {
+  return {.wait_reason = std::move(why), .permanent = true};
+}
+
+// Returns a part for each place that has the snapshot of all disks that `copy` needs. The current
+// and the retained disks of a host complete each other. Replicas come last.
+Assignment locate_snapshot(const ClusterState& cluster, const InstanceName& source,
+                           const std::string& id, const Instance& copy) {
+  std::map<std::pair<std::uint64_t, HostId>, std::set<std::string>>
+      volumes;  // By replica and host.
+  for (const HostView& host : cluster.hosts) {
+    if (host.state == HostState::online && !host.inventory_known && host.hypervisor_error.empty())
+      return {.wait_reason = host.name + " has not reported its disks yet"};
+    for (const SnapshotHolder& holder : host.snapshot_holders) {
+      if (StateIndex::answers(host) && holder.instance == source &&
+          holder.pooled == storage_traits(copy.disk).pooled)
+        volumes[{holder.replica, host.id}].merge(value_or(holder.snapshots, id).volumes);
+    }
+  }
+  Assignment found;
+  for (const auto& place : volumes) {
+    const auto has = [&](const auto& volume) { return place.second.contains(volume.first); };
+    if (!place.second.contains("") || !std::ranges::all_of(copy.volumes, has)) continue;
+    backup::Part& part = found.parts.emplace_back();
+    part.set_replica(place.first.first);
+    part.set_host(place.first.second.value);
+  }
+  return found;
+}
+
+// Returns why the host cannot make the disks of `copy`, as a phrase that follows its name.
+std::string clone_host_problem(const ClusterState& cluster, const CapacityLedger& ledger,
+                               const FreeCapacity& capacity, const Instance& copy) {
+  const HostView& host = *capacity.host;
+  if (host.drain != HostDrain::no) return describe_drain(host);
+  if (host.maintenance || cluster.maintenance) return "is in maintenance";
+  if (!pool_rank(copy, host)) return "is not in its pool";
+  const Reason lack =
+      disk_space_problem(capacity, copy.storage_class, ledger.disk_needed(copy, host.id));
+  return lack.empty() ? cannot_take(capacity, copy).text : lack.text;
+}
+
+// Returns the first of the candidates whose host can take the copy.
+Assignment place_clone(const ClusterState& cluster, CapacityLedger& ledger, Instance copy,
+                       bool starts, const std::vector<backup::Part>& candidates) {
+  if (!starts || storage_traits(copy.disk).pooled) {  // It need not run on that host.
+    copy.memory_kib = 0;
+    copy.vcpus = 0;
+  }
+  std::vector<std::string> problems;
+  for (const backup::Part& part : candidates) {
+    const FreeCapacity& capacity = *ledger.of({part.host()});
+    const std::string problem = clone_host_problem(cluster, ledger, capacity, copy);
+    if (problem.empty()) return {{part}};
+    problems.push_back(capacity.host->name + " " + problem);
+  }
+  return refuse_clone(copy.name.value + " is made on a host that has the original's disks, but " +
+                      manifests::join(problems, ", and ") +
+                      ". Make room there, or migrate the original to another host");
+}
+
+}  // namespace
+
+Assignment locate_for_copy(const ClusterState& cluster, const DesiredResource& source,
+                           const Instance& vm) {
+  Assignment located =
+      assign_snapshot(cluster, source, {vm.name}, source.resource->ensure == Ensure::stopped);
+  located.warnings.clear();
+  if (located.parts.empty()) return located;
+  located.parts.resize(1);  // The others are replicas.
+  located.parts.front().set_source(vm.name.value);
+  return located;
+}
+
+Assignment assign_clone(const ClusterState& cluster, const jobs::Job& job) {
+  const StateIndex index(cluster);
+  CapacityLedger ledger(cluster, index);
+  const DesiredResource& source = *find_declared(cluster, job.clone().source());
+  const std::string& snapshot = job.clone().snapshot();
+  Assignment all;
+  for (const backup::Part& part : job.parts()) {
+    const Instance* copy = find_instance(*find_declared(cluster, job.resource()), part.instance());
+    const Instance* original = find_instance(source, part.source());
+    if (!copy || (!original && snapshot.empty()))
+      return refuse_clone((copy ? part.source() : part.instance()) + " is no longer declared");
+    const Assignment located = snapshot.empty()
+                                   ? locate_for_copy(cluster, source, *original)
+                                   : locate_snapshot(cluster, {part.source()}, snapshot, *copy);
+    if (!located.wait_reason.empty()) return located;
+    if (located.parts.empty()) {
+      const std::string lack =
+          snapshot.empty() ? part.source() + " has no complete disk to copy; start it first"
+                           : "no online host has the snapshot of all disks of " + part.source();
+      if (copy->stateful || job.parts_size() == 1) return refuse_clone(lack);
+      all.warnings.push_back(part.instance() + " gets an empty disk: " + lack);
+      continue;
+    }
+    const Assignment placed =
+        place_clone(cluster, ledger, *copy, job.clone().start(), located.parts);
+    if (!placed.wait_reason.empty()) return placed;
+    backup::Part& assigned = all.parts.emplace_back(placed.parts.front());
+    assigned.MergeFrom(part);
+    ledger.take({assigned.host()}, *copy);
+    if (const std::string warning = damage_warning(cluster, {part.source()}); !warning.empty())
+      all.warnings.push_back(warning);
+  }
+  return all;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,75 @@
+#include "agent/worker/backup/clone.hpp"
+
+#include "agent/worker/backup/disks.hpp"
+#include "agent/worker/backup/tasks.hpp"
+#include "resources/providers/snapshots.hpp"
+
+namespace cierzo {
+namespace {
+
+std::string raw_copy_path(const std::string& directory, const backup::Part& part,
+                          const std::string& volume) {
+  return directory + "/" + part.source() + "." + volume + ".raw";
+}
+
+// Exports the volumes that `vm` declares. A stopped VM has yet to get those that were added lately.
+FetchedDisks export_for(const Instance& vm, const backup::Part& part, const std::string& snapshot,
+                        SnapshotDriver& driver, const std::string& directory,
+                        TaskControl& control) {
+  control.begin_step("copying the disks of " + part.source());
+  ExportOrder order{{part.source()}, snapshot, storage_traits(vm.disk).pooled, part.replica()};
+  order.targets[""] = raw_copy_path(directory, part, "");
+  for (const auto& [name, volume] : vm.volumes)
+    order.targets[name] = raw_copy_path(directory, part, name);
+  const VolumePaths files = driver.export_disks(order, control);
+  if (!files.contains("") || (!snapshot.empty() && files != order.targets))
+    refuse("this host no longer has all disks of " + part.source() + "; try again");
+  return {files, {}, {}};
+}
+
+}  // namespace
+
+FetchedDisks copy_present_disks(const DesiredResource& source, const backup::Part& part,
+                                const HostDrivers& drivers, const std::string& state_directory,
+                                const std::string& directory, TaskControl& control) {
+  const Instance& vm = require_instance(source, part.source());
+  if (storage_traits(vm.disk).pooled && !part.running())
+    return export_for(vm, part, {}, *drivers.snapshots, directory, control);
+  control.begin_step("capturing the disks of " + part.source());
+  // This keeps the bitmaps of all repositories, so the next backups stay incremental.
+  const ChainRecord record(state_directory + chains_directory, part.source(), {});
+  const auto capture = drivers.backup->capture(vm, part.running(), backup_scripts_of(source, vm),
+                                               record.tracking(), directory, control, "copy");
+  FetchedDisks copied{{}, capture->disk_id, capture->shared_format};
+  for (const CapturedDisk& disk : capture->disks) {
+    copied.files[disk.volume] = raw_copy_path(directory, part, disk.volume);
+    copy_disk(*capture, disk, copied.files[disk.volume],
+              "copying " + describe_disk(part.source(), disk.volume), control);
+  }
+  return copied;
+}
+
+void perform_clone_task(RunningTask& running, const HostDrivers& drivers,
+                        const std::string& state_directory) {
+  const jobs::Task& task = running.task;
+  const backup::Part& part = task.part();
+  if (task.discards()) {
+    const Outcome purged = drivers.storage.purge({part.instance()}, part.disk_id());
+    if (purged.kind != FailureKind::not_found) require_ok(purged);
+    return;
+  }
+  const DesiredResource copy = read_desired(task.declaration());
+  const Instance& vm = require_instance(copy, part.instance());
+  const WorkDirectory directory(*drivers.backup, task.id(), &vm);
+  FetchedDisks disks = task.snapshot().empty()
+                           ? copy_present_disks(read_desired(task.source()), part, drivers,
+                                                state_directory, directory.path, running.control)
+                           : export_for(vm, part, task.snapshot(), *drivers.snapshots,
+                                        directory.path, running.control);
+  disks.disk_id.clear();  // cloud-init then sets the new name, address and SSH host keys.
+  running.control.begin_step("converting the disks of " + part.instance());
+  drivers.backup->retain(vm, part.disk_id(), disks, "cloned from " + part.source(), directory.path,
+                         running.control);
+}
+
+}  // namespace cierzo
