@@ -246,6 +246,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     switch (running.task.kind()) {
       case jobs::IMPORT:
         return images::perform_import(running, socket);
+      case jobs::IMAGE_DELETE:
+        return require_ok(drivers_->images.remove(running.task.image(), running.task.dry_run()));
       case jobs::SCRUB:
         return perform_scrub(running, *drivers_->scrub);
       case jobs::BUILD:

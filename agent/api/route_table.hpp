@@ -180,6 +180,9 @@ void list_backup_directory(const Call&, const DirectoryRequest&);
 void begin_image_import(const Call&, Leader&, const ImageJobRequest&);
 void begin_image_build(const Call&, Leader&, const ImageJobRequest&);
 
+// ../jobs/image_deletion.cpp
+void delete_image(const Call&, Leader&, const ImageDeletionRequest&);
+
 // ../jobs/snapshots.cpp
 void list_snapshots(const Call&, Leader&);
 void create_snapshot(const Call&, Leader&, const SnapshotRequest&);
@@ -284,6 +287,9 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<begin_image_import, JobRow>},
     {"POST", "/v1/images/build", "Begin to build an image.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<begin_image_build, JobRow>},
+    // Only an admin could import it again.
+    {"POST", "/v1/images/delete", "Begin to delete an unused image.", Role::admin, ServedBy::leader,
+     Mutates::yes, adapt<delete_image, ImageDeletionAnswer>},
     {"GET", "/v1/host", "Show this host's name and directories.", Role::operating,
      ServedBy::any_host, Mutates::no, adapt<get_local_host, LocalHostView>},
     {"POST", "/v1/host/reload-key", "Use the key in this host's key file, for its rotation.",

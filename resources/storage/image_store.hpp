@@ -55,6 +55,10 @@ class ImageStore {
   [[nodiscard]] virtual Outcome append(const std::string& image, const std::string& bytes) = 0;
   // Deletes a partial copy.
   virtual void drop(const std::string& image) = 0;
+
+  // Deletes an image, and succeeds if there is none. Fails if anything on this host needs the file.
+  // It may be called while another image is written.
+  [[nodiscard]] virtual Outcome remove(const std::string& image, bool dry_run) = 0;
 };
 
 }  // namespace cierzo

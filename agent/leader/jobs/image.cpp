@@ -1,16 +1,20 @@
 // The jobs of `agentctl image import` and `image build`. One task does the work (agent/images). The
 // leader follows it, and deletes the VM of a build however the task ends.
+// `image delete` has a task on each host with the image.
 #include <algorithm>
 
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/codec.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/storage/image_users.hpp"
 
 namespace cierzo {
 namespace {
 
 // The job ends after this time, or at once if its host is lost. The VM is then deleted later.
 constexpr Duration build_vm_deletion_limit = std::chrono::minutes(2);
+constexpr Duration image_report_limit = std::chrono::minutes(1);
 
 void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
   const DesiredResource* vm = round.deps.desired.find({job.resource()});
@@ -33,17 +37,73 @@ void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
   round.finish(job, job.image().task_failed() ? jobs::FAILED : jobs::SUCCEEDED, job.message());
 }
 
+// While the job is WAITING, its tasks only check, so one host's refusal keeps all copies. While it
+// is RUNNING, they delete. It then waits for the reports.
+void advance_image_deletion(JobRound& round, jobs::Job job) {
+  JobCoordinator& coordinator = round.coordinator;
+  const std::string image = job.image().name();
+  const auto fail = [&](const std::string& error) { round.finish(job, jobs::FAILED, error); };
+  // The catalog of a recovered cluster may be old, and the name may be that of another image.
+  if (job.cluster() != round.deps.cluster_id) return fail("the cluster was recovered");
+  if (const std::string canceled = coordinator.cancel_reason(job); !canceled.empty())
+    return fail(canceled);
+  if (job.state() == jobs::DELETING) {
+    for (const HostView& host : round.cluster().hosts) {
+      if (!host.images.contains(image) && !host.contents.contains(image)) continue;
+      const std::string text = host.name + " still lists " + image;
+      if (coordinator.record_wait(job, text, image_report_limit)) fail(text);
+      return;
+    }
+    return round.finish(job, jobs::SUCCEEDED, image + " was deleted");
+  }
+  const bool checks = job.state() == jobs::WAITING;
+  bool is_done = true;
+  for (int i = 0; i < job.parts_size(); ++i) {
+    jobs::Task task;
+    task.set_id(task_id(job, i) + (checks ? "-check" : ""));
+    task.set_kind(job.kind());
+    task.set_image(image);
+    task.set_dry_run(checks);
+    const HostId host{job.parts(i).host()};
+    const jobs::Status& status = coordinator.track(task.id(), host, [&] { return task; });
+    if (status.state() == jobs::FAILED)
+      return fail("on " + StateIndex(round.cluster()).host_name(host) + ": " + status.message());
+    is_done = is_done && status.state() == jobs::SUCCEEDED;
+  }
+  if (!is_done) return;
+  for (const std::string& key : job.image().revisions()) round.changes[key] = std::nullopt;
+  job.mutable_image()->clear_revisions();
+  job.set_state(checks ? jobs::RUNNING : jobs::DELETING);
+  round.put(job);
+}
+
 class ImageJobs final : public JobKind {
  public:
   using JobKind::JobKind;
 
+  void observe(ClusterState& cluster) const override;
   void advance(JobRound& round, jobs::Job job) override;
   void end_round(JobRound& round) override;
   void announce_end(const jobs::Job& job) const override;
   void describe(const jobs::Job& job, api::JobRow& row) const override;
 };
 
+// An image counts as deleted as soon as its job is stored, so no new disk is based on it.
+void ImageJobs::observe(ClusterState& cluster) const {
+  for (const auto& [id, job] : jobs_.records()) {
+    if (job.kind() != jobs::IMAGE_DELETE ||
+        (job.state() != jobs::WAITING && job.state() != jobs::RUNNING))
+      continue;
+    const std::string& image = job.image().name();
+    for (HostView& host : cluster.hosts) {
+      host.contents.erase(image);
+      std::erase_if(host.images, [&](const auto& one) { return denotes_image(one.first, image); });
+    }
+  }
+}
+
 void ImageJobs::advance(JobRound& round, jobs::Job job) {
+  if (job.kind() == jobs::IMAGE_DELETE) return advance_image_deletion(round, std::move(job));
   if (job.state() == jobs::DELETING) return finish_once_vm_is_deleted(round, std::move(job));
   const std::string canceled = jobs_.cancel_reason(job), id = task_id(job, 0);
   // The task has the job's only input, so it is never started again once it was seen to run.

@@ -106,6 +106,40 @@ std::string directory_entry_problem(const fs::path& path) {
          import_command(path);
 }
 
+// Returns what needs the file at `path` as its base, its target or its kernel, or an empty string.
+std::string find_file_user(const Disks& disks, const std::string& path, const std::string& image) {
+  const auto is_it = [&](const fs::path& other) {
+    std::error_code missing;
+    return fs::equivalent(other, path, missing);
+  };
+  const auto builds_on_it = [&](const fs::path& file) {
+    return path_exists(file) && format_of(file) == "qcow2" &&
+           is_it(file.parent_path() / backing_file(file));
+  };
+  for (const auto& [name, use] : disks.overlays()) {
+    if (builds_on_it(disks.overlay_path(name))) return "the disk of " + name.value;
+  }
+  for (const RetainedDisk& disk : disks.retention().list()) {
+    if (builds_on_it(disks.retention().disk_path(disk.instance, disk.id)))
+      return "the retained disk " + disk.id + " of " + disk.instance.value;
+  }
+  for (const auto& [name, identity] : disks.images()) {
+    if (name == image || name.starts_with('/')) continue;
+    const std::string other = disks.image_path(name);
+    const DirectKernel boot = read_sidecar(other + ".yaml").value_or(DirectKernel{});
+    if (builds_on_it(other) || (fs::is_symlink(other) && is_it(other)) || is_it(boot.kernel) ||
+        is_it(boot.initrd))
+      return "the image " + name;
+  }
+  // QEMU locks the files that it has open, also for a VM that is not Cierzo's.
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  const bool is_locked =
+      file && ::fcntl(file.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+  return is_locked ? "a running VM or replica" : "";
+}
+
 bool is_complete(const ImageContent& content) {
   constexpr ImagePart order[] = {ImagePart::disk, ImagePart::kernel, ImagePart::initrd};
   const auto& files = content.files;
@@ -517,6 +551,28 @@ void FileImageStore::drop(const std::string& image) {
   for (const ImagePart part : {ImagePart::disk, ImagePart::kernel, ImagePart::initrd}) {
     ::unlink(part_path(image, part).c_str());
   }
+}
+
+Outcome FileImageStore::remove(const std::string& image, bool dry_run) {
+  return guarded([&] {
+    if (!is_image_name(image)) refuse("'" + image + "' is not the name of an image");
+    const std::string path = directory_ + "/" + image;
+    if (!recorded_format(path).empty())
+      refuse(image + " is a shared disk with the data of a VM; delete that file by hand");
+    if (const std::string user = find_file_user(disks_, path, image); !user.empty())
+      refuse(user + " needs " + image);
+    if (dry_run) return;
+    remove_file(path);
+    remove_file(path + ".yaml");
+    for (const fs::path& file : try_list_directory(directory_)) {
+      const std::string suffix = file.extension();  // A restore appends a random part.
+      if (file.stem() == image &&
+          (suffix.starts_with(".kernel") || suffix.starts_with(".initrd")) &&
+          find_file_user(disks_, file, image).empty())
+        remove_file(file);
+    }
+    sync_directory(directory_);
+  });
 }
 
 }  // namespace cierzo

@@ -76,4 +76,10 @@ void FakeImageStore::drop(const std::string& image) {
   writing_.erase(image);
 }
 
+Outcome FakeImageStore::remove(const std::string& image, bool dry_run) {
+  const std::lock_guard lock(mutex_);
+  if (!dry_run) images_.erase(image);
+  return {};
+}
+
 }  // namespace cierzo

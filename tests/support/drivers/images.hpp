@@ -35,6 +35,7 @@ class FakeImageStore : public ImageStore {
                               std::uint64_t& done) override;
   [[nodiscard]] Outcome append(const std::string& image, const std::string& bytes) override;
   void drop(const std::string& image) override;
+  [[nodiscard]] Outcome remove(const std::string& image, bool dry_run) override;
 
  private:
   struct Writing {

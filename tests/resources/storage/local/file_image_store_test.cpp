@@ -297,5 +297,26 @@ TEST_F(ImageFilesTest, checksums_survive_a_restart) {
   EXPECT_EQ(from_.content("web.raw").files.at(0).sha256, sha256("other"));
 }
 
+TEST_F(ImageFilesTest, AnImageIsDeletedWithItsKernelUnlessAFileNeedsIt) {
+  from_.write("a.img", "disk");
+  from_.write("a.img.kernel", "kernel");
+  from_.write("a.img.yaml", "kernel: a.img.kernel\n");
+  fs::create_symlink("a.img", from_.images / "latest.img");
+  EXPECT_EQ(from_.files->remove("a.img", false).text, "the image latest.img needs a.img");
+  EXPECT_TRUE(from_.files->remove("latest.img", false).ok());
+  EXPECT_FALSE(from_.files->remove("../images/a.img", false).ok());
+  EXPECT_TRUE(from_.files->remove("a.img", true).ok());
+  EXPECT_EQ(from_.entries(), 3U);
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(from_.files->remove("a.img", false).ok());
+  EXPECT_EQ(from_.entries(), 0U);
+}
+
+TEST_F(ImageFilesTest, ASharedDiskIsNotDeletedAsAnImage) {
+  from_.write("data.img", "data");
+  record_format(from_.images / "data.img", "raw");
+  EXPECT_FALSE(from_.files->remove("data.img", false).ok());
+  EXPECT_EQ(from_.text("data.img"), "data");
+}
+
 }  // namespace
 }  // namespace cierzo::file_image_store_test

@@ -1,0 +1,55 @@
+#include "resources/storage/image_users.hpp"
+
+#include <algorithm>
+
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+
+bool denotes_image(const std::string& name, const std::string& image) {
+  return name == image || name.ends_with("/" + image);
+}
+
+bool names_image(const Resource& resource, const std::string& image) {
+  const auto is_it = [&](const std::string& name) { return denotes_image(name, image); };
+  const auto is_in = [&](const VmSettings& vm) {
+    return std::ranges::any_of(vm.cdroms, is_it) ||
+           vm.domain_template.find("/" + image) != std::string::npos;
+  };
+  for (const auto& [role, slots] : all_slots(resource)) {
+    if (std::ranges::any_of(slots, is_it, &Slot::image) ||
+        is_in(resource.role(role).overrides.values))
+      return true;
+  }
+  return is_in(resource);
+}
+
+std::set<std::string> find_image_users(const ClusterState& cluster, const std::string& image) {
+  std::set<std::string> users;
+  const auto add_if = [&](const std::string& name, const std::string& user) {
+    if (denotes_image(name, image)) users.insert(user + " is based on it");
+  };
+  for (const DesiredResource& one : cluster.desired) {
+    if (names_image(*one.resource, image))
+      users.insert("the manifest of " + one.resource->name.value + " names it");
+  }
+  for (const ResourceName& name : cluster.unreadable)
+    users.insert(name.value + " may need it, and is quarantined or unreadable");
+  for (const Observed& vm : cluster.observed) add_if(vm.spec.image, "the disk of " + vm.name.value);
+  for (const HostView& host : cluster.hosts) {
+    if (!StateIndex::answers(host) && !host.added)
+      users.insert(host.name + " may need it, and does not report its disks");
+    if (const ImageCopy* copy = find_by(host.copies, &ImageCopy::image, image);
+        copy && copy->in_progress)
+      users.insert("it is being copied to " + host.name);
+    for (const RetainedDisk& disk : host.retained)
+      add_if(disk.image, "the retained disk " + disk.id + " of " + disk.instance.value);
+    for (const SnapshotHolder& holder : host.snapshot_holders)
+      add_if(holder.image, "a snapshot of " + holder.instance.value);
+    for (const Standby& standby : host.standbys)
+      add_if(standby.spec.image, "the standby of " + standby.instance.value);
+  }
+  return users;
+}
+
+}  // namespace cierzo
