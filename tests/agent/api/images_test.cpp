@@ -120,5 +120,31 @@ TEST(TemporaryResources, HaveNoHistory) {
   EXPECT_EQ(revise({}, {revision}).size(), 1U);
 }
 
+TEST_F(ImageClaimTest, AnImageThatADiskASnapshotOrARevisionNeedsIsNotDeleted) {
+  const auto expect = [&](const std::string& text, const std::string& option = "") {
+    leader_->report(report_);
+    const auto answer = ask("POST", "/v1/images/delete", R"({"image": "app.qcow2")" + option + "}");
+    EXPECT_NE(answer.value().body.find(text), std::string::npos) << answer->body;
+    EXPECT_EQ(std::exchange(written_, {}).empty(), answer->status != 200);
+  };
+  const std::string forget = R"(, "forget_revisions": true)";
+  expect("there is no image app.qcow2");
+  report_image("content");
+  report_.snapshot_holders.push_back({{"db-1"}, 0, {}, false, "app.qcow2"});
+  expect("a snapshot of db-1 is based on it", forget);
+  report_.snapshot_holders.clear();
+  report_.retained.emplace_back().image = "/srv/images/app.qcow2";
+  expect("the retained disk", forget);
+  report_.retained.clear();
+  const Declarations shop = plain("shop", "10.0.0.11");
+  apply(catalog_,
+        {false, {}, {}, revise(catalog_, {{0, "now", "alice", "created", {}, shop.resources[0]}})});
+  catalog_.entries.erase(resource_key({"shop"}));
+  expect("revision 1 of shop names it");
+  expect("app.qcow2 will be deleted permanently from node1", forget);
+  store(shop);
+  expect("the manifest of shop names it", forget);
+}
+
 }  // namespace
 }  // namespace cierzo::images_test

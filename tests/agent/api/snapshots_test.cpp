@@ -117,5 +117,34 @@ TEST_F(SnapshotRequests, BadInputAndADryRunBeginNoJob) {
   EXPECT_EQ(leader_->jobs().records().size(), 1U);
 }
 
+TEST_F(SnapshotRequests, ACloneIsStoredTogetherWithItsJobOrNotAtAll) {
+  const auto clone = [&](const std::string& fields) {
+    return request("POST", "/v1/resources/shop/clone", "{" + fields + "}").status;
+  };
+  const std::string valid =
+      R"("name": "copy", "snapshot": "nightly", "first_address": "10.0.0.13", "stopped": true)";
+  leader_hosts_ = hosts_;
+  Report report;
+  report.host = HostId{1};
+  report.term = test::term;
+  report.lease_epoch = 1;
+  report.images["app.qcow2"] = "identity";
+  leader_->report(report);
+  EXPECT_EQ(clone(valid), 409) << "no host has the snapshot";
+  report.snapshot_holders.push_back({{"shop-app-1"}});
+  report.snapshot_holders[0].snapshots["0000000a"].volumes.insert("");
+  leader_->report(report);
+  const auto before = catalog_.entries;
+  EXPECT_EQ(clone(R"("name": "a/b")"), 400);
+  EXPECT_EQ(clone(R"("name": "bank", "snapshot": "nightly", "first_address": "10.0.0.13")"), 409);
+  EXPECT_EQ(clone(R"("name": "copy", "snapshot": "nightly", "first_address": "10.0.0.12")"), 409);
+  EXPECT_EQ(clone(R"("name": "copy", "snapshot": "weekly")"), 404);
+  EXPECT_EQ(clone(valid + R"(, "dry_run": true)"), 200);
+  EXPECT_TRUE(catalog_.entries == before);
+  ASSERT_EQ(clone(valid), 200);
+  EXPECT_EQ(leader_->desired().find({"copy"})->resource->ensure, Ensure::stopped);
+  EXPECT_TRUE(leader_->cluster().stopped.contains({"copy-app-1"})) << "the job holds it";
+}
+
 }  // namespace
 }  // namespace cierzo::snapshots_test

@@ -9,6 +9,7 @@
 #include "agent/worker/backup/disks.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
+#include "resources/os/files.hpp"
 #include "tests/support/source_path.hpp"
 
 namespace cierzo::backup_disks_test {
@@ -221,6 +222,11 @@ TEST(SavedDeclaration, AChildProcessValidatesIt) {
   ::getrusage(RUSAGE_CHILDREN, &after);
   EXPECT_TRUE(outcome.text.starts_with("the declaration in the backup is invalid")) << outcome.text;
   EXPECT_GT(after.ru_minflt, before.ru_minflt);
+}
+
+TEST_F(BackupDisks, ACopyHasEveryByteUpToAnUnalignedEnd) {
+  copy_disk(capture_, capture_.disks[0], root_ + "/copy.raw", "copying", control_);
+  EXPECT_TRUE(file_text(root_ + "/copy.raw") == capture_.content);
 }
 
 }  // namespace

@@ -1,0 +1,240 @@
+// Tests the jobs that clone a resource and delete an image together with the planner, against
+// scripted hosts in virtual time. There is a new leader before every step.
+#include <gtest/gtest.h>
+
+#include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo::clone_jobs_test {
+namespace {
+
+class CloneJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, LeaderObserver {
+ protected:
+  CloneJobs() {
+    const std::map<std::string, std::string> files = {
+        {"type.yaml", "type: safe\nsummary: Data\nroles:\n  db: {stateful: true}\n"}};
+    digest_ = read_type(files, "safe").type.value().digest;
+    catalog_.entries[type_key(digest_)] = encode_type_files(files);
+    for (std::uint32_t id = 1; id <= 2; ++id) {
+      HostView& host = hosts_.emplace_back();
+      host.id = {id};
+      host.name = "node" + std::to_string(id);
+      host.state = HostState::online;
+      host.inventory_known = true;
+      host.images = {{"a.qcow2", "d"}, {"old.iso", "e"}};
+      host.capacity.memory_total_kib = host.capacity.memory_free_kib = 1 << 20;
+      host.capacity.cpus_total = host.capacity.cpus_free = 8;
+    }
+    change_leader();
+    declare("shop", Ensure::stopped);
+    declare("copy", Ensure::stopped);
+    add_disk({"shop-db-1"}, {2});
+    job_ = leader_->make_job("0000000a", jobs::CLONE);
+    job_.set_resource("copy");
+    job_.mutable_clone()->set_source("shop");
+    job_.mutable_clone()->set_start(true);
+    job_.mutable_clone()->set_since(to_string(Incarnation{}));
+    backup::Part& part = *job_.add_parts();
+    part.set_source("shop-db-1");
+    part.set_instance("copy-db-1");
+    part.set_disk_id("0000000d");
+  }
+
+  void declare(const std::string& name, Ensure ensure, Incarnation since = {}) {
+    Resource resource;
+    resource.name = {name};
+    resource.type = "safe";
+    resource.type_digest = digest_;
+    resource.ensure = ensure;
+    resource.memory_kib = 1024;
+    resource.roles[{"db"}].slots = {
+        {.address = name == "shop" ? "10.0.0.1" : "10.0.0.2", .image = "a.qcow2", .since = since}};
+    commit({{resource_key(resource.name), encode_record(resource)}});
+  }
+  void add_disk(const InstanceName& name, HostId host) {
+    Observed& disk = observed_.emplace_back();
+    disk.name = name;
+    disk.host = host;
+    disk.presence = Presence::absent;
+    disk.incarnation = {{1, {1}}, observed_.size()};
+    disk.overlay = true;
+  }
+  ClusterState cluster() const {
+    ClusterState state;
+    state.desired = desired_.list();
+    state.disk_records = desired_.disk_records();
+    state.hosts = hosts_;
+    state.observed = observed_;
+    leader_->observe(state);
+    return state;
+  }
+  void change_leader() {
+    leader_.emplace(JobDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
+                                    [] { return true; }, [this] { return cluster(); },
+                                    [] { return std::int64_t{100'000'000}; },
+                                    [] { return std::string("00000000"); }});
+    commit({});
+  }
+  void commit(const std::vector<election::CatalogChange>& changes) {
+    for (const auto& change : changes) {
+      catalog_.entries.erase(change.key);
+      if (change.value) catalog_.entries[change.key] = *change.value;
+    }
+    desired_.update(catalog_);
+    leader_->catalog_changed(catalog_);
+  }
+  // Stores `job_`, and updates it after ten steps.
+  void run() {
+    commit({{job_key(job_.id()), job_.SerializeAsString()}});
+    for (int i = 0; i < 10; ++i) {
+      change_leader();
+      leader_->tick();
+      executor_.run_for(std::chrono::milliseconds(500));
+      const Plan planned = plan(cluster());
+      for (const DiskRecord& record : planned.disk_records) commit({store_disk_record(record)});
+      for (const Action& action : planned.actions) {
+        if (std::holds_alternative<StartVm>(action.work)) started_on_ = action.on;
+        if (!std::holds_alternative<RestoreDisk>(action.work)) continue;
+        hosts_.at(action.on.value - 1).retained.clear();
+        add_disk(action.instance, action.on);
+      }
+    }
+    job_ = leader_->records().at(job_.id());
+  }
+  Ensure state_of_copy() const { return desired_.find({"copy"})->resource->ensure; }
+  void make_image_deletion() {
+    job_ = leader_->make_job("0000000a", jobs::IMAGE_DELETE);
+    job_.mutable_image()->set_name("old.iso");
+    for (const HostView& host : hosts_) job_.add_parts()->set_host(host.id.value);
+  }
+
+  VirtualExecutor executor_;
+  election::Catalog catalog_;
+  Desired desired_;
+  std::string digest_;
+  std::vector<HostView> hosts_;
+  std::vector<Observed> observed_;
+  std::optional<JobCoordinator> leader_;
+  jobs::Job job_;
+  std::map<std::string, jobs::State> outcomes_;  // By task. The others succeed.
+  std::optional<HostId> started_on_;
+
+ private:
+  void perform(HostView& host, const jobs::Task& task) {
+    tasks_.insert(task.id());
+    if (task.kind() == jobs::IMAGE_DELETE) {
+      if (!task.dry_run()) host.images.erase(task.image());
+    } else if (task.discards()) {
+      host.retained.clear();
+    } else {
+      RetainedDisk& disk = host.retained.emplace_back();
+      disk.id = task.part().disk_id();
+      disk.instance = {task.part().instance()};
+      disk.image = "a.qcow2";
+    }
+  }
+  bool send(HostId to, const PeerMessage& sent) override {
+    jobs::Message message, reply;
+    message.ParseFromString(std::get<JobMessage>(sent).bytes);
+    if (message.has_cancel()) {
+      outcomes_[message.cancel()] = jobs::FAILED;
+      return true;
+    }
+    const std::string id = message.has_start() ? message.start().id() : message.poll();
+    if (message.has_start() && !tasks_.contains(id))
+      perform(hosts_.at(to.value - 1), message.start());
+    reply.mutable_status()->set_id(id);
+    if (tasks_.contains(id))
+      reply.mutable_status()->set_state(value_or(outcomes_, id, jobs::SUCCEEDED));
+    executor_.post([this, to, reply] { leader_->received(to, {reply.SerializeAsString()}); });
+    return true;
+  }
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
+    commit(changes);
+    done(WriteOutcome::committed, "");
+  }
+  void change_members(std::vector<election::Member>, HostId, WriteDone) override {}
+  void confirm_lost(const std::vector<HostId>&, bool, WriteDone) override {}
+  bool is_writing() const override { return false; }
+  void add(const std::string&, const std::string&, const std::string&) override {}
+
+  std::set<std::string> tasks_;
+};
+
+TEST_F(CloneJobs, TheCopyStartsOnItsCopiedDisk) {
+  run();
+  EXPECT_EQ(job_.message(), "shop was cloned to copy");
+  EXPECT_EQ(started_on_, HostId{2});
+}
+
+TEST_F(CloneJobs, AnEarlyStartWaitsAndACancellationLeavesNothing) {
+  outcomes_["0000000a.0"] = jobs::RUNNING;
+  declare("copy", Ensure::running);
+  run();
+  ASSERT_EQ(hosts_[1].retained.size(), 1U);
+  job_.set_canceled("it was canceled");
+  run();
+  EXPECT_EQ(job_.state(), jobs::FAILED);
+  EXPECT_FALSE(started_on_);
+  EXPECT_EQ(state_of_copy(), Ensure::absent);
+  EXPECT_TRUE(hosts_[1].retained.empty());
+}
+
+TEST_F(CloneJobs, ALaterResourceOfTheSameNameIsLeftAlone) {
+  declare("copy", Ensure::stopped, {{2, {1}}, 1});
+  run();
+  EXPECT_EQ(job_.message(), "cloning shop to copy failed: copy was deleted");
+  EXPECT_EQ(state_of_copy(), Ensure::stopped);
+}
+
+TEST_F(CloneJobs, ARecoveredClusterKeepsTheCopy) {
+  job_.set_cluster("former");
+  run();
+  EXPECT_EQ(job_.state(), jobs::FAILED);
+  EXPECT_EQ(state_of_copy(), Ensure::stopped);
+}
+
+TEST_F(CloneJobs, TheReplicaSuppliesASnapshotIfTheHostOfTheDiskIsFull) {
+  catalog_.entries[snapshot_key("00000005")] = "";
+  job_.mutable_clone()->set_snapshot("00000005");
+  for (HostView& host : hosts_) {
+    host.snapshot_holders.push_back({{"shop-db-1"}, host.id.value == 1 ? 7U : 0U});
+    host.snapshot_holders[0].snapshots["00000005"].volumes.insert("");
+  }
+  hosts_[1].capacity.memory_free_kib = 0;
+  run();
+  EXPECT_EQ(started_on_, HostId{1}) << job_.message();
+}
+
+TEST_F(CloneJobs, ABackupOfTheSourceTakesTurnsWithIt) {
+  const jobs::Job backup = leader_->backups().make_job("b", jobs::BACKUP, "shop", "nas");
+  EXPECT_TRUE(excludes_each_other(job_, backup));
+  EXPECT_TRUE(excludes_each_other(backup, job_));
+  job_.mutable_clone()->set_source("bank");
+  EXPECT_FALSE(excludes_each_other(job_, backup));
+}
+
+using ImageDeletionJobs = CloneJobs;
+
+TEST_F(ImageDeletionJobs, AllHostsDeleteTheImage) {
+  make_image_deletion();
+  run();
+  EXPECT_EQ(job_.message(), "old.iso was deleted");
+  for (const HostView& host : hosts_) EXPECT_FALSE(host.images.contains("old.iso"));
+}
+
+TEST_F(ImageDeletionJobs, TheRefusalOfOneHostKeepsAllCopies) {
+  make_image_deletion();
+  outcomes_["0000000a.1-check"] = jobs::RUNNING;
+  run();
+  EXPECT_FALSE(cluster().hosts[0].images.contains("old.iso")) << "a new VM could use it";
+  outcomes_["0000000a.1-check"] = jobs::FAILED;
+  run();
+  EXPECT_EQ(job_.state(), jobs::FAILED);
+  EXPECT_TRUE(cluster().hosts[0].images.contains("old.iso"));
+}
+
+}  // namespace
+}  // namespace cierzo::clone_jobs_test
