@@ -33,7 +33,7 @@ ACT = re.compile(r"<!-- (pull the plug of|switch on|wait for) (node\d|all to vot
 TIMEOUT = 600
 
 # These commands are skipped: the harness has built and installed the package.
-DONE_BEFORE = ("./build-package ", "scp ", "apt ")
+DONE_BEFORE = ("agent/package/build ", "scp ", "apt ")
 
 # The host resolves names as with systemd-resolved, whose address is useless to a guest.
 PREPARE = """sed -i 's|:/root:|:{home}:|' /etc/passwd
