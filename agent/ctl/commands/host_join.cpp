@@ -13,6 +13,7 @@
 #include "agent/ctl/setup.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/net/join_client.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -89,6 +90,8 @@ api::JoinView read_join_response(const api::ApiResponse& response) {
 
 // Adapts the cluster's networks to the bridge of this host.
 void adapt_networks(const SetupOptions& options, ConfigFile& file, Warnings& warnings) {
+  const auto* self = find_by(file.hosts, &api::MemberRow::id, file.id);
+  if (self != nullptr && self->witness()) return;
   const std::string first = file.networks.empty() ? "" : file.networks.front().bridge();
   for (api::NetworkRow& network : file.networks) {
     // A network on another bridge must stay apart from the first.

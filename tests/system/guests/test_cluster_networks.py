@@ -2,6 +2,7 @@
 
 import json
 import signal
+import time
 
 import pytest
 import yaml
@@ -30,6 +31,23 @@ def two_hosts():
 def network(cluster, *words):
     """Runs `agentctl network` on the leader."""
     return cluster.agentctl(cluster.host(1), "network", *words)
+
+
+def test_a_missing_bridge_is_a_problem_except_on_a_witness():
+    with Cluster(hosts=3, witnesses=[3]) as cluster:
+        cluster.start_agents()
+        cluster.wait_until_online()
+        network(cluster, "add", "dmz", "--bridge", "br9")
+
+        def faulty():
+            view = json.loads(cluster.agentctl(cluster.host(1), "host", "list", "--output", "json"))
+            return [row["name"] for row in view["hosts"] if "br9" in json.dumps(row)]
+
+        cluster.wait_until(lambda: {"node1", "node2"} <= set(faulty()), 20, "the fault is reported")
+        time.sleep(3)  # The witness's next probe may be later than those of the others.
+        assert faulty() == ["node1", "node2"]
+        network(cluster, "remove", "dmz")
+        cluster.wait_until(lambda: not faulty(), 20, "the fault goes with its network")
 
 
 def test_cluster_init_detects_the_servers(cluster):
