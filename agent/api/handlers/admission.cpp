@@ -21,6 +21,7 @@
 #include "resources/desired/stateful_defaults.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
+#include "resources/model/network/settings.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/providers/clouds/providers.hpp"
 #include "resources/reconciler/diff.hpp"
@@ -65,6 +66,21 @@ void add_errors_at(const std::string& place, const std::vector<std::string>& fou
 std::string suggestion(const std::string& name, const std::vector<std::string>& known) {
   const std::string text = manifests::did_you_mean(name, known);
   return text.empty() ? "" : "; " + text;
+}
+
+// `cluster init` may have detected a DHCP server that is now imported as a VM.
+void dhcp_warnings(const DesiredResource& desired, const std::vector<NetworkConfig>& networks,
+                   std::vector<std::string>& warnings) {
+  for (const Instance& instance : desired.instances) {
+    for (const Interface& interface : interfaces_of(instance)) {
+      for (const std::string& address : interface.addresses) {
+        for (const NetworkConfig& network : networks) {
+          std::string warning = dhcp_server_warning(network, instance.name.value, address);
+          if (!warning.empty()) warnings.push_back(std::move(warning));
+        }
+      }
+    }
+  }
 }
 
 // Adds an error, with its source location, for each address that a guest cannot use.
@@ -719,6 +735,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const bool is_new = !known.contains(name) &&
                         std::ranges::find(request.resources, name, &Resource::name)->revision == 0;
     image_warnings(resource, is_new, cluster.hosts, index, made.warnings);
+    if (is_new) dhcp_warnings(resource, cluster_addresses.networks, made.warnings);
     template_warnings(resource, cluster.hosts, made.warnings);
   }
   return made;

@@ -126,6 +126,16 @@ ApplyAnswer describe_network_effects(const NetworkConfig* old, const NetworkConf
   return answer;
 }
 
+void warn_of_dhcp_vms(const std::vector<NetworkUser>& users, const NetworkConfig& network,
+                      ApplyAnswer& answer) {
+  for (const NetworkUser& user : users) {
+    for (const std::string& address : user.interface.addresses) {
+      const std::string warning = dhcp_server_warning(network, user.instance, address);
+      if (!warning.empty()) answer.add_warnings(warning);
+    }
+  }
+}
+
 }  // namespace
 
 void list_networks(const Call& call, Leader& leader) {
@@ -174,8 +184,9 @@ void put_network(const Call& call, Leader& leader, const NetworkRow& request) {
   const std::vector<NetworkUser> users = find_network_users(leader);
   if (const auto errors = find_disruptions(users, before, after); !errors.empty())
     return call.answer(invalid_fields(errors));
-  const ApplyAnswer answer =
+  ApplyAnswer answer =
       describe_network_effects(old, network, old && count_network_vms(users, *old, before) > 0);
+  if (!old || old->dhcp_servers != network.dhcp_servers) warn_of_dhcp_vms(users, network, answer);
   if (request.dry_run()) return call.reply(answer);
   write_changes(call, {{networks_key, encode_networks(after)}}, answer);
 }

@@ -71,6 +71,14 @@ std::string dns_server_error(const std::string& server) {
   return cidr_of(own, server) ? "is a loopback address, so each guest asks itself" : "";
 }
 
+std::string dhcp_server_warning(const NetworkConfig& network, const std::string& instance,
+                                const std::string& address) {
+  if (std::ranges::count(network.dhcp_servers, address) == 0) return {};
+  return instance + " has " + address + ", the address of a DHCP server of the network " +
+         network.name +
+         ". Its DHCP replies are dropped unless `filter.trusted_vms` names it in each agentd.yaml";
+}
+
 // The file's networks come first, so that a network of the cluster with the same CIDR but another
 // name takes none of their VMs.
 std::vector<NetworkConfig> listed_networks(const ClusterNetworks& cluster,

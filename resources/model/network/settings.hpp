@@ -20,6 +20,12 @@ struct NetworkError {
 // Returns why no guest can ask this DNS server, or an empty string.
 [[nodiscard]] std::string dns_server_error(const std::string& server);
 
+// Returns a warning if this address of a VM is among the network's DHCP servers, whose replies the
+// packet filter does not accept from VMs. Returns an empty string otherwise.
+[[nodiscard]] std::string dhcp_server_warning(const NetworkConfig& network,
+                                              const std::string& instance,
+                                              const std::string& address);
+
 // None until the cluster has stored its networks.
 using ClusterNetworks = std::optional<std::vector<NetworkConfig>>;
 

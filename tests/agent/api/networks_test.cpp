@@ -86,6 +86,19 @@ TEST_F(GuestNetworks, NoChangeTakesTheNetworkOfAVmAway) {
   EXPECT_EQ(ask("DELETE", "/v1/networks/lan")->status, 409);
 }
 
+TEST_F(GuestNetworks, AVmThatServesDhcpGetsAWarningInEitherOrder) {
+  api::NetworkRow row = list().networks(0);
+  row.add_dhcp_servers("10.0.0.200");
+  addresses_.networks = {network_of_row(row)};
+  const std::string warning = "shop-app-1 has 10.0.0.200, the address of a DHCP server";
+  std::string body =
+      ask("POST", "/v1/plan", api::to_json(to_request(plain("shop", "10.0.0.200"))))->body;
+  EXPECT_NE(body.find(warning), std::string::npos) << body;
+  declare_vm(Ensure::running);
+  body = ask("PUT", "/v1/networks/lan", api::to_request_json(row))->body;
+  EXPECT_NE(body.find(warning), std::string::npos) << body;
+}
+
 TEST_F(GuestNetworks, ARemovedNetworkDoesNotReturnFromTheFile) {
   EXPECT_EQ(ask("DELETE", "/v1/networks/lan")->status, 200);
   EXPECT_TRUE(list().networks().empty());
