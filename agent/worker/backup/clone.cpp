@@ -1,11 +1,39 @@
 #include "agent/worker/backup/clone.hpp"
 
+#include <thread>
+
 #include "agent/worker/backup/disks.hpp"
 #include "agent/worker/backup/tasks.hpp"
+#include "resources/common/lookup.hpp"
+#include "resources/common/units.hpp"
 #include "resources/providers/snapshots.hpp"
+#include "resources/providers/space_watch.hpp"
+#include "resources/storage/space_judge.hpp"
 
 namespace cierzo {
 namespace {
+
+// C5: cancels the task once the rest of its step would take the reservations of other disks, or the
+// margin in which the host pauses VMs. It runs on a thread, because qemu-img does most of the
+// writing.
+void protect_headroom(const std::stop_token& stop, SpaceWatch& watch,
+                      const std::string& storage_class, TaskControl& control) {
+  using std::chrono::milliseconds;
+  while (!stop.stop_requested()) {
+    const SpaceReading reading =
+        value_or(watch.measure_space().value_or(SpaceReadings{}), storage_class);
+    const TaskControl::Progress step = control.progress();
+    const std::uint64_t kept = reading.promised + space_margin(reading.total);
+    const std::uint64_t left = step.bytes - std::min(step.bytes, step.done);
+    if (reading.total > 0 && reading.free + reading.spare < kept + left) {
+      return control.cancel("not enough space in " + reading.directory +
+                            ": a clone needs up to twice its data, and " + print_disk_space(kept) +
+                            " is reserved for the VMs; free space there");
+    }
+    // A reading examines each disk.
+    std::this_thread::sleep_for(milliseconds(50) + milliseconds(2) * std::ssize(reading.excess));
+  }
+}
 
 std::string raw_copy_path(const std::string& directory, const backup::Part& part,
                           const std::string& volume) {
@@ -61,6 +89,10 @@ void perform_clone_task(RunningTask& running, const HostDrivers& drivers,
   const DesiredResource copy = read_desired(task.declaration());
   const Instance& vm = require_instance(copy, part.instance());
   const WorkDirectory directory(*drivers.backup, task.id(), &vm);
+  std::jthread guard;
+  if (drivers.space_watch != nullptr)
+    guard = std::jthread(protect_headroom, std::ref(*drivers.space_watch), vm.storage_class,
+                         std::ref(running.control));
   FetchedDisks disks = task.snapshot().empty()
                            ? copy_present_disks(read_desired(task.source()), part, drivers,
                                                 state_directory, directory.path, running.control)
