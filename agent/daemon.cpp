@@ -52,6 +52,7 @@
 #include "resources/providers/openstack/driver.hpp"
 #include "resources/providers/wireguard/gateway.hpp"
 #include "resources/providers/wireguard/keys.hpp"
+#include "resources/storage/local/image_bases.hpp"
 #include "resources/storage/local/storage_classes.hpp"
 
 namespace cierzo {
@@ -159,7 +160,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                 doctor::make_host_probes(config, networks_, tunnel_config(config).address,
                                          resolve_address),
                 cierzo::random_id()),
-        tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
+        tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,
                                               std::bind_front(&Agent::request, &agent_))) {
     open_transport();
@@ -241,17 +242,26 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     executor_.after(exit_delay, [this] { io_.stop(); });
   }
 
+  // The `images` of the task's part are the paths of disks that may need the image.
+  void delete_image(const jobs::Task& task, const std::string& directory) {
+    for (const std::string& disk : task.part().images()) {
+      if (needs_image_file(disk, directory + "/" + task.image()))
+        refuse("the disk " + disk + " needs " + task.image());
+    }
+    require_ok(drivers_->images.remove(task.image(), task.dry_run()));
+  }
+
   // Runs on the task's thread.
-  void perform_task(const std::string& socket, RunningTask& running) {
+  void perform_task(const Config& config, RunningTask& running) {
     switch (running.task.kind()) {
       case jobs::IMPORT:
-        return images::perform_import(running, socket);
+        return images::perform_import(running, config.socket);
       case jobs::IMAGE_DELETE:
-        return require_ok(drivers_->images.remove(running.task.image(), running.task.dry_run()));
+        return delete_image(running.task, config.images);
       case jobs::SCRUB:
         return perform_scrub(running, *drivers_->scrub);
       case jobs::BUILD:
-        return images::perform_build(running, socket);
+        return images::perform_build(running, config.socket);
       case jobs::CLONE:
         return backups_.clone(running, *drivers_);
       case jobs::SNAPSHOT:

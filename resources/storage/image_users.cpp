@@ -37,8 +37,8 @@ std::set<std::string> find_image_users(const ClusterState& cluster, const std::s
     users.insert(name.value + " may need it, and is quarantined or unreadable");
   for (const Observed& vm : cluster.observed) add_if(vm.spec.image, "the disk of " + vm.name.value);
   for (const HostView& host : cluster.hosts) {
-    if (!StateIndex::answers(host) && !host.added)
-      users.insert(host.name + " may need it, and does not report its disks");
+    if ((!StateIndex::answers(host) && !host.added) || host.capacity.has_unavailable_class())
+      users.insert(host.name + " may need it, and does not report all its disks");
     if (const ImageCopy* copy = find_by(host.copies, &ImageCopy::image, image);
         copy && copy->in_progress)
       users.insert("it is being copied to " + host.name);
@@ -50,6 +50,18 @@ std::set<std::string> find_image_users(const ClusterState& cluster, const std::s
       add_if(standby.spec.image, "the standby of " + standby.instance.value);
   }
   return users;
+}
+
+std::set<std::string> list_disk_paths(const ClusterState& cluster) {
+  std::set<std::string> paths;
+  for (const DesiredResource& one : cluster.desired) {
+    for (const Instance* vm : one.instances_and_surplus()) {
+      paths.insert(vm->image);
+      for (const ExternalDisk& disk : vm->external_disks) paths.insert(disk.source);
+    }
+  }
+  std::erase_if(paths, [](const std::string& name) { return !name.starts_with('/'); });
+  return paths;
 }
 
 }  // namespace cierzo

@@ -18,4 +18,7 @@ namespace cierzo {
 [[nodiscard]] std::set<std::string> find_image_users(const ClusterState& cluster,
                                                      const std::string& image);
 
+// Returns the files that manifests name by a path. Only a host sees whether they are overlays.
+[[nodiscard]] std::set<std::string> list_disk_paths(const ClusterState& cluster);
+
 }  // namespace cierzo

@@ -59,18 +59,25 @@ void advance_image_deletion(JobRound& round, jobs::Job job) {
   const bool checks = job.state() == jobs::WAITING;
   bool is_done = true;
   for (int i = 0; i < job.parts_size(); ++i) {
-    jobs::Task task;
-    task.set_id(task_id(job, i) + (checks ? "-check" : ""));
-    task.set_kind(job.kind());
-    task.set_image(image);
-    task.set_dry_run(checks);
+    const std::string id = task_id(job, i) + (checks ? "-check" : "");
     const HostId host{job.parts(i).host()};
-    const jobs::Status& status = coordinator.track(task.id(), host, [&] { return task; });
+    const jobs::Status& status = coordinator.track(id, host, [&] {
+      jobs::Task task;
+      task.set_id(id);
+      task.set_kind(job.kind());
+      task.set_image(image);
+      task.set_dry_run(checks);
+      for (const std::string& path : list_disk_paths(round.cluster()))
+        task.mutable_part()->add_images(path);
+      return task;
+    });
     if (status.state() == jobs::FAILED)
       return fail("on " + StateIndex(round.cluster()).host_name(host) + ": " + status.message());
     is_done = is_done && status.state() == jobs::SUCCEEDED;
   }
   if (!is_done) return;
+  if (const auto users = find_image_users(round.cluster(), image); checks && !users.empty())
+    return fail(image + " cannot be deleted: " + *users.begin());
   for (const std::string& key : job.image().revisions()) round.changes[key] = std::nullopt;
   job.mutable_image()->clear_revisions();
   job.set_state(checks ? jobs::RUNNING : jobs::DELETING);

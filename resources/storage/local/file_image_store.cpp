@@ -16,6 +16,7 @@
 #include "resources/os/files.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/external_disks.hpp"
+#include "resources/storage/local/image_bases.hpp"
 
 namespace cierzo {
 namespace {
@@ -112,23 +113,19 @@ std::string find_file_user(const Disks& disks, const std::string& path, const st
     std::error_code missing;
     return fs::equivalent(other, path, missing);
   };
-  const auto builds_on_it = [&](const fs::path& file) {
-    return path_exists(file) && format_of(file) == "qcow2" &&
-           is_it(file.parent_path() / backing_file(file));
-  };
   for (const auto& [name, use] : disks.overlays()) {
-    if (builds_on_it(disks.overlay_path(name))) return "the disk of " + name.value;
+    if (needs_image_file(disks.overlay_path(name), path)) return "the disk of " + name.value;
   }
   for (const RetainedDisk& disk : disks.retention().list()) {
-    if (builds_on_it(disks.retention().disk_path(disk.instance, disk.id)))
+    if (needs_image_file(disks.retention().disk_path(disk.instance, disk.id), path))
       return "the retained disk " + disk.id + " of " + disk.instance.value;
   }
   for (const auto& [name, identity] : disks.images()) {
     if (name == image || name.starts_with('/')) continue;
     const std::string other = disks.image_path(name);
     const DirectKernel boot = read_sidecar(other + ".yaml").value_or(DirectKernel{});
-    if (builds_on_it(other) || (fs::is_symlink(other) && is_it(other)) || is_it(boot.kernel) ||
-        is_it(boot.initrd))
+    if ((is_it(other) ? fs::is_symlink(other) : needs_image_file(other, path)) ||
+        is_it(boot.kernel) || is_it(boot.initrd))
       return "the image " + name;
   }
   // QEMU locks the files that it has open, also for a VM that is not Cierzo's.

@@ -225,6 +225,22 @@ TEST_F(ImageDeletionJobs, AllHostsDeleteTheImage) {
   for (const HostView& host : hosts_) EXPECT_FALSE(host.images.contains("old.iso"));
 }
 
+TEST_F(ImageDeletionJobs, AnImageStaysIfAManifestHasNamedItSinceTheRequest) {
+  make_image_deletion();
+  job_.mutable_image()->set_name("a.qcow2");
+  run();
+  EXPECT_EQ(job_.message(), "a.qcow2 cannot be deleted: the manifest of copy names it");
+  EXPECT_TRUE(hosts_[0].images.contains("a.qcow2"));
+}
+
+TEST_F(ImageDeletionJobs, AnUnmountedStorageClassMayHideADiskThatNeedsTheImage) {
+  make_image_deletion();
+  hosts_[1].capacity.classes.emplace_back().problem = "it is not mounted";
+  run();
+  EXPECT_EQ(job_.state(), jobs::FAILED);
+  EXPECT_TRUE(hosts_[1].images.contains("old.iso"));
+}
+
 TEST_F(ImageDeletionJobs, TheRefusalOfOneHostKeepsAllCopies) {
   make_image_deletion();
   outcomes_["0000000a.1-check"] = jobs::RUNNING;
