@@ -20,6 +20,24 @@
 namespace cierzo::api {
 namespace {
 
+// After a recovery, the admission would adopt the VMs and disks that the catalog has lost. The job
+// would then replace their data, or delete it after a failure. (C3)
+bool has_unlisted_data(const ClusterState& cluster, const DesiredResource& copy) {
+  if (!cluster.may_be_newer_than_catalog(copy.resource->name)) return false;
+  const auto is_own = [&](const InstanceName& vm) {
+    return find_instance_or_surplus(copy, vm) != nullptr;
+  };
+  const auto is_left = [&](const Observed& seen) {
+    return (seen.presence != Presence::absent || seen.overlay) &&
+           (is_own(seen.name) || seen.resource == copy.resource->name);
+  };
+  return std::ranges::any_of(cluster.observed, is_left) ||
+         std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+           return std::ranges::any_of(host.pool.disks, is_own) ||
+                  std::ranges::any_of(host.replicas, is_own, &Replica::instance);
+         });
+}
+
 // Decides one request. Each attempt calls decide() on a copy, in a child process.
 class CloneDecision {
  public:
@@ -40,9 +58,10 @@ class CloneDecision {
   Verdict decide(const AdmissionState& state, const JudgeDeclarations& judge) {
     if (auto refusal = choose_source(state)) return *refusal;
     const std::string& name = request_.name();
-    if (state.cluster.find_desired({name}) || state.cluster.unreadable.contains({name}))
-      return invalid_fields({{"name", "a resource " + name + " already exists"}},
-                            "choose another name", 409);
+    const DesiredResource* existing = state.cluster.find_desired({name});
+    if (existing && existing->resource->ensure == Ensure::absent)
+      return refuse_name("is still being deleted");
+    if (existing || state.cluster.unreadable.contains({name})) return refuse_name("already exists");
     Resource copy = *source_.resource;
     const std::string error =
         rename_to_free_addresses(copy, *source_.type,
@@ -57,6 +76,8 @@ class CloneDecision {
     Verdict verdict = judge({{copy}, {{copy.type, source_.type->files}}});
     if (verdict.response.status != 200) return verdict;
     const DesiredResource& made = state.admitted.front();
+    if (has_unlisted_data(state.cluster, made))
+      return refuse_name("has VMs or disks from before the recovery of the cluster");
     add_parts(made);
     const Assignment assigned = assign_clone(with_resources(state.cluster, state.admitted), job_);
     if (assigned.permanent) return refused(assigned.wait_reason, {});
@@ -69,6 +90,11 @@ class CloneDecision {
   }
 
  private:
+  [[nodiscard]] ApiResponse refuse_name(const std::string& why) const {
+    return invalid_fields({{"name", "a resource " + request_.name() + " " + why}},
+                          "choose another name", 409);
+  }
+
   [[nodiscard]] Ensure final_state() const {
     return job_.clone().start() ? Ensure::running : Ensure::stopped;
   }
