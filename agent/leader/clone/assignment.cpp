@@ -6,6 +6,7 @@
 #include "manifests/join.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/damage.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -40,6 +41,21 @@ Assignment locate_snapshot(const ClusterState& cluster, const InstanceName& sour
   return found;
 }
 
+// Returns a part for each host that can read the RBD disks of a stopped VM. Those of a clone that
+// has never run are not in its record yet.
+std::vector<backup::Part> find_pool_readers(const ClusterState& cluster, const Instance& vm) {
+  const StateIndex index(cluster);
+  const DiskRecord record = DiskRecords(cluster, index).of(vm);
+  std::vector<backup::Part> parts;
+  if (record.abandoned || has_interrupted_rollback(cluster, index, vm, record)) return parts;
+  for (const HostView& host : cluster.hosts) {
+    if (StateIndex::answers(host) && std::ranges::count(host.pool.disks, vm.name) > 0 &&
+        storage_problem(vm, record, host, false).empty())
+      parts.emplace_back().set_host(host.id.value);
+  }
+  return parts;
+}
+
 // Returns why the host cannot make the disks of `copy`, as a phrase that follows its name.
 std::string clone_host_problem(const ClusterState& cluster, const CapacityLedger& ledger,
                                const FreeCapacity& capacity, const Instance& copy) {
@@ -66,9 +82,11 @@ Assignment place_clone(const ClusterState& cluster, CapacityLedger& ledger, Inst
     if (problem.empty()) return {{part}};
     problems.push_back(capacity.host->name + " " + problem);
   }
-  return refuse_clone(copy.name.value + " is made on a host that has the original's disks, but " +
-                      manifests::join(problems, ", and ") +
-                      ". Make room there, or migrate the original to another host");
+  return refuse_clone(
+      copy.name.value + " is made on a host that has the original's disks, but " +
+      manifests::join(problems, ", and ") +
+      ". Free capacity there, or migrate the original to another host" +
+      (copy.vcpus > 0 ? ". A copy that stays stopped needs no memory or CPUs" : ""));
 }
 
 }  // namespace
@@ -78,9 +96,11 @@ Assignment locate_for_copy(const ClusterState& cluster, const DesiredResource& s
   Assignment located =
       assign_snapshot(cluster, source, {vm.name}, source.resource->ensure == Ensure::stopped);
   located.warnings.clear();
-  if (located.parts.empty()) return located;
-  located.parts.resize(1);  // The others are replicas.
-  located.parts.front().set_source(vm.name.value);
+  if (!located.wait_reason.empty()) return located;
+  if (located.parts.size() > 1) located.parts.resize(1);  // The others are replicas.
+  if (storage_traits(vm.disk).pooled && cluster.ensure_of(source, vm.name) == Ensure::stopped)
+    located.parts = find_pool_readers(cluster, vm);
+  for (backup::Part& part : located.parts) part.set_source(vm.name.value);
   return located;
 }
 

@@ -4,7 +4,7 @@
 
 namespace cierzo {
 
-// Returns the part by which a host can copy the present disks of the VM. It returns neither a part
+// Returns a part for each host that can copy the present disks of the VM. It returns neither a part
 // nor a reason to wait if the VM has no disks.
 [[nodiscard]] Assignment locate_for_copy(const ClusterState& cluster, const DesiredResource& source,
                                          const Instance& vm);

@@ -611,7 +611,7 @@ std::optional<AllocatedRanges> RbdStorage::find_allocated(const std::string& pat
 
 void RbdStorage::adopt(const Instance& instance, const std::string& id, const FetchedDisks& fetched,
                        const std::string& reason, const std::string& /*directory*/,
-                       TaskControl& /*control*/) {
+                       TaskControl& control) {
   const Index index = read_index();
   const auto current = index.disks.find(instance.name);
   if (index.retained.contains(id) || index.restored_volumes.contains(id) ||
@@ -632,15 +632,26 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id, const Fe
       device = {config_.prefix + "." + instance.name.value + "." +
                     (volume.empty() ? "" : volume + ".") + id,
                 std::filesystem::file_size(file)};
+      control.check();
+      // If this host dies, the deletion of the resource finds the image.
+      set(import_key + device.name, instance.name.value);
       pool_->remove(device.name);  // An interrupted call may have left it.
       pool_->create(device.name, device.bytes);
       pool_->write({file, "raw", {}}, device.name);
     }
+    const Index now = read_index();
+    for (const std::string& image : images_of(disks)) {
+      if (!now.imports.contains(image) || now.trash.contains(image))
+        refuse("the disks of " + instance.name.value + " were deleted meanwhile");
+    }
   });
-  if (written.ok()) {
+  if (written.ok())
     retain(index, {}, {instance.name, disks, RetentionCause::switched, true, 0, reason});
-  } else {
-    for (const std::string& image : images_of(disks)) (void)guarded([&] { pool_->remove(image); });
+  for (const std::string& image : images_of(disks)) {
+    (void)guarded([&] {
+      if (!written.ok()) pool_->remove(image);
+      unset(import_key + image);
+    });
   }
   monitor_->changed();
   if (!written.ok()) throw Refused{written};
