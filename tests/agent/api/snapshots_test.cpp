@@ -146,5 +146,23 @@ TEST_F(SnapshotRequests, ACloneIsStoredTogetherWithItsJobOrNotAtAll) {
   EXPECT_TRUE(leader_->cluster().stopped.contains({"copy-app-1"})) << "the job holds it";
 }
 
+TEST_F(SnapshotRequests, ACloneDoesNotTakeOverADiskThatARecoveredCatalogLacks) {
+  catalog_.entries[election::first_term_key] = "1.1";
+  leader_->catalog_changed(catalog_);
+  leader_hosts_ = hosts_;
+  Report report;
+  report.host = HostId{1};
+  report.term = test::term;
+  report.lease_epoch = 1;
+  Observed& disk = report.instances.emplace_back();
+  disk.name = {"copy-app-1"};
+  disk.presence = Presence::absent;
+  disk.overlay = true;
+  leader_->report(report);
+  const auto answer = request("POST", "/v1/resources/shop/clone",
+                              R"({"name": "copy", "first_address": "10.0.0.13"})");
+  EXPECT_NE(answer.body.find("from before the recovery"), std::string::npos) << answer.body;
+}
+
 }  // namespace
 }  // namespace cierzo::snapshots_test

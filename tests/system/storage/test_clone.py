@@ -3,25 +3,29 @@
 The tests share two hosts, a witness and one replicated VM with a volume, and run in this order.
 """
 
+import json
 import shutil
 
 import pytest
 
 from harness import backups, samples
 from harness.backups import Store
+from harness.network import run
+from harness.restores import agentctl
 from harness.snapshots import snapshot
 
 
 @pytest.fixture(scope="module", name="cluster")
 def cluster_fixture():
     """Two hosts with their own images, and a witness."""
-    with samples.OwnImagesCluster(hosts=3, witnesses=[3]) as created:
+    with samples.OwnImagesCluster(hosts=3, witnesses=[3], disk_space="1G") as created:
         for host in created.hosts[:2]:
             directory = samples.images_of(host)
             shutil.copytree(created.images / "boot", directory / "boot")
             for name in ("mini.qcow2", "mini.qcow2.yaml"):
                 shutil.copy2(created.images / name, directory)
-            (directory / "unused.img").write_bytes(bytes(1 << 20))
+            for name in ("unused.img", "base.img"):
+                (directory / name).write_bytes(bytes(1 << 20))
         created.start_agents()
         created.wait_until_online()
         backups.add_repository(created, "nas", created.directory / "nas")
@@ -38,11 +42,6 @@ def store_fixture(cluster):
     backups.create(cluster, "db")
     store.write("second")
     return store
-
-
-def agentctl(cluster, *words):
-    """Runs agentctl on the leader."""
-    return cluster.agentctl(cluster.leader(), *words, seconds=samples.BOOT_SECONDS)
 
 
 def test_the_clone_of_a_running_vm_is_independent_of_it(cluster, store):
@@ -75,6 +74,8 @@ def test_a_guest_with_its_own_address_has_no_link_until_it_is_connected(cluster)
     assert twin.shell(ping) == "0"
     assert twin.read() == "first"
     assert not backups.leftovers(cluster)
+    for name in ("old", "twin"):
+        agentctl(cluster, "delete", "--yes", name)
 
 
 @pytest.mark.usefixtures("store")
@@ -85,3 +86,31 @@ def test_only_an_unused_image_is_deleted(cluster):
     agentctl(cluster, "image", "delete", "unused.img", "--yes")
     assert "unused.img" not in agentctl(cluster, "image", "list")
     assert not any((samples.images_of(host) / "unused.img").exists() for host in cluster.hosts)
+
+
+def test_the_base_of_a_stopped_vms_shared_disk_is_not_deleted(cluster):
+    bases = [samples.images_of(host) / "base.img" for host in cluster.hosts[:2]]
+    disk = str(cluster.directory / "shared.qcow2")
+    run("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", str(bases[0]), disk)
+    role = {"ip": "10.77.8.9", "image": disk, "disk": "shared"}
+    samples.apply(cluster, cluster.leader(),
+                  json.dumps({"generic": {"nas": {"ensure": "stopped", "vm": role}}}))
+    refusal = samples.expect_failure(cluster, cluster.leader(), "image", "delete", "base.img",
+                                     "--yes").errors
+    assert f"the disk {disk} needs base.img" in refusal
+    assert all(base.exists() for base in bases)
+
+
+def test_a_clone_that_would_take_reserved_space_fails_and_leaves_nothing(cluster, store):
+    store.write_ballast(46)
+    process, disks = store.pid(), store.disk_file().parent
+    # The volume of the copy fits, so the leader accepts it. Its thin root disk does not fit.
+    margin, reserved, rest = 64 << 20, 32 << 20, 38 << 20
+    run("fallocate", "-l", str(shutil.disk_usage(disks).free - margin - reserved - rest),
+        str(disks / "filler"))
+    refusal = samples.expect_failure(cluster, cluster.leader(), "clone", "db", "big",
+                                     "--first-address", "10.77.8.5").errors
+    assert "a clone needs up to twice its data" in refusal
+    cluster.wait_until(lambda: not samples.resource(cluster, "big"), 30, "the copy is deleted")
+    assert not backups.leftovers(cluster) and not list(disks.rglob("*big-vm-1*"))
+    assert (store.read(), store.pid()) == ("second", process)

@@ -8,6 +8,7 @@
 #include <fstream>
 #include <thread>
 
+#include "resources/os/task_control.hpp"
 #include "resources/storage/import/imported_disks.hpp"
 #include "resources/storage/import/importer.hpp"
 #include "resources/storage/local/local_storage.hpp"
@@ -665,6 +666,19 @@ TEST(CephTools, FreeSpaceIsLimitedByThePoolAndItsQuota) {
   EXPECT_EQ(read_free_bytes("vms", usage, R"([{"pool_name":"vms","quota_max_bytes":50}])"), 20U);
   EXPECT_EQ(read_free_bytes("vms", usage, R"([{"pool_name":"vms","flags_names":"a,full"}])"), 0U);
   EXPECT_EQ(read_free_bytes("vms", R"({"pools":[]})", "[]"), std::nullopt);
+}
+
+TEST_F(Rbd, ADeletionFindsTheImageOfAnUploadThatDidNotEnd) {
+  const std::string image = "cierzo.db-1.0123abcd";
+  // The second entry would have retained the image.
+  ceph.before_set = [this] { ceph.before_set = [] { refuse("the host has died"); }; };
+  TaskControl control;
+  EXPECT_THROW(
+      a.driver.adopt(db, "0123abcd", {{{"", directory + "/v1.raw"}}, {}, {}}, "", "", control),
+      Refused);
+  ASSERT_TRUE(exists(image));
+  remove(b, Disposal::erase);
+  EXPECT_TRUE(disappears(image));
 }
 
 }  // namespace
