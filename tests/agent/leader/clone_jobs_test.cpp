@@ -197,7 +197,11 @@ TEST_F(CloneJobs, ARecoveredClusterKeepsTheCopy) {
 }
 
 TEST_F(CloneJobs, TheReplicaSuppliesASnapshotIfTheHostOfTheDiskIsFull) {
-  catalog_.entries[snapshot_key("00000005")] = "";
+  jobs::Snapshot snapshot;
+  snapshot.set_id("00000005");
+  snapshot.set_resource("shop");
+  snapshot.add_instances("shop-db-1");
+  catalog_.entries[snapshot_key(snapshot.id())] = snapshot.SerializeAsString();
   job_.mutable_clone()->set_snapshot("00000005");
   for (HostView& host : hosts_) {
     host.snapshot_holders.push_back({{"shop-db-1"}, host.id.value == 1 ? 7U : 0U});

@@ -28,24 +28,25 @@ def cluster_fixture():
                 (directory / name).write_bytes(bytes(1 << 20))
         created.start_agents()
         created.wait_until_online()
-        backups.add_repository(created, "nas", created.directory / "nas")
         yield created
 
 
 @pytest.fixture(scope="module", name="store")
 def store_fixture(cluster):
-    """The original, with a snapshot and a backup."""
+    """The original, with a snapshot."""
     store = Store(cluster).apply("10.77.8.1")
     store.wait_until_in_sync()
     store.write("first")
     snapshot(cluster, "create", "db", "a")
-    backups.create(cluster, "db")
     store.write("second")
     return store
 
 
 def test_the_clone_of_a_running_vm_is_independent_of_it(cluster, store):
     process = store.pid()
+    backups.add_repository(cluster, "nas", cluster.directory / "nas")
+    backups.create(cluster, "db")
+    store.write("second")
     agentctl(cluster, "clone", "db", "copy", "--first-address", "10.77.8.2")
     copy = Store(cluster, "copy")
     assert copy.read() == "second"
@@ -73,16 +74,23 @@ def test_a_guest_with_its_own_address_has_no_link_until_it_is_connected(cluster)
     agentctl(cluster, "set", "twin", "link=up", "--yes")
     assert twin.shell(ping) == "0"
     assert twin.read() == "first"
+    assert twin.shell("cat /run/table") == "first"  # Its start script has run.
     assert not backups.leftovers(cluster)
     for name in ("old", "twin"):
         agentctl(cluster, "delete", "--yes", name)
 
 
-@pytest.mark.usefixtures("store")
+def declare_stopped(cluster, name, **role):
+    """Declares a VM without starting it."""
+    samples.apply(cluster, cluster.leader(),
+                  json.dumps({"generic": {name: {"ensure": "stopped", "vm": role}}}))
+
+
 def test_only_an_unused_image_is_deleted(cluster):
+    declare_stopped(cluster, "spare", ip="10.77.8.8", image="mini.qcow2")
     refusal = samples.expect_failure(cluster, cluster.leader(), "image", "delete", "mini.qcow2",
                                      "--yes").errors
-    assert "the manifest of db names it" in refusal
+    assert "the manifest of spare names it" in refusal
     agentctl(cluster, "image", "delete", "unused.img", "--yes")
     assert "unused.img" not in agentctl(cluster, "image", "list")
     assert not any((samples.images_of(host) / "unused.img").exists() for host in cluster.hosts)
@@ -92,9 +100,7 @@ def test_the_base_of_a_stopped_vms_shared_disk_is_not_deleted(cluster):
     bases = [samples.images_of(host) / "base.img" for host in cluster.hosts[:2]]
     disk = str(cluster.directory / "shared.qcow2")
     run("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", str(bases[0]), disk)
-    role = {"ip": "10.77.8.9", "image": disk, "disk": "shared"}
-    samples.apply(cluster, cluster.leader(),
-                  json.dumps({"generic": {"nas": {"ensure": "stopped", "vm": role}}}))
+    declare_stopped(cluster, "nas", ip="10.77.8.9", image=disk, disk="shared")
     refusal = samples.expect_failure(cluster, cluster.leader(), "image", "delete", "base.img",
                                      "--yes").errors
     assert f"the disk {disk} needs base.img" in refusal
