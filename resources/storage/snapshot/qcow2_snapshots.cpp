@@ -226,8 +226,8 @@ void export_snapshot(const std::string& path, const std::string& snapshot, const
   if (bytes > virtual_size(path))
     refuse("a rollback has made the disk smaller than the snapshot; start its VM once");
   write_whole_file(to, "");
-  run_to_end({"qemu-img", "convert", "-U", "-l", "snapshot.name=" + snapshot, "-O", "raw",
-              chain_name(read_chain(path)), to},
+  run_to_end({"qemu-img", "convert", "-U", "-l", "snapshot.name=" + snapshot, "-f", "qcow2", "-O",
+              "raw", chain_name(read_chain(path)), to},
              control, std::filesystem::path(to).parent_path());
   std::filesystem::resize_file(to, require_size());
 }
