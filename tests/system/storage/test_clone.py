@@ -120,3 +120,11 @@ def test_a_clone_that_would_take_reserved_space_fails_and_leaves_nothing(cluster
     cluster.wait_until(lambda: not samples.resource(cluster, "big"), 30, "the copy is deleted")
     assert not backups.leftovers(cluster) and not list(disks.rglob("*big-vm-1*"))
     assert (store.read(), store.pid()) == ("second", process)
+
+
+def test_a_disconnected_vm_keeps_its_scripts_in_its_manifest(cluster):
+    declare_stopped(cluster, "app", ip="10.77.8.7", image="mini.qcow2", link="down", start="serve",
+                    health_check={"run": "probe"})
+    agentctl(cluster, "set", "app", "link=up", "--yes")
+    manifest = agentctl(cluster, "set", "app", "vm_ncpu=2", "--print")
+    assert "serve" in manifest and "probe" in manifest and "link: down" not in manifest
