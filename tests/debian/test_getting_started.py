@@ -137,9 +137,11 @@ def on_terminal(command, answers):
             if not select.select([master], [], [], 1)[0]:
                 continue
             try:
-                text += os.read(master, 65536).decode(errors="replace")
+                more = os.read(master, 65536).decode(errors="replace")
             except OSError:  # Every process has closed the terminal.
                 break
+            print(more, end="", flush=True)  # For the report of a later failure.
+            text += more
             for question, answer in answers.items():
                 if text.endswith(question) and len(text) > answered:
                     os.write(master, f"{answer}\n".encode())
