@@ -47,7 +47,7 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
     found.emplace(text, text);
   }
   const bool is_name = image.find_first_of(std::string("/\0", 2)) == image.npos;
-  if (image.empty() ||
+  if (image.empty() || (image == blank_image && !is_written) ||
       (has_image_suffix(image) &&
        ((is_name && !is_written) || is_in_allowed_directory(path, allowed, is_written)))) {
     return;
