@@ -93,7 +93,7 @@ TEST(Interfaces, BadInputHasAPosition) {
       {"interfaces: [{ip: dhcp, vlan: 4095}]", "from 1 to 4094"},
       {"interfaces: [{ip: dhcp, vlna: 4}]", "did you mean 'vlan'"},
       {"interfaces: [{ip: dhcp, mac: 'ff:00:00:00:00:01'}]", "unicast MAC"},
-      {"interfaces: [{ip: dhcp, network: 'a b'}]", "name of a network"},
+      {"interfaces: [{ip: dhcp, network: 'a b'}]", "name of a guest network"},
       {"interfaces: [{ips: 10.0.0.1-2}, {ip: 10.1.0.1}]", "has 1 address for 2 VMs"},
       {"interfaces: [{ip: 10.0.0.1}, {ip: 10.0.0.1}]", "duplicate address 10.0.0.1"},
       {"interfaces: [{ip: 10.0.0.1, ipv6: 10.0.0.2}]", "must be IPv6 addresses"},
