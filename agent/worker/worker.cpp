@@ -766,9 +766,7 @@ Report Worker::report() const {
   if (report.networks.empty() && !config_.networks.empty()) {
     report.networks.emplace_back("none");  // An empty list would accept every address.
   }
-  // A witness gets the cluster's networks too, but needs none of their bridges.
-  if (!config_.networks.empty() && !(config_.is_witness && config_.is_witness()))
-    report.network_states = network_.health().networks(now);
+  if (!config_.networks.empty()) report.network_states = network_.health().networks(now);
   if (!migrator_.able() && report.supports(Capability::live_migration))
     report.capabilities.erase(Capability::live_migration);
   for (const auto& [name, local] : locals_) {
