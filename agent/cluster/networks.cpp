@@ -1,5 +1,6 @@
 #include "agent/cluster/networks.hpp"
 
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "resources/common/lookup.hpp"
 

@@ -4,11 +4,14 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/api.pb.h"
 #include "election/catalog/catalog.hpp"
 #include "resources/model/network/settings.hpp"
 
 namespace cierzo {
+
+namespace api {
+class NetworkRow;
+}
 
 // The key of the record in the catalog, and of its copy in the Notes of each host.
 inline constexpr const char* networks_key = "networks";
