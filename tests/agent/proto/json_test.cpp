@@ -27,7 +27,7 @@ StatusView cluster() {
 TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
   EXPECT_EQ(
       to_json(cluster()),
-      R"({"leader":{"id":1,"name":"node1","term":3},)"
+      R"({"next_loss":null,"leader":{"id":1,"name":"node1","term":3},)"
       R"("hosts":[{"id":1,"name":"node1","state":"online","voter":true,)"
       R"("address":"10.77.0.11","reason":"","memory_total_kib":4194304,)"
       R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,)"
@@ -59,7 +59,7 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
   const std::string json = to_json(view);
   EXPECT_EQ(
       json,
-      R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
+      R"({"next_loss":null,"leader":null,"hosts":[],"resources":[],"local_view":true,)"
       R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
       R"("maintenance":"","network_maintenance":"","network_maintenance_ends_at":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
@@ -83,7 +83,7 @@ TEST(CodecApi, HasTheSameFieldsInYaml) {
   view.set_summary("1 action");
   const manifests::YamlTree tree = manifests::parse_yaml_tree(to_yaml(view), "yaml");
   ASSERT_TRUE(tree.ok());
-  ASSERT_EQ(tree.root.entries.size(), 7u);
+  ASSERT_EQ(tree.root.entries.size(), 8u);
   EXPECT_EQ(tree.root.entries[0].key, "actions");
   EXPECT_EQ(tree.root.entries[2].value.text, "1 action");
   const manifests::YamlNode& action = tree.root.entries[0].value.children.at(0);
