@@ -177,14 +177,26 @@ int run_subcommand(Context& context, const std::function<int(Context&)>& functio
   }
 }
 
+// CLI11 skips an unknown subcommand, so its error for `images delete x` would lead to `delete x`.
+// Returns false if it has skipped none.
+bool report_skipped_subcommand(Terminal& terminal, const Parser& parser,
+                               const std::vector<std::string>& words) {
+  const std::vector<std::string> skipped = parser.app.remaining(true);
+  const Subcommand* group = &parser.table;
+  for (const std::string& word : words) {
+    if (const Subcommand* member = group->find_subcommand(word)) {
+      group = member;
+    } else if (std::ranges::count(skipped, word) > 0) {
+      if (group->subcommands.empty() || word.starts_with('-')) break;
+      report_unknown_subcommand(terminal, *group, word);
+      return true;
+    }
+  }
+  return false;
+}
+
 void report_usage_error(Terminal& terminal, const Parser& parser, const CLI::ParseError& error) {
   const Subcommand& selected = selected_subcommand(parser);
-  // CLI11 would call an unknown subcommand a missing one.
-  for (const std::string& word : parser.app.remaining(true)) {
-    if (selected.subcommands.empty() || word.empty() || word.starts_with('-')) continue;
-    report_unknown_subcommand(terminal, selected, word);
-    return;
-  }
   if (!selected.run && dynamic_cast<const CLI::RequiredError*>(&error) != nullptr) {
     terminal.err << help_text(selected);  // It lists the subcommands, of which one is missing.
     return;
@@ -210,9 +222,10 @@ std::variant<std::function<int()>, int> parse_command_line(int argc, const char*
   Parser parser;
   try {
     parser.app.parse(argc, argv);
-  } catch (const CLI::Success& help) {
-    return parser.app.exit(help, terminal.out, terminal.err);
   } catch (const CLI::ParseError& error) {
+    if (report_skipped_subcommand(terminal, parser, words)) return exit_usage;
+    if (dynamic_cast<const CLI::Success*>(&error) != nullptr)
+      return parser.app.exit(error, terminal.out, terminal.err);
     report_usage_error(terminal, parser, error);
     return exit_usage;
   }

@@ -47,6 +47,13 @@ TEST_F(Ctl, TheHelpFitsOneScreenAndNamesRealSubcommands) {
   EXPECT_NE(err_.find("\n  cancel "), std::string::npos) << err_;
 }
 
+TEST_F(Ctl, AnUnknownNounDoesNotLeadToTheVerbAlone) {
+  for (const char* last : {"wiki", "--help"}) {
+    EXPECT_EQ(run({"snapshots", "delete", last}), exit_usage);
+    EXPECT_EQ(err_, "agentctl: unknown subcommand 'snapshots'; did you mean 'snapshot list'?\n");
+  }
+}
+
 TEST(Suggestions, TheWordsOfOtherToolsLeadToTheSameAction) {
   expect_suggestions({{"reboot", "restart"},
                       {"hosts", "host list"},
