@@ -44,6 +44,7 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
                 route.path == "/v1/cloud-check" ||
                 route.path == "/v1/host/cancel-migrations" ||       // It is idempotent.
                 route.path == "/v1/notifications/{target}/test" ||  // It is never forwarded.
+                route.path == "/v1/jobs/{job}/directory" ||         // It is never forwarded.
                 route.path.ends_with("/logs") || route.path.ends_with("/input"))
         << route.path;
   }
