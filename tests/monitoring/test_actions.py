@@ -64,7 +64,7 @@ def test_the_editor_marks_an_error_and_applies_only_what_was_planned(page):
     page.click("#plan .place")
     page.press(Keys.DELETE * 6, "vm_mem")
     page.click("#make-plan")
-    page.shows("#plan", "farm will be created", "Empty disk after a failover: farm-box-1")
+    page.shows("#plan", "farm will be created", "Would get an empty disk in a failover: farm-box-1")
     page.click("[name=new_disks]")
     assert not page.find("#apply")[0].is_enabled()
     page.click("#make-plan")

@@ -14,6 +14,8 @@ namespace cierzo {
 namespace {
 
 constexpr std::size_t tried_losses_max = 300;
+constexpr const char* quorum_loss_text =
+    "the cluster would lose quorum, and nothing would fail over";
 
 constexpr api::LossEffect::Value loss_effect_of(LossEffect::Kind kind) {
   return api::in_same_order(kind, api::LossEffect::restart);
@@ -40,14 +42,15 @@ void add_failover_obstacles(const FailoverFacts& facts, const ClusterState& clus
     if (!lost.contains(host.id)) continue;
     host.state = HostState::lost;
     if (!host.maintenance) continue;
-    view.add_warnings(host.name +
-                      " is in maintenance, so its VMs would not fail over until that ends");
+    view.add_warnings("the VMs of " + host.name +
+                      " would not fail over until its maintenance ends");
   }
   if (facts.in_network_maintenance)
-    view.add_warnings("the network is in maintenance, so nothing would fail over until that ends");
+    view.add_warnings("nothing would fail over until the network maintenance ends");
   if (!has_quorum) {
     view.add_warnings(
-        "the cluster would lose quorum: nothing would fail over, and the remaining hosts would "
+        std::string(quorum_loss_text) +
+        ". The remaining hosts would "
         "pause their VMs, except for stateful ones with a local disk and those with `on_isolation: "
         "ignore`");
   } else if (assess_mass_failure(hosts, cluster.mass_failure_share).on) {
@@ -106,8 +109,11 @@ std::vector<std::set<HostId>> list_next_losses(const FailoverFacts& facts, std::
 }
 
 std::string describe_fatal_loss(const api::LossView& loss) {
-  const std::string condition = "if " + manifests::join(loss.hosts(), " and ") + " were lost: ";
-  if (!loss.warnings().empty()) return condition + loss.warnings(0);
+  const std::string condition = "if " + manifests::join(loss.hosts(), " and ") + " were lost, ";
+  if (!loss.warnings().empty()) {
+    const std::string& first = loss.warnings(0);
+    return condition + (first.starts_with(quorum_loss_text) ? quorum_loss_text : first);
+  }
   const api::LossRow& first = *std::ranges::find_if(loss.instances(), would_stay_down);
   return condition + first.instance() + " would stay down (" + first.reason() + ")";
 }

@@ -54,7 +54,7 @@ std::string show_rows(const Changes& changes, bool is_plan) {
     }
     if (const auto& names = change.empty_after_failover();
         !names.empty() && (is_plan || change.change() != api::ChangeKind::unchanged)) {
-      out += "  empty disk after a failover: " +
+      out += "  would get an empty disk in a failover: " +
              problems::abbreviate_names({names.begin(), names.end()}) + "\n";
     }
     for (const std::string& effect : change.effects()) out += "  => " + effect + "\n";

@@ -124,7 +124,7 @@ std::string empty_disks_line(const api::ResourceRow& resource, const Style& styl
     if (instance.empty_after_failover()) names.push_back(instance.name());
   }
   if (names.empty() || resource.ensure() != api::DesiredState::running) return {};
-  return wrap_text("empty disk after a failover: ", problems::abbreviate_names(names),
+  return wrap_text("would get an empty disk in a failover: ", problems::abbreviate_names(names),
                    style.columns);
 }
 

@@ -17,7 +17,7 @@ export function show_answer({message, changes = [], actions = [], blocked = [], 
     changes.map(({name, change, details, effects, disks, empty_after_failover = []}) => [
       make("p", {}, make("strong", {}, name), change === "unchanged" ? " is unchanged" : " will be " + words(change)),
       bullets([...details, ...disks.map(({role, disk, reason}) => `${role} uses a ${disk} disk${reason && ": " + reason}`),
-        ...(empty_after_failover.length ? [make("strong", {}, "Empty disk after a failover: " + abridge(empty_after_failover).join(", "))] : []),
+        ...(empty_after_failover.length ? [make("strong", {}, "Would get an empty disk in a failover: " + abridge(empty_after_failover).join(", "))] : []),
         ...effects.map((effect) => make("strong", {}, effect))])]),
     warnings([...texts, ...labs.map(({problem}) => problem).filter(Boolean), ...abridge(stuck)]),
     summary && note(summary), bullets(abridge(steps))];

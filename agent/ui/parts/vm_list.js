@@ -38,7 +38,7 @@ const cells = {
   Host: (row) => link("host", row.host),
   CPUs: ({cpus, usage}) => cpus > 0 && figure(cpus, Number.isFinite(usage?.cpu_percent) && `${Math.round(usage.cpu_percent)} % load`),
   Memory: ({memory_bytes, usage}) => memory_bytes > 0 && figure(size(memory_bytes), usage?.memory_bytes > 0 && `${size(usage.memory_bytes)} used`),
-  Disks: (row) => [row.disk_bytes > 0 && figure(size(row.disk_bytes)), row.empty_after_failover && make("small", {}, "empty after a failover")],
+  Disks: (row) => [row.disk_bytes > 0 && figure(size(row.disk_bytes)), row.empty_after_failover && make("small", {}, "a failover would empty it")],
   Backup: (row) => row.backup && figure(row.backup, row.has_backup_problem && state("warn", "problem")),
 };
 

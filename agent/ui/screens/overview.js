@@ -72,7 +72,7 @@ function describe_resource({instances}) {
   }
   return [...[...roles].map(([role, [up, all]]) => `${role} ${up} of ${all}`),
     ...[...disks].map(([word, number]) => `${count(number, "disk")} ${words(word)}`),
-    ...(stateless ? [`${count(stateless, "empty disk")} after a failover`] : [])].join(" · ");
+    ...(stateless ? [`${count(stateless, "VM")} would get an empty disk in a failover`] : [])].join(" · ");
 }
 
 function resource_cards(view) {

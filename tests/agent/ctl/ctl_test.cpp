@@ -425,8 +425,8 @@ TEST_F(Ctl, StatusSaysWhatAFailoverWouldCostAndWhichHostAVmNeeds) {
                    })pb");
   script("GET /v1/status", view);
   run({"status"});
-  for (const char* part :
-       {"no N+1: if node1 were lost\n", "empty disk after a failover: cache\n", "VMs of node2\n"})
+  for (const char* part : {"no N+1: if node1 were lost\n",
+                           "would get an empty disk in a failover: cache\n", "VMs of node2\n"})
     EXPECT_NE(out_.find(part), out_.npos) << out_;
   EXPECT_EQ(out_.find("add a host"), out_.npos) << out_;
 }

@@ -54,31 +54,31 @@ TEST_F(NextLoss, the_simplest_vm_survives_one_loss_and_the_quorum_no_second) {
   EXPECT_EQ(vm.host(), "node3");
   EXPECT_EQ(vm.replication().primary(), "node3");
   EXPECT_FALSE(vm.empty_after_failover());
-  expect_state("at_risk if node1 were lost: the cluster would lose quorum");
+  expect_state("at_risk if node1 were lost, the cluster would lose quorum");
 }
 
 TEST_F(NextLoss, is_not_survived_by_a_single_copy_of_a_disk) {
   declare(", disk: local");
-  expect_state("at_risk if node2 were lost: crm-vm-1 would stay down (its only disk is on node2)");
+  expect_state("at_risk if node2 were lost, crm-vm-1 would stay down (its only disk is on node2)");
 }
 
 TEST_F(NextLoss, is_never_worded_as_a_fact) {
   declare(", stateful: false", "node2");
   expect_state(
-      "at_risk if node2 were lost: crm-vm-1 would stay down (no eligible host: node2 would be "
+      "at_risk if node2 were lost, crm-vm-1 would stay down (no eligible host: node2 would be "
       "lost)");
 }
 
 TEST_F(NextLoss, needs_a_guard_or_a_fence_agent) {
   declare(", on_isolation: ignore");
-  expect_state("at_risk if node2 were lost: crm-vm-1 would not fail over until you confirm");
+  expect_state("at_risk if node2 were lost, crm-vm-1 would not fail over until you confirm");
 }
 
 TEST_F(NextLoss, is_not_survived_in_maintenance) {
   declare(", stateful: false");
   expect_state("safe");
   ask<api::ApplyAnswer>("/v1/maintenance", R"({"host":"node2","on":true})");
-  expect_state("at_risk if node2 were lost: node2 is in maintenance");
+  expect_state("at_risk if node2 were lost, the VMs of node2 would not fail over until its");
 }
 
 TEST_F(NextLoss, a_host_is_not_called_drained_while_it_runs_a_vm) {
