@@ -93,6 +93,32 @@ TEST_F(Reserve, covers_the_worst_hosts_or_zone_and_every_standby) {
   EXPECT_EQ(reserve_for(2).loss_of(all[5]).memory_kib, 7U);
 }
 
+TEST_F(Reserve, each_assumed_loss_begins_with_the_real_cluster) {
+  add_hosts("---", 6);
+  declare(12, stateless);
+  ASSERT_EQ(converge(), (Counts{4, 4, 4}));
+  ClusterState cluster = fake.cluster();
+  std::ptrdiff_t replaced = 0;
+  EXPECT_TRUE(assume_each_lost(cluster, {{HostId{1}}, {HostId{2}}, {HostId{3}}},
+                               [&](const auto&, const std::vector<LossEffect>& effects) {
+                                 replaced += std::ranges::count(effects, LossEffect::Kind::replace,
+                                                                &LossEffect::kind);
+                                 return true;
+                               }));
+  EXPECT_EQ(replaced, 12);
+  EXPECT_EQ(std::ranges::count(cluster.hosts, HostState::online, &HostView::state), 3);
+}
+
+TEST_F(Reserve, single_replicated_vms_of_a_new_image_are_spread) {
+  add_hosts("---", 16);
+  for (const char* name : {"node2", "node3"}) {
+    fake.host(name).images.clear();
+    fake.host(name).contents.clear();
+  }
+  for (int i = 0; i < 6; ++i) declare(1, replicated);
+  EXPECT_EQ(converge(), (Counts{2, 2, 2}));
+}
+
 TEST_F(Reserve, is_kept_from_new_vms_and_suffices_for_a_failover) {
   fill_three_hosts();
   EXPECT_EQ(warning(), "");
