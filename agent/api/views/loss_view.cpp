@@ -26,25 +26,23 @@ bool would_stay_down(const api::LossRow& row) {
   return row.effect() == api::LossEffect::no_host || row.effect() == api::LossEffect::unavailable;
 }
 
-// Adds what would keep the leader from failing over at all.
-void add_failover_obstacles(const FailoverFacts& facts, const ClusterState& cluster,
+// Adds what would keep the leader from failing over at all. Leaves `cluster` as it was.
+void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
                             const std::set<HostId>& lost, api::LossView& view) {
   const bool has_quorum = facts.members.has_quorum([&](HostId id) {
     const HostFacts* host = find_by(facts.hosts, &HostFacts::id, id);
     return host && host->state == HostState::online && !lost.contains(id);
   });
-  std::vector<HostView> hosts;  // Without their inventories, which are large.
-  hosts.reserve(cluster.hosts.size());
-  for (const HostView& now : cluster.hosts) {
-    HostView& host = hosts.emplace_back();
-    static_cast<HostFacts&>(host) = now;
-    host.maintenance = now.maintenance;
+  std::vector<std::pair<HostView*, HostState>> real;
+  for (HostView& host : cluster.hosts) {
     if (!lost.contains(host.id)) continue;
-    host.state = HostState::lost;
+    real.emplace_back(&host, std::exchange(host.state, HostState::lost));
     if (!host.maintenance) continue;
     view.add_warnings("the VMs of " + host.name +
                       " would not fail over until its maintenance ends");
   }
+  const bool is_mass_failure = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on;
+  for (const auto& [host, state] : real) host->state = state;
   if (facts.in_network_maintenance)
     view.add_warnings("nothing would fail over until the network maintenance ends");
   if (!has_quorum) {
@@ -53,7 +51,7 @@ void add_failover_obstacles(const FailoverFacts& facts, const ClusterState& clus
         ". The remaining hosts would "
         "pause their VMs, except for stateful ones with a local disk and those with `on_isolation: "
         "ignore`");
-  } else if (assess_mass_failure(hosts, cluster.mass_failure_share).on) {
+  } else if (is_mass_failure) {
     view.add_warnings(
         "mass-failure protection would suspend the failover until you run: agentctl host "
         "confirm-lost " +
@@ -61,7 +59,7 @@ void add_failover_obstacles(const FailoverFacts& facts, const ClusterState& clus
   }
 }
 
-api::LossView judge_loss(const FailoverFacts& facts, const ClusterState& cluster,
+api::LossView judge_loss(const FailoverFacts& facts, ClusterState& cluster,
                          const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
   api::LossView view;
   std::set<std::string> unfenced;
@@ -129,7 +127,8 @@ api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason
 
 api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
                         const std::set<HostId>& lost) {
-  return judge_loss(facts, cluster, lost, assume_lost(cluster, lost));
+  ClusterState assumed = cluster;
+  return judge_loss(facts, assumed, lost, assume_lost(cluster, lost));
 }
 
 api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster) {
