@@ -93,7 +93,9 @@ TEST(BackupPolicy, ErrorsHaveAPositionAndSayWhatIsExpected) {
 
 TEST(BackupPolicy, IsRefusedIfItWouldCoverNothing) {
   const Read read = read_manifest(
-      "generic: {g: {ensure: running, backup: {to: nas}, vm: {ip: 10.0.0.1, image: a}}}", "g.yaml");
+      "generic: {g: {ensure: running, backup: {to: nas}, vm: {ip: 10.0.0.1, image: a, stateful: "
+      "false}}}",
+      "g.yaml");
   ASSERT_EQ(read.messages.size(), 1U);
   EXPECT_NE(read.messages[0].find("no role is stateful"), std::string::npos);
 }
