@@ -10,6 +10,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
+ClusterOptions with_replication() {
+  ClusterOptions options;
+  options.replicates = true;
+  return options;
+}
+
 class NextLoss : public testing::Test {
  protected:
   static void SetUpTestSuite() { log::start(log::Level::error); }
@@ -41,7 +47,7 @@ class NextLoss : public testing::Test {
     EXPECT_EQ(survives, next.survival() == api::Survival::safe);
   }
 
-  Simulator cluster{ClusterOptions{}};
+  Simulator cluster{with_replication()};
 };
 
 TEST_F(NextLoss, the_simplest_vm_survives_one_loss_and_the_quorum_no_second) {
