@@ -40,6 +40,12 @@ def desired_size(cluster):
     return samples.resource(cluster, "farm")["scale"][0]["desired"]
 
 
+def lose_the_next_answer(page):
+    page.script("""const real = fetch;
+        window.fetch = (url, options) => options.method !== "POST" ? real(url, options) :
+          (window.fetch = real, real(url, options).then(() => new Response("", {status: 504})));""")
+
+
 def test_every_remedy_has_an_action():
     def found(pattern, files):
         return {name for file in REPOSITORY.glob(files)
@@ -109,6 +115,33 @@ def test_one_vm_stops_and_starts(page):
     page.shows("#facts .state", "running")
 
 
+def test_a_bulk_action_reaches_only_visible_vms_and_ends_at_a_lost_answer(page, cluster):
+    def states():
+        return [row["state"] for row in samples.resource(cluster, "farm")["instances"]]
+
+    page.wait_until(lambda: states() == ["running"] * 2, "all VMs run")
+    page.go("vms")
+    page.click("[aria-label='Select all']")
+    page.screenshot("vms-selected")
+    lose_the_next_answer(page)
+    page.begin("stop_vms", confirmation="2 VMs")
+    page.click(SUBMIT)
+    page.shows("dialog", "farm-box-1: the outcome is unknown", "farm-box-2: not tried")
+    page.screenshot("bulk-uncertain")
+    page.press(Keys.ESCAPE)
+    page.shows("#job-bar", "0 of 2 requests accepted")
+    page.wait_until(lambda: states() == ["stopped", "running"], "one VM has stopped")
+    page.click("[type=search]")
+    page.press("farm box-1")
+    page.shows(".bulk", "1 of 1 selected")
+    page.begin("start_vms")
+    page.click(SUBMIT)
+    page.shows("dialog", "farm-box-1: accepted")
+    assert "farm-box-2" not in page.text("dialog")
+    page.press(Keys.ESCAPE)
+    page.wait_until(lambda: states() == ["running"] * 2, "all VMs run again")
+
+
 def test_a_dialog_names_its_own_fields_instead_of_options(page):
     page.go("vm/farm-box-1")
     page.script("""const real = fetch, refusal = JSON.stringify({error: "no; or add --unknown",
@@ -124,9 +157,7 @@ def test_a_dialog_names_its_own_fields_instead_of_options(page):
 
 def test_a_change_whose_answer_is_lost_is_not_repeated(page):
     page.go("")
-    page.script("""const real = fetch;
-        window.fetch = (url, options) => options.method !== "POST" ? real(url, options) :
-          (window.fetch = real, real(url, options).then(() => new Response("", {status: 504})));""")
+    lose_the_next_answer(page)
     page.begin("begin_maintenance")
     page.click(SUBMIT)
     page.shows("dialog", "The outcome is unknown")

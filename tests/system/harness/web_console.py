@@ -51,14 +51,16 @@ def ask(url, request, token=None, body=None, certificate=None, source=None):
 class BareAgent:
     """A running agent in the enclosure's own network, with libvirt's test driver and pam_wrapper.
 
-    `agentctl cluster init` sets it up, or `agentctl host join` if there is an `inviter`.
+    `agentctl cluster init` sets it up, or `agentctl host join` if there is an `inviter` or
+    a join `token`.
     """
 
-    def __init__(self, directory, number=1, inviter=None, options=()):
+    def __init__(self, directory, number=1, inviter=None, options=(), token=None):
         self.directory, self.name = directory, f"node{number}"
         self.url, self.certificate = f"https://127.0.0.1:{7490 + number}", directory / "http.pem"
         self.config = directory / "agentd.yaml"
-        command = ["host", "join", inviter.agentctl("host", "invite")] if inviter else \
+        token = inviter.agentctl("host", "invite") if inviter else token
+        command = ["host", "join", token] if token else \
             ["cluster", "init", "--bridge", "lo", "--network", "10.77.0.0/16"]
         self.setup_output = self.agentctl(
             *command, *options, "--no-start", "--name", self.name,
