@@ -17,12 +17,23 @@ def settings_of_an_admin(tmp_path_factory):
     agent = BareAgent(tmp_path_factory.mktemp("node"))
     with contextlib.ExitStack() as stack:
         stack.callback(agent.stop)
-        browser = stack.enter_context(open_browser("--ignore-certificate-errors"))
+        browser = stack.enter_context(
+            open_browser("--ignore-certificate-errors", "--hide-scrollbars"))
         page = Page(None, agent, browser, agent.url)
         browser.get(agent.agentctl("ui"))
         page.shows("#facts", "is the leader")
         page.go("settings")
         yield page
+
+
+def test_the_doctor_says_when_its_findings_are_out_of_date(page):
+    page.shows(".checkup", "has no DNS server")
+    page.begin("edit_network", dns="192.0.2.2")
+    page.confirm()
+    page.shows(".checkup", "have changed since", seconds=10)
+    page.click("[aria-label=Doctor] button")
+    page.shows(".checkup", "checked 1 host")
+    assert "has no DNS" not in page.text(".checkup") and "have changed" not in page.text(".checkup")
 
 
 def test_a_network_is_added_and_removed(page):

@@ -4,7 +4,7 @@ import {get} from "../lib/api.js";
 import {icon, make, state} from "../lib/dom.js";
 import {count, date, duration, first_of, words} from "../lib/format.js";
 import {button, dotted, heading, note, section, table, toolbar} from "../lib/widgets.js";
-import {announce} from "../live/store.js";
+import {announce, seen} from "../live/store.js";
 
 const checkup_valid_ms = 600000;
 
@@ -47,34 +47,44 @@ function draw_finding({check, severity, hosts, text, hint}) {
     make("p", {}, text, hint && small(hint)));
 }
 
-const draw_checkup = ({findings, hosts, errors, warnings, incomplete, at}) => make("div", {class: "checkup"},
-  note(dotted(state(errors ? "bad" : warnings || incomplete.length ? "warn" : "ok", `${count(errors, "error")}, ${count(warnings, "warning")}`),
+const draw_checkup = ({findings, hosts, errors, warnings, incomplete, at}, is_old) => make("div", {class: "checkup"},
+  note(dotted(state(errors ? "bad" : warnings || incomplete.length || is_old ? "warn" : "ok", `${count(errors, "error")}, ${count(warnings, "warning")}`),
     `checked ${count(hosts.length, "host")}`, date(at), incomplete.length > 0 && `some checks could not run yet on ${first_of(incomplete)}`)),
+  is_old && note("Hosts or networks have changed since then, so check again."),
   make("ul", {class: "wrong"}, findings.map(draw_finding)));
 
 // The checks load the network and the disks of all hosts, so they are not polled, and their result outlasts the screen.
 let checkup = null;
 
-function checkup_section(view) {
+// Whether the hosts or the networks differ from what the page has first seen together with the result.
+function is_outdated(value, networks) {
+  const now = {hosts: seen.status?.hosts.map((host) => [host.name, host.state]).join(), networks: networks?.map(({revision}) => revision).join()};
+  return Object.entries(now).some(([key, text]) => text !== undefined && (value.basis[key] ??= text) !== text);
+}
+
+function checkup_section(view, networks) {
   let round = 0;
   if (checkup && Date.now() - checkup.at > checkup_valid_ms) checkup = null;
-  const result = view.poll(async () => (checkup ??= {...await get("v1/doctor"), at: Date.now()}), Infinity, () => round);
+  const result = view.poll(async () => (checkup ??= {...await get("v1/doctor"), at: Date.now(), basis: {}}), Infinity, () => round);
   const again = button("Check again", () => {
     checkup = result.value = null;
     ++round;
     announce();
   });
   view.on_change(() => { again.disabled = result.loading_since > 0; });
-  return section("Doctor", again, view.live(() => ({value: result.value, error: !result.loading_since && result.error?.message}),
-    ({value, error}) => (value ? draw_checkup(value) : note(error ? `The hosts were not checked: ${error}` : "Checking the setup of all hosts …"))));
+  const select = () => ({value: result.value, error: !result.loading_since && result.error?.message,
+    is_old: result.value && is_outdated(result.value, networks.value?.networks)});
+  return section("Doctor", again, view.live(select,
+    ({value, error, is_old}) => (value ? draw_checkup(value, is_old) : note(error ? `The hosts were not checked: ${error}` : "Checking the setup of all hosts …"))));
 }
 
 export function settings_screen(view) {
   const polled = (target, build) => view.polled(view.poll(() => get(target)), build);
+  const networks = view.poll(() => get("v1/networks"));
   return [heading("Settings", has_role("admin") ? "These settings apply to the whole cluster." : "Only an admin can change these settings."),
-    section("Guest networks", action("add_network"), polled("v1/networks", draw_networks)),
+    section("Guest networks", action("add_network"), view.polled(networks, draw_networks)),
     section("Notifications", [action("add_mail"), action("add_webhook")], polled("v1/notifications", draw_targets)),
     has_role("admin") && [section("API tokens", action("create_token"), polled("v1/tokens", draw_tokens)),
       section("Invitations", action("invite_host"), polled("v1/cluster/invitations", draw_invitations))],
-    checkup_section(view)];
+    checkup_section(view, networks)];
 }
