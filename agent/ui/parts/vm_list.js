@@ -10,9 +10,9 @@ import {announce, seen} from "../live/store.js";
 
 const vms_shown = 100, usage_every_ms = 10000;
 
-// The largest value comes first. The status is already sorted by name.
+// The largest value comes first. The status is already sorted by resource.
 const orders = {
-  name: () => 0,
+  resource: () => 0,
   "CPU load": (row) => row.usage?.cpu_percent ?? -1,
   memory: (row) => row.memory_bytes ?? 0,
   "disk size": (row) => row.disk_bytes ?? 0,
