@@ -112,6 +112,13 @@ std::optional<NetworkError> find_disruption(const NetworkUser& user, const Clust
   for (const std::string& address : interface.addresses) {
     if (!address_error(before, address, user.is_router).empty()) continue;
     const std::string why = address_error(after, address, user.is_router);
+    // The narrowest network has the address, so another one would bring its own link and gateway.
+    const NetworkConfig* from = network_of(before.networks, address);
+    const NetworkConfig* to = network_of(after.networks, address);
+    if (from && to && from->name != to->name) {
+      return error("cidr", "has " + address + ", and would move from the network " + from->name +
+                               " to " + to->name);
+    }
     if (why.empty()) continue;
     return error(find_by(after.networks, &NetworkConfig::gateway, address) ? "gateway" : "cidr",
                  "has " + address + ", which then " + why);

@@ -78,10 +78,12 @@ TEST_F(GuestNetworks, NoChangeTakesTheNetworkOfAVmAway) {
             "gateway: shop-app-1 has 10.0.0.200, which then is the gateway of the network lan\n");
   EXPECT_TRUE(set(R"({"cidr": "10.0.0.0/25"})").starts_with("cidr: shop-app-1 has 10.0.0.200"));
   EXPECT_TRUE(set(R"({"vlan": 20})").starts_with("vlan: shop-app-1"));
-  EXPECT_EQ(put({}, R"({"name": "narrower", "bridge": "br1", "cidr": "10.0.0.128/25"})"),
+  EXPECT_EQ(set(R"({"bridge": "br1"})"),
             "bridge: shop-app-1 is attached to br0; stop its resource first\n");
   EXPECT_EQ(set(R"({"cidr": "10.0.0.0/16"})"), "accepted");
   declare_vm(Ensure::stopped);
+  EXPECT_EQ(put({}, R"({"name": "part", "bridge": "br0", "cidr": "10.0.0.128/25"})"),
+            "cidr: shop-app-1 has 10.0.0.200, and would move from the network lan to part\n");
   EXPECT_EQ(set(R"({"vlan": 20})"), "accepted");
   EXPECT_EQ(ask("DELETE", "/v1/networks/lan")->status, 409);
 }
