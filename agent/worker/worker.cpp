@@ -790,7 +790,14 @@ Report Worker::report() const {
   report.pool = poll.disks.pool;
   report.gateway = gateway_.report(config_.self);
   report.failovers = failovers_;
-  report.shared_digest = shared_digest_;
+  // A new network is confirmed only once a poll has looked for its bridge.
+  const auto is_polled = [&](const NetworkConfig& one) {
+    return poll.bridge_mtus.contains(one.bridge) || poll.bridges_missing.contains(one.bridge);
+  };
+  const bool polls_bridges =
+      hypervisor_answers_ && !(poll.bridge_mtus.empty() && poll.bridges_missing.empty());
+  const bool is_confirmed = !polls_bridges || std::ranges::all_of(config_.networks, is_polled);
+  report.shared_digest = is_confirmed ? shared_digest_ : "unconfirmed";
   report.software = CIERZO_VERSION;
   return report;
 }

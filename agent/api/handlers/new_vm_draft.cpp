@@ -194,6 +194,13 @@ class NewVmDrafter {
   void describe_static_address(const NetworkConfig& network) {
     if (!in_network(answer_.address(), network.cidr))
       return reject("ip", answer_.address() + " is not in the network " + network.name);
+    const auto lacks_it = [&](const HostView& host) {
+      return !host.networks.empty() && std::ranges::count(host.networks, network.cidr) == 0;
+    };
+    if (!cluster_.hosts.empty() && std::ranges::all_of(cluster_.hosts, lacks_it)) {
+      return reject("network", "no host has the bridge " + network.bridge + " of the network " +
+                                   network.name + "; create it, or correct the network");
+    }
     if (answer_.guest() == "image") {
       answer_.add_notes(
           "give the guest the address " + answer_.address() +

@@ -7,7 +7,7 @@ import time
 import pytest
 import yaml
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, CommandFailed
 from harness.dhcp import DhcpCluster
 from harness.front import GATEWAY, is_reachable
 
@@ -37,7 +37,10 @@ def test_a_missing_bridge_is_a_problem_except_on_a_witness():
     with Cluster(hosts=3, witnesses=[3]) as cluster:
         cluster.start_agents()
         cluster.wait_until_online()
-        network(cluster, "add", "dmz", "--bridge", "br9")
+        network(cluster, "add", "dmz", "--bridge", "br9", "--cidr", "10.5.0.0/24")
+        with pytest.raises(CommandFailed, match="no host has the bridge br9"):
+            cluster.agentctl(cluster.host(1), "create", "x", "--image", "mini.qcow2", "--ip",
+                             "10.5.0.5", "--dry-run")
 
         def faulty():
             view = json.loads(cluster.agentctl(cluster.host(1), "host", "list", "--output", "json"))
@@ -82,4 +85,4 @@ def test_an_agent_knows_the_network_before_it_has_a_leader(cluster):
     host.run("nft", "delete", "table", "bridge", "cierzo")
     cluster.start_agent(host)
     cluster.wait_until(lambda: GATEWAY in host.run("nft", "list", "ruleset"), 20,
-                       "the packet filter permits the DHCP server")
+                       "the packet filter allows the DHCP server")
