@@ -103,24 +103,25 @@ def check_serial(console, cluster, vm):
     console.wait_for_text(f"{word}-42")
 
 
-def read_scan_codes(guest):
-    """Empties the VM's keyboard controller, for which the small images have no driver."""
-    def monitor(command):
-        return guest.primary().virsh("qemu-monitor-command", "--hmp", guest.name, command).strip()
-    monitor("o /b 0x64 0xae")  # Enables the keyboard.
-    codes = []
-    while int(monitor("i /b 0x64")[-2:], 16) & 1:
-        codes.append(monitor("i /b 0x60")[-2:])
-    return codes
+def record_keys(guest):
+    """Starts to copy the events of the guest's keyboard to a new file."""
+    guest.shell("device=$(grep -l keyboard /sys/class/input/event*/device/name | cut -d/ -f5); "
+                "exec 3</dev/input/$device; rm -f /tmp/keys; cat <&3 >/tmp/keys 2>&1 &")
+
+
+def read_keys(guest):
+    """Returns the code of each recorded key, with 1 for a press and 0 for a release."""
+    events = [map(int, line.split()[8:11])  # The type, code and value of a struct input_event.
+              for line in guest.shell("od -An -v -tu2 -w24 /tmp/keys").splitlines()]
+    return [(code, value) for kind, code, value in events if kind == 1 and value < 2]
 
 
 def check_screen(console, cluster, vm):
     """Waits for the picture of a graphical console, and checks that two keys reach the VM."""
-    guest, codes = Instance(cluster, vm), []
-    read_scan_codes(guest)
+    guest = Instance(cluster, vm)
+    record_keys(guest)
     console.wait_until_connected()
     console.wait_until(console.has_picture, "the screen is drawn")
     console.type("hi")
-    console.wait_until(lambda: codes.extend(read_scan_codes(guest)) or len(codes) >= 4,
-                       "the guest has the keys", 30)
-    assert codes == ["23", "a3", "17", "97"], "H and I were pressed and released"
+    console.wait_until(lambda: len(read_keys(guest)) >= 4, "the guest has the keys", 30)
+    assert read_keys(guest) == [(35, 1), (35, 0), (23, 1), (23, 0)], "H and I were typed"
