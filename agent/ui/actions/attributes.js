@@ -18,9 +18,15 @@ export async function load_hardware(vm) {
 export const sharing_note = ({role, instances = []}) =>
   instances.length > 1 && `A change applies to all ${instances.length} VMs of the role ${role}.`;
 
+// A setting with several values is a JSON array.
+function abridge_list(text) {
+  const all = text?.startsWith("[") ? JSON.parse(text) : [text];
+  return (all.length > 3 ? [all[0], "…", all.at(-1)] : all).join(", ");
+}
+
 export function describe_interface({values}, index) {
   const [ip, ips, ipv6, network, vlan] = ["ip", "ips", "ipv6", "network", "vlan"].map((key) => values[`interfaces.${index}.${key}`]);
-  return [ip, ips, ipv6, network && "network " + network, vlan && "VLAN " + vlan].filter(Boolean).join(", ");
+  return [ip, abridge_list(ips), abridge_list(ipv6), network && "network " + network, vlan && "VLAN " + vlan].filter(Boolean).join(", ");
 }
 
 // Returns the options of a form that sends its values, or `body(values)`. `field_of(key)` is the field for an error.
@@ -124,7 +130,7 @@ export const attribute_actions = {
     const field = (key, label, placeholder) => setting(settings, "backup." + key, label, {placeholder});
     return change(settings, {
       title: `Backup schedule of ${resource}`,
-      text: repositories.length ? "With numbers of backups to keep, all other backups are removed. Without any, all are kept." :
+      text: repositories.length ? "If you say how many backups to keep, all others are removed." :
         "An admin must first add a repository on the Storage screen.",
       fields: [choice("backup.to", "Repository", [...repositories.map(({name}) => name), ["", "None: no scheduled backups"]], settings.values["backup.to"]),
         field_row(field("every", "Every", "daily, or 4h"), field("at", "Or at", "mon-fri 22:30"), field("time_zone", "Time zone", "UTC")),

@@ -54,6 +54,7 @@ function network_form({name, cidr, bridge, vlan, gateway, range, dns = [], dhcp_
   const send = (values, dry_run) => request("PUT", path`v1/networks/${name ?? values.name}`,
     {name, revision, no_probe, ...values, vlan: values.vlan || 0, dns: list_of(values.dns), dhcp_servers: list_of(values.dhcp_servers), dry_run});
   return {
+    title: name ? `Change network ${name}` : "Add network",
     text: "The bridge must already exist on every host that runs VMs.",
     // The name is a part of the path, where the agent could not blame a field for these characters.
     fields: [!name && input("name", "Name", {required: true, pattern: "\\w[\\w.\\-]*"}),

@@ -2,16 +2,18 @@
 import {describe_interface, load_hardware, sharing_note} from "../actions/attributes.js";
 import {action} from "../actions/table.js";
 import {make} from "../lib/dom.js";
-import {count} from "../lib/format.js";
+import {count, size} from "../lib/format.js";
 import {banner, dotted, note, section, table, toolbar} from "../lib/widgets.js";
+import {find_vm} from "../live/store.js";
 
 const firmware_names = {bios: "BIOS", uefi: "UEFI", "uefi-secure": "UEFI with Secure Boot"};
 
 // Each row has the device, its setting, and its buttons.
 function list_devices(vm, settings) {
   const {values, volumes, interfaces, cdroms} = settings;
+  const all_bytes = find_vm(vm)?.vm.disk_bytes, image_size = all_bytes && !volumes.length ? size(all_bytes) : "as large as its image";
   return [["Memory and CPUs", dotted(values.vm_mem, count(Number(values.vm_ncpu), "vCPU")), action("resize_vm", vm)],
-    ["Root disk", dotted(values.disk_size ?? "as large as its image", values.disk), action("grow_disk", vm)],
+    ["Root disk", dotted(values.disk_size ?? image_size, values.disk), action("grow_disk", vm)],
     ...volumes.map((name) => ["Disk " + name, dotted(values[`volumes.${name}.size`], values[`volumes.${name}.mount`]),
       [action("grow_disk", vm, name), action("remove_disk", vm, name)]]),
     ...Array.from({length: interfaces}, (_, index) => [`Interface ${index + 1}`, describe_interface(settings, index),
