@@ -127,7 +127,8 @@ export function build_form({title, label, danger, text, fields, typed = {}, prev
     report("Waiting for the cluster …");
     try {
       const answer = await run(values_of(inputs), previewed, report);
-      follow_answer(title, answer);
+      // A warning stays in the job bar, unless the user has accepted it with the dry run.
+      follow_answer(title, {...answer, warnings: answer.warnings?.filter((one) => !previewed?.warnings?.includes(one))});
       if (!done) return close();
       fill(form, done(answer), toolbar(cancel));
       reveal();
