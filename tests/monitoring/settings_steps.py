@@ -146,6 +146,7 @@ def use_the_vm_list(page):
     page.begin("restart_vms", confirmation="2 VMs")
     page.click(SUBMIT)
     page.shows("dialog", *(f"cannot restart {name}: it is stopped" for name in SERVERS))
+    assert "--" not in page.text("dialog")
     page.screenshot("bulk-refused")
     close_the_dialog(page)
     page.click("#job-bar .warn button")

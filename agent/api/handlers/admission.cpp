@@ -401,7 +401,7 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
                  : requirement.name == "tc"         ? "network limit needs"
                  : instance.domain_template.empty() ? "firmware and the TPM need"
                                                     : "template needs") +
-                "; for the result, run: agentctl plan FILE");
+                "; a later plan shows the result");
         } else if (answer->verdict == RequirementAnswer::Verdict::warning) {
           add(answer->text);
         }

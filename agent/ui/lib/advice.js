@@ -2,6 +2,7 @@
 
 const option = /(?:\b(?:add|pass|use) |(?<![^\s(]))--([a-z][a-z-]*)(?: [A-Z][A-Z=]+\b)?/g;
 const command_or_quotation = /\b(?:agentctl|virsh|restic|cloud-init) [a-z].* --|["`].*--/;
+const optional_argument = / \[--[^\]]*\]/g, connect_command = /: agentctl set \S+ link=up/g;
 
 // An option stands for the field of the same name in the open dialog, or else on the screen.
 function name_field(words, name) {
@@ -15,7 +16,8 @@ function name_field(words, name) {
 // Unless `is_hint`, the first clause says what has happened, and is never left out.
 export function for_console(text, is_hint = false) {
   if (!text || (is_hint && text.includes("query parameter"))) return "";
-  return text.split(/(?=[;.] |,? or (?:add |pass )?--)/).map((clause, index) => {
+  const plain = text.replace(optional_argument, "").replace(connect_command, " with “Connect network” under “Hardware”");
+  return plain.split(/(?=[;.] |,? or (?:add |pass )?--)/).map((clause, index) => {
     if (command_or_quotation.test(clause)) return clause;
     const reworded = clause.replace(option, name_field);
     return reworded.search(option) < 0 || (index === 0 && !is_hint) ? reworded : "";
