@@ -7,10 +7,11 @@ import urllib.request
 import pytest
 from selenium.webdriver.common.keys import Keys
 
-from harness import samples
+from harness import disks, samples
 from harness.cluster import REPOSITORY
 from harness.guestless import GuestlessCluster
 from harness.web_console import ask
+from vm_steps import HARDWARE
 from web_page import SUBMIT, page_of
 
 FARM = """box:
@@ -25,6 +26,7 @@ FARM = """box:
 @pytest.fixture(scope="module", name="cluster")
 def guestless_cluster():
     with GuestlessCluster() as created:
+        created.images = disks.directory_with(created.images / "mini.qcow2")  # For the imports.
         created.start_agents()
         created.wait_until_online()
         yield created
@@ -208,6 +210,35 @@ def test_a_form_does_not_overwrite_another_change(page, cluster):
     page.click("dialog .banner button")
     page.confirm()
     page.shows("[aria-label=Hardware]", "96 MiB", "2 vCPUs")
+
+
+def test_the_forms_change_each_kind_of_device(page, cluster, tmp_path):
+    def change(button, row, name=None, **values):
+        page.click(f"{HARDWARE} [aria-label='{button}']")
+        page.fill(**values)
+        page.confirm(name)
+        page.wait_until(lambda: (row in page.text(HARDWARE)) != button.startswith("Remove"), button)
+
+    for name in ("first.iso", "second.iso"):
+        subprocess.run(["genisoimage", "-quiet", "-o", tmp_path / name, __file__], check=True)
+        cluster.agentctl(page.host, "image", "import", tmp_path / name)
+    samples.apply(cluster, page.host, "generic: {pc: {ensure: stopped, vm_mem: 64M, "
+                  "vm: {ip: 10.77.5.20, name: pc1, image: mini.qcow2}}}", "--no-wait")
+    page.go("vm/pc1")
+    change("Grow pc1", "3 GiB", disk_size="3G")
+    page.begin("add_disk", name="files", size="1G")
+    page.confirm()
+    change("Grow pc1 files", "2 GiB", **{"volumes.files.size": "2G"})
+    change("Add interface pc1", "10.77.5.21", **{"interfaces.1.ip": "10.77.5.21"})
+    change("Edit pc1 1", "10.77.5.22", **{"interfaces.1.ip": "10.77.5.22"})
+    change("Add CD pc1", "first.iso")
+    change("Change pc1 0", "second.iso", **{"cdrom.0": "second.iso"})
+    change("Remove pc1 files", "Disk files", "files")
+    change("Remove pc1 0", "10.77.5.20")
+    change("Remove pc1 0", "second.iso")
+    assert "10.77.5.22" in cluster.agentctl(page.host, "get", "pc")
+    page.begin("delete")
+    page.confirm("pc")
 
 
 def test_a_deletion_shows_its_dry_run(page, cluster):

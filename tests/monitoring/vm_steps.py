@@ -56,10 +56,10 @@ def use_a_cloud_image(page):
     page.choose(image="debian-13")
     _create(page, "wiki")
     command = page.text("#new-vm code").split()
-    _wait_until_protected(page, _open(page, "wiki"), CLOUD_SECONDS)
-    assert page.cluster.network.control in run(
+    assert page.cluster.network.control in page.wait_until(lambda: run(
         *command, "-i", str(key), "-oBatchMode=yes", "-oStrictHostKeyChecking=no",
-        "-oUserKnownHostsFile=/dev/null", f"getent hosts {MIRROR}")
+        "-oUserKnownHostsFile=/dev/null", f"getent hosts {MIRROR}"), "SSH works", CLOUD_SECONDS)
+    _wait_until_protected(page, _open(page, "wiki"), CLOUD_SECONDS)
 
     def begin_to_delete_the_image():
         page.go("storage")
@@ -109,7 +109,7 @@ def _restore_beside_the_original(page):
     page.begin("restore_copy")
     page.refuses("name", "office")
     page.fill(name="archive")
-    page.shows("dialog .preview", "disconnected")
+    page.shows("dialog .preview", "disconnected", "Connect network")
     page.screenshot("restore-a-copy")
     page.confirm()
     copy = _open(page, "archive")
