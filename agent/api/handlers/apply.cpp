@@ -26,6 +26,7 @@
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
+#include "resources/backup/groups.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/expand.hpp"
@@ -34,6 +35,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/check_routes.hpp"
+#include "resources/storage/image_users.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -148,6 +150,7 @@ struct Admission {
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
   HostQuestions questions{};             // What the hosts must report on.
   std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
+  bool names_new_image = false;          // The verdict depends on the jobs that delete images.
 
   // A quarantined resource keeps its names, addresses and disks, so it is compared like any other.
   // It must not be part of the plans that follow.
@@ -210,6 +213,7 @@ struct Admission {
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
     if (!forbidden.empty()) return;
+    if (source && source->is_generated && made.errors.empty()) check_new_images(made.resources[0]);
     record_grants(made, allowed);
     find_stops();
     if (source && !source->is_generated && made.errors.empty()) {
@@ -223,6 +227,36 @@ struct Admission {
       questions.requirements.merge(route_questions(resource));
       if (!identity.resources.empty() && !questions.disks.empty())
         questions.sources.merge(list_read_files(resource, allowed));
+    }
+  }
+
+  // A manifest may come before its images, but a setting that names a missing one is a typing
+  // error.
+  void check_new_images(const DesiredResource& changed) {
+    const Resource& resource = *changed.resource;
+    const DesiredResource* stored = desired.find(resource.name);
+    std::set<std::string> images;
+    for (const Instance& vm : changed.instances) {
+      if (has_host_image(resource, vm)) images.insert(vm.image);
+      images.insert(vm.cdroms.begin(), vm.cdroms.end());
+    }
+    for (const std::string& image : images) {
+      if (image.starts_with('/') || !stored || names_image(*stored->resource, image)) continue;
+      names_new_image = true;
+      const auto may_have_it = [&](const HostView& host) {
+        return host.images.contains(image) ||
+               (host.state == cierzo::HostState::online && !host.inventory_known);
+      };
+      const auto deletes_it = [&](const auto& entry) {
+        const auto& job = entry.second;
+        return job.kind() == jobs::IMAGE_DELETE && !has_ended(job.state()) &&
+               job.image().name() == image;
+      };
+      if (std::ranges::any_of(jobs, deletes_it)) {
+        made.errors.push_back("the image " + image + " is being deleted");
+      } else if (!cluster.hosts.empty() && std::ranges::none_of(cluster.hosts, may_have_it)) {
+        made.errors.push_back("no host has the image " + image + "; see: agentctl image list");
+      }
     }
   }
 
@@ -354,6 +388,7 @@ Verdict store_declared(const Admission& admission, const election::Catalog& comm
   if (renamed)
     verdict.also_read = {disk_prefix, outputs_prefix, api_token_prefix, snapshot_key({}),
                          job_key({})};
+  if (admission.names_new_image) verdict.also_read.push_back(job_key({}));
   verdict.also_read.push_back(backup_history_key({}));
   return verdict;
 }
