@@ -8,6 +8,7 @@
 #include "agent/api/manifests/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "manifests/parse.hpp"
+#include "resources/desired/identity.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
 
@@ -29,6 +30,8 @@ class NewVmComposer {
     if (cluster.unreadable.contains(name)) return refuse_name("already exists");
     if (exists && existing->resource->ensure == Ensure::absent)
       return refuse_name("is still being deleted");
+    if (!exists && IdentityScope(cluster, {}, {}).names.contains({name.value}))
+      return refuse_name("would have the name of another resource's VM");
     auto [answer, errors] = draft_new_vm(request_, cluster, state.addresses, existing);
     if (!answer.missing_image().empty()) {
       for (HostView& host : cluster.hosts) {

@@ -11,6 +11,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/identity.hpp"
 #include "resources/lab/expiry.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/new_vm/clone.hpp"
@@ -62,6 +63,8 @@ class CloneDecision {
     if (existing && existing->resource->ensure == Ensure::absent)
       return refuse_name("is still being deleted");
     if (existing || state.cluster.unreadable.contains({name})) return refuse_name("already exists");
+    if (IdentityScope(state.cluster, {}, {}).names.contains({name}))
+      return refuse_name("would have the name of another resource's VM");
     Resource copy = *source_.resource;
     const std::string error =
         rename_to_free_addresses(copy, *source_.type,

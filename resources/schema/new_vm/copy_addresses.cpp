@@ -85,7 +85,8 @@ std::string rename_to_free_addresses(Resource& resource, const Type& type, Renam
   }
   for (const auto& [address, vm] : address_owners(resource)) {
     if (const InstanceName* owner = find_value(taken, address))
-      return "the address " + address + " is used by " + owner->value;
+      return "the address " + address + " is used by " + owner->value +
+             (chooses ? ", and its network has no free address in a `range`" : "");
   }
   return {};
 }

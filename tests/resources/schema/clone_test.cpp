@@ -47,7 +47,8 @@ TEST_F(CloneDeclaration, TakesAFreeAddressOrElseDhcp) {
   EXPECT_FALSE(vm.link_down);
   lan_.range.clear();
   copy_vm("name: a");
-  EXPECT_EQ(error_, "the address 10.0.0.5 is used by a");
+  EXPECT_EQ(error_,
+            "the address 10.0.0.5 is used by a, and its network has no free address in a `range`");
   lan_.dhcp_servers = {"10.0.0.1"};
   EXPECT_EQ(copy_vm("name: a").interfaces.at(0).addressing, Addressing::dhcp);
   EXPECT_EQ(error_, "");
