@@ -38,7 +38,9 @@ std::set<std::string> find_image_users(const ClusterState& cluster, const std::s
   for (const Observed& vm : cluster.observed) add_if(vm.spec.image, "the disk of " + vm.name.value);
   for (const HostView& host : cluster.hosts) {
     if ((!StateIndex::answers(host) && !host.added) || host.capacity.has_unavailable_class())
-      users.insert(host.name + " may need it, and does not report all its disks");
+      users.insert(
+          host.name + " may need it, and " +
+          (host.state == HostState::online ? "does not report all its disks" : "is offline"));
     if (const ImageCopy* copy = find_by(host.copies, &ImageCopy::image, image);
         copy && copy->in_progress)
       users.insert("it is being copied to " + host.name);

@@ -40,6 +40,9 @@ int run_clone(Context& context, const CloneOptions& options) {
   if (context.interactive && !options.yes) require_confirmation(context, "Clone it?");
   request.set_dry_run(false);
   auto answer = api_post<api::CloneAnswer>(context, path, request);
+  // Another request may have taken an address since the plan.
+  if (answer.message() != preview.message())
+    context.messages() << "the plan has changed: " << answer.message() << "\n" << std::flush;
   api::JobRow& job = *answer.mutable_job();
   answer.set_message(finish_or_leave_job(context, options, job));
   if (!options.no_wait) await_health_after(context, options, job);

@@ -173,10 +173,15 @@ class CloneJobs final : public JobKind {
   void discard_disks(JobRound& round, jobs::Job& job) {
     jobs_.cancel_tasks(job);
     const bool is_late =
-        jobs_.record_wait(job, "the copied disks are being deleted", clone_wait_limit);
+        jobs_.record_wait(job, job.message() + "; its disks are being deleted", clone_wait_limit);
     bool is_open = false, is_clean = true;
     for (int i = 0; i < job.parts_size(); ++i) {
       const HostId host{job.parts(i).host()};
+      const HostView* view = find_by(round.cluster().hosts, &HostView::id, host);
+      if (view == nullptr || view->state == HostState::lost) {
+        is_clean = false;
+        continue;
+      }
       const std::string copying = task_id(job, i), id = copying + "-discard";
       jobs::State state = jobs_.track(copying, host, nullptr).state();
       if (has_ended(state) || jobs_.is_unknown_to_host(copying))
