@@ -98,6 +98,11 @@ class Hosts:
         view = json.loads(self.hosts["node1"].run("agentctl", "host", "list", "--output", "json"))
         return {row["name"]: row for row in view["hosts"]}
 
+    def count_copies(self, image):
+        """Returns how many hosts have read an image."""
+        view = json.loads(self.hosts["node1"].run("agentctl", "image", "list", "--output", "json"))
+        return sum(row["image"] == image and row["bytes"] > 0 for row in view["images"])
+
     def type(self, name, command):
         """Runs a command on a host, and returns what the terminal shows."""
         if command.startswith("curl "):
@@ -107,6 +112,8 @@ class Hosts:
             for host in self.hosts.values():
                 host.run("cp", "-r", *(str(IMAGES / file) for file in
                                        ("boot", "web.qcow2.yaml", "web.qcow2")), command.split()[-1])
+            # The first host that reports the image would get all VMs.
+            wait_until(lambda: self.count_copies("web.qcow2") == 3, 30, "all hosts have the image")
             return ""
         shown = on_terminal([*self.hosts[name].enter, "env", "-u", "SUDO_USER", f"HOME={HOME}",
                              "sh", "-c", f"cd && {command}"],
@@ -205,4 +212,6 @@ def test_twelve_commands_end_in_ssh_to_a_replicated_vm(hosts):
 
 
 def test_every_command_of_the_tutorial_succeeds(hosts):
-    assert "    myweb: deleted" in follow(TUTORIAL, hosts)
+    text = "\n".join(follow(TUTORIAL, hosts))
+    assert "1 lost" in text, "apply has waited for a failover"
+    assert "myweb: deleted" in text
