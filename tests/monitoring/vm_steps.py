@@ -71,6 +71,7 @@ def use_a_cloud_image(page):
     page.press(Keys.ESCAPE)
     _delete(page, "wiki")
     begin_to_delete_the_image()
+    page.click("[name=forget_revisions]")
     page.confirm("debian-13.qcow2")
     page.wait_until(lambda: not list(page.cluster.directory.glob("*/images/debian-13.qcow2")),
                     "no host has the image")
