@@ -156,14 +156,17 @@ std::vector<Option> declare_create_vm(NewVmOptions& options) {
       Option("--ip ADDRESS", request.mutable_ip(), "Address, or dhcp").show_default("a free one"),
       Option("--vlan TAG", &options.vlan, "VLAN, if it is not that of the network"),
       Option("--ssh-key FILE", &options.key_files, "Public keys to install").show_default("yours"),
-      Option("--guest MODE", request.mutable_guest(), "What sets the guest's address")
+      Option("--guest MODE", request.mutable_guest(),
+             "What sets the address: cloud-init, agent or image")
           .accept({"cloud-init", "agent", "image"}),
-      Option("--channel KIND", request.mutable_channel(), "How Cierzo runs commands in the guest")
+      Option("--channel KIND", request.mutable_channel(),
+             "For commands in the guest: agent or none")
           .accept({"agent", "none"}),
-      Option("--firmware KIND", request.mutable_firmware(), "Firmware")
+      Option("--firmware KIND", request.mutable_firmware(), "Firmware: bios, uefi or uefi-secure")
           .accept({"bios", "uefi", "uefi-secure"}),
       Option("--tpm", &options.tpm, "Add a TPM 2.0"),
-      Option("--os KIND", request.mutable_os(), "Operating system").accept({"other", "windows"}),
+      Option("--os KIND", request.mutable_os(), "Operating system: other or windows")
+          .accept({"other", "windows"}),
       Option("--drivers ISO", request.mutable_drivers(),
              "ISO of the cluster for a second CD drive"),
       dry_run_option(options.dry_run),
