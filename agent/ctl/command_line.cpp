@@ -115,7 +115,13 @@ void bind_option(CLI::App& app, const Option& option) {
   }
   if (!option.choices.empty()) bound->check(CLI::IsMember(option.choices));
   if (option.range) bound->check(CLI::Range(option.range->first, option.range->second));
-  if (option.positive) bound->check(CLI::PositiveNumber);
+  if (option.positive) {
+    // CLI11's own message prints the largest double, with 309 digits.
+    const auto check = [](std::string& value) -> std::string {
+      return CLI::PositiveNumber(value).empty() ? "" : value + " is not a number above 0";
+    };
+    bound->check(CLI::Validator(check, CLI::PositiveNumber.get_description()));
+  }
   if (option.directory) bound->check(CLI::ExistingDirectory);
   if (option.url) {
     bound->check([](const std::string& value) -> std::string {
