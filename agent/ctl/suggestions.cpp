@@ -23,11 +23,16 @@ const std::multimap<std::string, std::string> verb_synonyms = {
     {"ssh", "exec"},      {"rm", "delete"},     {"rm", "remove"},     {"remove", "delete"},
     {"delete", "remove"}, {"delete", "revoke"}};
 
-// Words that leave no doubt about a subcommand of another group.
+// Words that leave no doubt about the subcommand that is meant.
 const std::map<std::string, std::string> misplaced_commands = {
     {"drain", "host drain"},
     {"confirm-lost", "host confirm-lost"},
     {"nodes", "host list"},
+    {"cluster status", "status"},
+    {"disk resize", "set"},
+    {"snapshot restore", "snapshot rollback"},
+    {"snapshot revert", "snapshot rollback"},
+    {"backup run", "backup create"},
     {"backup jobs", "job list"},
     {"backup cancel", "job cancel"}};
 
