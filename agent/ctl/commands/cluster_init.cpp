@@ -100,6 +100,10 @@ void detect_servers(const InitOptions& options, NetworkConfig& network, Warnings
   if (options.dns.empty() && network.dns.empty())
     network.dns = choose_guest_dns(survey.dns, network);
   const std::string command = "agentctl network set " + network.name;
+  if (network.gateway.empty() && options.gateway.empty() && !network.cidr.empty()) {
+    warnings.Add("guests have no gateway, so they reach only " + network.cidr +
+                 "; run: " + command + " --gateway ADDRESS");
+  }
   if (network.dns.empty() && !network.cidr.empty()) {
     warnings.Add("guests have no DNS server, which cloud images need; run: " + command +
                  " --dns ADDRESS");

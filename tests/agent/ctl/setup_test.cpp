@@ -109,6 +109,7 @@ TEST_F(CtlSetup, InitSetsTheNetworkForTheWholeCluster) {
   EXPECT_EQ(run(init({"--dns", "127.0.0.53"})), exit_failed);
   const auto words = init({"--range", "10.77.1.100-199", "--dns", "10.77.0.2,10.77.0.3"});
   ASSERT_EQ(run(words), exit_done) << err_;
+  EXPECT_NE((out_ + err_).find("guests have no gateway"), std::string::npos) << err_;
   const NetworkConfig network = load_config(config_).config->networks.at(0);
   EXPECT_TRUE(network.of_cluster);
   EXPECT_EQ(network.range, "10.77.1.100-10.77.1.199");
