@@ -28,11 +28,14 @@
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/backup/groups.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/units.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/references.hpp"
 #include "resources/model/attribute_table.hpp"
+#include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/check_routes.hpp"
 #include "resources/storage/image_users.hpp"
@@ -213,7 +216,10 @@ struct Admission {
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
     if (!forbidden.empty()) return;
-    if (source && source->is_generated && made.errors.empty()) check_new_images(made.resources[0]);
+    if (source && source->is_generated && made.errors.empty()) {
+      check_new_images(made.resources[0]);
+      check_new_memory(made.resources[0]);
+    }
     record_grants(made, allowed);
     find_stops();
     if (source && !source->is_generated && made.errors.empty()) {
@@ -257,6 +263,24 @@ struct Admission {
       } else if (!cluster.hosts.empty() && std::ranges::none_of(cluster.hosts, may_have_it)) {
         made.errors.push_back("no host has the image " + image + "; see: agentctl image list");
       }
+    }
+  }
+
+  // After such a typing error the VM would keep running, but could neither restart nor fail over.
+  void check_new_memory(const DesiredResource& changed) {
+    const DesiredResource* stored = desired.find(changed.resource->name);
+    std::uint64_t most_kib = 0;
+    for (const HostView& host : cluster.hosts)
+      most_kib = std::max(most_kib, host.capacity.memory_total_kib);
+    if (!stored || most_kib == 0) return;
+    for (const Instance& vm : changed.instances) {
+      if (vm.memory_kib <= most_kib || needs_cloud(*changed.resource, vm)) continue;
+      const Instance* was = find_by(stored->instances, &Instance::name, vm.name);
+      if (!was || vm.memory_kib <= was->memory_kib) continue;
+      const Places places = value_or(requested.places, changed.resource->name.value);
+      return made.errors.push_back(place_of_setting(places, vm, "vm_mem") + "no host has " +
+                                   print_memory(vm.memory_kib) + " of memory for " + vm.name.value +
+                                   "; see: agentctl host list");
     }
   }
 

@@ -130,9 +130,10 @@ def test_a_disconnected_vm_keeps_its_scripts_in_its_manifest(cluster):
     assert "serve" in manifest and "probe" in manifest and "link: down" not in manifest
 
 
-def test_a_missing_image_and_the_name_of_a_vm_are_refused(cluster):
+def test_impossible_settings_and_the_name_of_a_vm_are_refused(cluster):
     declare_stopped(cluster, "mail", ip="10.77.8.6", image="mini.qcow2")
     for command, reason in (("set mail cdrom=nope.iso", "no host has the image nope.iso"),
+                            ("set mail vm_mem=900G", "no host has 900 GiB of memory"),
                             ("clone mail mail-vm-1", "another resource's VM"),
                             ("clone mail other", "no free address in a `range`")):
         assert reason in samples.expect_failure(cluster, cluster.leader(), *command.split()).errors
