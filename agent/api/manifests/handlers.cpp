@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/api/access/scope.hpp"
+#include "agent/api/child.hpp"
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/manifests/submit.hpp"
 #include "agent/api/route_table.hpp"
@@ -66,11 +67,20 @@ void get_manifest(const Call& call, Leader& leader) {
   if (found == nullptr || !has_manifest(*found->resource))
     return call.answer(no_manifest(name.value));
   std::string record = value_or(call.cluster.committed().entries, manifest_key(name));
-  reply_aside(call, leader, Lane::status, call.executor.now() + planning_limit,
-              [resource = found->resource, type = found->type, record = std::move(record),
-               identity = call.request.identity, author = author_of(call.request)] {
-                return to_json(manifest_view(*resource, *type, record, identity, author));
-              });
+  const auto print = [resource = found->resource, type = found->type, record = std::move(record),
+                      identity = call.request.identity, author = author_of(call.request)] {
+    return to_json(manifest_view(*resource, *type, record, identity, author));
+  };
+  const Time give_up = call.executor.now() + planning_limit;
+  if (!leader.desired().quarantined().contains(name))
+    return reply_aside(call, leader, Lane::status, give_up, print);
+  // Printing expands the resource, which may be what has ended an agent before. (rule 31)
+  const Decide decide = [print](const election::Catalog&) {
+    return Verdict(ApiResponse{200, print()});
+  };
+  decide_in_child(call,
+                  {Lane::preview, give_up, [decide](Leader&) { return decide; },
+                   [call](Leader&, Verdict verdict) { call.answer(std::move(verdict.response)); }});
 }
 
 void delete_manifest(const Call& call, Leader& leader) {

@@ -8,6 +8,7 @@
 #include <mutex>
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/cluster/expansion.hpp"
 #include "agent/cluster/shared_state.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/net/transport.hpp"
@@ -98,6 +99,17 @@ class ManifestTest : public test::RouterTest {
 
 void expect_part(const std::string& text, const std::string& part) {
   EXPECT_NE(text.find(part), text.npos) << text << "\nlacks: " << part;
+}
+
+TEST_F(ManifestTest, AQuarantinedManifestCanBeRead) {
+  put(shop);
+  const ResourceName name{"shop"};
+  catalog_.entries[quarantine_key(name)] = encode_quarantine(
+      {QuarantineRecord::Level::outline, "a bug"}, *leader_->desired().find(name)->resource);
+  leader_->catalog_changed(catalog_);
+  executor_.run_until([&] { return leader_->desired().quarantined().contains(name); }, 10s);
+  ASSERT_TRUE(leader_->desired().quarantined().contains(name));
+  EXPECT_EQ(get().manifest(), shop);
 }
 
 TEST_F(ManifestTest, OnlyAnAdminImportsTheTextOfAnExport) {
