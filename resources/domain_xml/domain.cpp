@@ -531,6 +531,7 @@ std::string domain_xml(const DomainInput& input) {
   complete_vmware_disks(devices);
   set_display(devices, input.instance.display);
   tune_disks(domain, input);
+  move_boot_cdroms_to_usb(domain);
   attach_firmware_volume(domain, input);
   set_metadata_caches(devices, input.qcow2_sizes);
   set_interfaces(devices, input, uuid);

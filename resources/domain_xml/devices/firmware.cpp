@@ -66,6 +66,37 @@ void prevent_ejection(xml_node domain, std::initializer_list<xml_node> controlle
   }
 }
 
+// Adds and returns what libvirt takes for a SCSI controller. QEMU gets a USB storage device in its
+// place, on the USB controller with the index `usb`.
+xml_node add_usb_storage(xml_node domain, const std::string& id, int usb) {
+  const xml_node devices = domain.child("devices");
+  const std::string scsi = std::to_string(next_scsi_index(devices));
+  const xml_node bus = add_child(devices, "controller",
+                                 {{"type", "scsi"}, {"index", scsi}, {"model", "virtio-scsi"}});
+  add_child(bus, "alias", {{"name", id}});
+  set_attribute(domain, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
+  const xml_node frontend =
+      add_child(child(domain, "qemu:override"), "qemu:device", {{"alias", id}})
+          .append_child("qemu:frontend");
+  const auto replace = [&](const char* name, const std::string& value) {
+    add_child(frontend, "qemu:property", {{"name", name}, {"type", "string"}, {"value", value}});
+  };
+  replace("driver", "usb-bot");
+  replace("bus", (usb == 0 ? "usb" : "usb" + std::to_string(usb)) + ".0");
+  replace("port", usb_ports);  // libvirt assigns the ports from the first one on.
+  add_child(frontend, "qemu:property", {{"name", "addr"}, {"type", "remove"}});
+  return bus;
+}
+
+void connect_only_drive(xml_node disk, xml_node controller) {
+  const std::string scsi = value_of(controller, "index");
+  set_attribute(disk.child("target"), "bus", "scsi");
+  remove_all(disk, "address");
+  add_child(
+      disk, "address",
+      {{"type", "drive"}, {"controller", scsi}, {"bus", "0"}, {"target", "0"}, {"unit", "0"}});
+}
+
 }  // namespace
 
 bool has_firmware_state(const Instance& instance) {
@@ -107,36 +138,38 @@ void set_working_files(xml_node domain, const std::string& variables_file) {
   os.child("nvram").remove_attribute("type");  // It described the removed <source>.
 }
 
-// libvirt handles the disk like any other on a SCSI controller. QEMU gets a USB storage device in
-// that controller's place, which can be unplugged from the guest while it keeps its disk.
+void move_boot_cdroms_to_usb(xml_node domain) {
+  const xml_node os = domain.child("os"), devices = domain.child("devices");
+  if (!has_variables(os)) return;
+  const bool all_boot = os.find_child_by_attribute("boot", "dev", "cdrom");
+  int moved = 0;
+  for (const xml_node disk : devices.children("disk")) {
+    const xml_node target = disk.child("target");
+    // libvirt accepts no other name on SCSI.
+    if (!value_of(target, "dev").starts_with("sd")) continue;
+    if (!has_value(disk, "device", "cdrom") || !has_value(target, "bus", "sata") ||
+        !(all_boot || disk.child("boot"))) {
+      continue;
+    }
+    // In the boot order, OVMF tells USB drives apart only by their controllers.
+    const int usb = add_usb_controller(devices);
+    const std::string id = "ua-cierzo-cdrom-bus" + std::to_string(moved++);
+    connect_only_drive(disk, add_usb_storage(domain, id, usb));
+  }
+}
+
+// A USB storage device can be unplugged from the guest while it keeps its disk.
 xml_node add_firmware_disk(xml_node domain, const std::string& monitor) {
   const xml_node devices = child(domain, "devices");
   const int usb = add_usb_controller(devices);
   const xml_node usb_controller = devices.last_child();
-  const std::string scsi = std::to_string(next_scsi_index(devices));
-  const xml_node bus = add_child(devices, "controller",
-                                 {{"type", "scsi"}, {"index", scsi}, {"model", "virtio-scsi"}});
-  add_child(bus, "alias", {{"name", firmware_bus_id}});
+  const xml_node bus = add_usb_storage(domain, firmware_bus_id, usb);
   prevent_ejection(domain, {usb_controller, bus});
   const xml_node disk = add_child(devices, "disk", {});
-  add_child(disk, "target", {{"dev", "sdzzz"}, {"bus", "scsi"}});
+  add_child(disk, "target", {{"dev", "sdzzz"}});
   set_text(disk, "serial", volume_serial(firmware_volume));
   add_child(disk, "alias", {{"name", firmware_disk_id}});
-  add_child(
-      disk, "address",
-      {{"type", "drive"}, {"controller", scsi}, {"bus", "0"}, {"target", "0"}, {"unit", "0"}});
-
-  set_attribute(domain, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
-  const xml_node frontend =
-      add_child(child(domain, "qemu:override"), "qemu:device", {{"alias", firmware_bus_id}})
-          .append_child("qemu:frontend");
-  const auto replace = [&](const char* name, const std::string& value) {
-    add_child(frontend, "qemu:property", {{"name", name}, {"type", "string"}, {"value", value}});
-  };
-  replace("driver", "usb-bot");
-  replace("bus", (usb == 0 ? "usb" : "usb" + std::to_string(usb)) + ".0");
-  replace("port", usb_ports);  // libvirt assigns the ports from the first one on.
-  add_child(frontend, "qemu:property", {{"name", "addr"}, {"type", "remove"}});
+  connect_only_drive(disk, bus);
   add_qemu_arguments(domain, {"-qmp", "unix:" + monitor + ",server=on,wait=off"});
   return disk;
 }

@@ -21,6 +21,11 @@ void set_firmware(pugi::xml_node domain, const VmSettings& vm);
 // directory with the domain. Both are only working copies.
 void set_working_files(pugi::xml_node domain, const std::string& variables_file);
 
+// Moves the SATA CD-ROM drives that UEFI firmware boots from to USB, where its reads cannot
+// deadlock QEMU. They keep their target names. Call it after tune_disks().
+// (docs/design/PITFALLS.md, L35)
+void move_boot_cdroms_to_usb(pugi::xml_node domain);
+
 // Adds the bus and the disk of the firmware volume, after all other disks. Returns that disk, which
 // has no source yet. `monitor` is the socket of a further QEMU monitor, which writes to it.
 pugi::xml_node add_firmware_disk(pugi::xml_node domain, const std::string& monitor);

@@ -146,6 +146,24 @@ TEST_F(FirmwareXml, a_missing_iso_image_leaves_an_empty_drive) {
   EXPECT_FALSE(has("file=\"\""));
 }
 
+TEST_F(FirmwareXml, uefi_boots_from_no_sata_cdrom) {
+  input_.cdroms = {"/images/setup.iso", ""};
+  vm_.domain_template =
+      "<domain><os><type machine='q35'>hvm</type></os><devices><disk device='cdrom'>"
+      "<target dev='sda' bus='sata'/></disk></devices></domain>";
+  EXPECT_FALSE(has("usb-bot"));
+  vm_.firmware = Firmware::uefi;
+  const std::string text = xml();
+  std::size_t at = 0;
+  for (const char* next :
+       {R"("sda" bus="sata")", R"("sdb" bus="scsi")", R"(controller="0")", R"("sdc" bus="scsi")",
+        R"(controller="1")", "sdzzz", R"(controller="2")", "cdrom-bus0", "usb-bot", "usb.0",
+        R"("15")", "cdrom-bus1", "usb-bot", "usb1.0", firmware_bus_id, "usb2.0"}) {
+    at = text.find(next, at);
+    ASSERT_NE(at, text.npos) << next << " in " << text;
+  }
+}
+
 TEST_F(FirmwareXml, the_disk_boots_before_the_iso_images) {
   input_.cdroms = {"/images/setup.iso", "/images/drivers.iso"};
   use_template("<boot dev='cdrom'/>");

@@ -3,9 +3,7 @@
 #include <libvirt/libvirt-qemu.h>
 
 #include <algorithm>
-#include <chrono>
 #include <string_view>
-#include <thread>
 
 #include "resources/os/error.hpp"
 
@@ -38,38 +36,9 @@ std::string without_our_prefix(const std::string& node) {
   return node;
 }
 
-// Returns, for each drive that may be a CD-ROM drive in use, the bytes that it has read beyond one
-// sector per request. That number stays the same while the drive is read without DMA.
-std::map<std::string, std::int64_t> sample_busy_cdroms(virDomainPtr domain) {
-  constexpr std::int64_t cd_sector_bytes = 2048, idle_ns = 300'000'000;
-  std::map<std::string, std::int64_t> busy;
-  for (const Json& device : call_monitor(domain, "query-blockstats")) {
-    const std::string id = device.value("qdev", "");
-    const auto count = [&](const char* key, std::int64_t fallback = 0) {
-      return device.at("stats").value(key, fallback);
-    };
-    if (id.find("virtio") == id.npos && count("wr_operations") == 0 &&
-        count("idle_time_ns", idle_ns) < idle_ns)
-      busy[id] = count("rd_bytes") - cd_sector_bytes * count("rd_operations");
-  }
-  return busy;
-}
-
-// A transaction would deadlock QEMU while UEFI firmware reads a CD. (docs/design/PITFALLS.md)
-void await_firmware_cd_reads(virDomainPtr domain) {
-  auto suspects = sample_busy_cdroms(domain);
-  for (int pauses = 10; !suspects.empty(); --pauses) {
-    if (pauses == 0) refuse("the VM's firmware is reading a CD; try again when it has booted");
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    const auto busy = sample_busy_cdroms(domain);
-    std::erase_if(suspects, [&](const auto& one) { return std::ranges::count(busy, one) == 0; });
-  }
-}
-
 }  // namespace
 
 Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
-  if (command == "transaction") await_firmware_cd_reads(domain);
   const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
   char* text = nullptr;
   if (virDomainQemuMonitorCommand(domain, request.dump().c_str(), &text, 0) != 0) {
