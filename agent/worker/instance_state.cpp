@@ -242,6 +242,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     const VmMetadata& metadata = vm->metadata;
     seen.run = run;
     seen.arrival = vm->arrival;
+    seen.process_hangs = vm->process_hangs;
     seen.resume = aged(resume);
     seen.primary = vm->primary;
     if (storage_traits(metadata.disk).replicated)

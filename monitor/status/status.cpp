@@ -265,6 +265,8 @@ class Reporter {
       }
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
     }
+    if (copy && copy->process_hangs && !reconciler::waits_for_ceph(index_, *copy))
+      add_hung_process(status);
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
       const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
@@ -338,6 +340,16 @@ class Reporter {
     if (fault.empty()) return;
     status.health = Health::failing;
     Reason reason{ReasonCode::network_fault, std::move(fault)};
+    append(reason, status.reason);
+    status.reason = std::move(reason);
+  }
+
+  // No step of the plan could report this, because the command that waits for QEMU precedes them.
+  static void add_hung_process(InstanceStatus& status) {
+    status.state = InstanceState::failed;
+    Reason reason{ReasonCode::guest_unresponsive,
+                  "its QEMU process does not respond. To replace it, run: agentctl reset " +
+                      status.name.value};
     append(reason, status.reason);
     status.reason = std::move(reason);
   }

@@ -167,6 +167,8 @@ struct Observed {
   int moved_percent = 0;
   bool awaits_space = false;  // It is paused, and must stay so until its host has disk space.
   bool just_started = false;  // It is `booting`, and was started less than `busy_boot_time` ago.
+  // Its hypervisor process does not respond, and waits neither for a disk nor for a snapshot.
+  bool process_hangs = false;
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

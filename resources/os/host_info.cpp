@@ -57,7 +57,7 @@ char process_state(const std::string& directory) {
   return end == stat.npos ? '\0' : stat[end + 2];
 }
 
-bool has_blocked_thread(std::int64_t pid) {
+bool has_blocked_thread(std::int64_t pid, int wait_ms) {
   // Returns the count of its sleeps while it is in the state D, and otherwise an empty string.
   const auto current_sleep = [](const std::string& thread) {
     if (process_state(thread) != 'D') return std::string();
@@ -73,7 +73,7 @@ bool has_blocked_thread(std::int64_t pid) {
   if (sleeps.empty()) return false;
   // This separates the two samples. Healthy storage ends a sleep much sooner, and the count of a
   // thread that has slept again meanwhile differs.
-  std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  std::this_thread::sleep_for(std::chrono::milliseconds(wait_ms));
   return std::ranges::any_of(
       sleeps, [&](const auto& entry) { return current_sleep(entry.first) == entry.second; });
 }

@@ -26,7 +26,8 @@ namespace cierzo {
 
 // True when a thread of the process stays in one uninterruptible sleep, as it does for a dead NFS
 // server or a suspended device. It may take 0.2 s to tell that from ordinary disk requests.
-[[nodiscard]] bool has_blocked_thread(std::int64_t pid);
+// With a `wait_ms` of 0, any such sleep counts.
+[[nodiscard]] bool has_blocked_thread(std::int64_t pid, int wait_ms = 200);
 
 // False if the kernel's pressure stall information shows that hardly any thread waits for a CPU.
 // It is true on a kernel without that information.

@@ -41,6 +41,7 @@ struct PolledVm {
   std::vector<ObservedInterface> interfaces{};  // Without what the guest claims.
   // How long each of its threads has waited for a CPU. It may be empty while the host has enough.
   std::map<std::string, std::chrono::nanoseconds> cpu_waits{};
+  bool process_hangs = false;  // Observed::process_hangs
 };
 
 // The state of a host at one moment.

@@ -173,6 +173,11 @@ HostPoll LibvirtCompute::poll() {
                             {},
                             row.plugs});
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
+        if (!row.hangs || has_blocked_thread(poll.vms.back().process.pid, 0)) continue;
+        (void)guarded([&] {
+          poll.vms.back().process_hangs =
+              !is_changing_snapshots(storage_.of(Disk::local).copied_path(row.metadata->instance));
+        });
       }
     }
     if (may_lack_cpus()) {

@@ -168,6 +168,10 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
     row.run = run_state_of(state);
     row.coming = is_coming(state, reason);
     row.disk_fails = state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
+    constexpr unsigned long long reported_after_ms = 30'000;
+    virDomainRef(domain);
+    const Domain handle(domain);
+    row.hangs = row.metadata && monitor_hangs(handle, reported_after_ms);
     seen.insert(*known);
   }
   known_ = std::move(seen);

@@ -32,6 +32,7 @@ struct DomainRow {
   std::vector<BridgePort> plugs;         // Only for our domains.
   bool bypasses_filter = false;          // See has_unfiltered_interface().
   std::optional<VmPlatform> platform{};  // Only for our domains, once QEMU has started.
+  bool hangs = false;  // Only for our domains. A command has long been waiting for the monitor.
 };
 
 [[nodiscard]] inline bool is_standby(const std::optional<VmMetadata>& metadata) {

@@ -609,6 +609,8 @@ class Scenario {
       } else if (name == "answers") {
         set_answers(copy, value == "yes");
         copy.since = cluster_.now;
+      } else if (name == "process-hangs") {
+        copy.process_hangs = value == "yes";
       } else if (name == "just-started") {
         copy.just_started = value == "yes";
       } else if (name == "refuses") {

@@ -2,6 +2,8 @@
 none at the failover."""
 
 import json
+import os
+import signal
 
 import pytest
 
@@ -45,3 +47,25 @@ def test_an_installed_system_boots_migrates_and_fails_over(cluster, kind, number
     vm.apply(cdrom=None)
     assert [disks.read(vm.address, one) for one in (place, disks.FILE)] == ["installed"] * 2
     vm.agentctl("delete", kind, "--yes")
+
+
+def test_an_installer_survives_pauses_and_a_hang_of_its_qemu_is_reported(cluster):
+    cluster.agentctl(cluster.host(1), "image", "import", disks.DIRECTORY / disks.INSTALLER)
+    vm = Vault(cluster, "setup", "10.77.3.5", image="blank", disk_size="64M", disk="local",
+               cdrom=disks.INSTALLER, tpm=False, hang_timeout="off")
+    samples.apply(cluster, cluster.leader(), vm.manifest(), "--no-wait")
+    host = vm.primary()
+    cluster.wait_until(lambda: "running" in host.virsh("domstate", vm.name), 60, "the VM runs")
+
+    def has_written_after_a_pause():
+        for command in ("stop", "cont"):  # Each stop drains all drives.
+            host.virsh("qemu-monitor-command", vm.name, json.dumps({"execute": command}))
+        return "vda wr_req 0" not in host.virsh("domblkstat", vm.name, "vda")
+    cluster.wait_until(has_written_after_a_pause, 180, "the installer has booted", poll=0.2)
+    os.kill(vm.pid(), signal.SIGSTOP)
+    text = "its QEMU process does not respond"
+    cluster.wait_until(lambda: text in vm.agentctl("events"), 90, "the hang is an event", poll=1)
+    assert any(text in problem["text"] for problem in cluster.status()["problems"])
+    os.kill(vm.pid(), signal.SIGCONT)
+    disks.wait_until_up(cluster, vm.address)
+    samples.wait_for_state(cluster, "setup", "running")
