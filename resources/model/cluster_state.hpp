@@ -18,6 +18,8 @@
 
 namespace cierzo {
 
+struct RecoveryHistory;
+
 // A command that was sent and is not known to have finished. It counts as executed. (rule 17)
 struct InFlight {
   Action action;
@@ -203,6 +205,10 @@ struct ClusterState {
   std::map<InstanceName, ReleaseRecord> releases{};  // From the catalog. (rule 35)
   // What controllers measure now. Plans read only what the catalog has recorded of it.
   HostFaults host_faults{};
+  // Only the prediction of recovery times reads these three. The history may be null.
+  std::shared_ptr<const RecoveryHistory> recovery_history{};
+  Duration time_to_loss{};          // From the failure of a host until it is lost.
+  Duration time_to_disk_release{};  // From then until its shared disks are free. (rule 14)
 
   // Returns the desired and the quarantined resources, which all keep their addresses and disks.
   [[nodiscard]] std::vector<const DesiredResource*> declared() const {

@@ -69,6 +69,7 @@ const std::vector<Library>& libraries() {
       {"monitor/health", true},
       {"monitor/events", true},
       {"monitor/status", true},
+      {"monitor/recovery", true},
       {"monitor/autoscale", true},
       {"monitor/metrics", true},
       {"monitor/notifications", true},
