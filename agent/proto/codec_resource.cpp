@@ -207,6 +207,7 @@ void describe(Table<Resource>& table) {
   table.add("first_mac", &Resource::first_mac);
   table.add("update", &Resource::update);
   table.add("priority", &Resource::priority);
+  table.add("recover_within", &Resource::recover_within, duration);
   table.add("revision", &Resource::revision);
   table.add("attributes", &Resource::attributes);
   table.add("secrets", &Resource::secrets);

@@ -296,6 +296,17 @@ AttributeAccess<VmSettings> time_or_auto(Member member) {
           [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
 }
 
+std::string print_recovery_goal(const Resource& from) {
+  return from.recover_within == Duration::zero() ? "off" : print_time(from.recover_within);
+}
+
+ValueError parse_recovery_goal(Resource& to, const std::string& text) {
+  const auto time = text == "off" || text == "false" ? Duration::zero() : parse_time(text, 1);
+  if (!time) return "must be a time from 1s to 24h, such as 30s, or off";
+  to.recover_within = *time;
+  return {};
+}
+
 std::string print_scrub_interval(const VmSettings& from) {
   const Duration interval = from.replication.scrub_interval;
   const auto days = std::chrono::floor<std::chrono::days>(interval);
@@ -495,6 +506,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "failover_delay",
        .summary = "Time to wait for a lost host before a reboot, or `auto` for the cluster's",
        .vm = time_or_auto([](auto& vm) -> auto& { return vm.failover_delay; })},
+      {.name = "recover_within", .summary = "Longest acceptable predicted recovery time, or `off`",
+       .resource = {print_recovery_goal, parse_recovery_goal}},
       {.name = "scrub_interval", .summary = "Time between scrubs of a replicated disk, or `off`",
        .vm = {print_scrub_interval, parse_scrub_interval, copy_scrub_interval}},
       {.name = "scsi_disks", .summary = "Disks on SCSI, for TRIM: `none`, `volumes` or `all`",

@@ -265,6 +265,7 @@ struct Resource : VmSettings {
   Grants grants{};  // Only the leader writes them, when it admits the resource.
   // The version of the machine type of the VMs that name none. Only the leader writes it.
   std::string pinned_machine_version{};
+  Duration recover_within{};  // A longer predicted recovery is a problem. 0 means no goal.
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;
