@@ -8,7 +8,7 @@
 
 namespace cierzo {
 
-// The parts of a failover, in their order. The first four are computed, and the others measured.
+// The parts of a failover. The first four are computed, and the others measured.
 enum class RecoveryPart {
   lease,      // Until the host is lost.
   fencing,    // Until its VM has released a shared disk, or a fence agent has stopped it.

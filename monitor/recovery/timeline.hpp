@@ -20,6 +20,11 @@ struct RecoveryStep {
   std::optional<Duration> length{};  // None if it was not measured.
 };
 
+// Returns the enumerator's name, which is also the word in JSON.
+[[nodiscard]] std::string to_string(RecoveryPart part);
+// Returns "the boot of myweb-database-1".
+[[nodiscard]] std::string to_string(const RecoveryStep& step);
+
 struct RecoveryTimeline {
   // From best to worst. `never`: the resource stays down until the host returns or somebody acts.
   enum class State { known, unknown, never };

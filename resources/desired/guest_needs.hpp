@@ -30,4 +30,11 @@ namespace cierzo {
   return find_host_checked_role(*desired.type, instance) != nullptr;
 }
 
+// True when the boot is what starts the instance's services, and so waits for its dependencies.
+[[nodiscard]] inline bool starts_by_booting(const DesiredResource& desired,
+                                            const Instance& instance) {
+  return (instance.access == GuestAccess::none || has_host_check(desired, instance)) &&
+         !needs_guest(desired, instance);
+}
+
 }  // namespace cierzo

@@ -88,9 +88,7 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
 
 // Only its shallowest roles count. A deeper one may wait for a VM that waits for this one.
 Decision Dependencies::await_boot(const Subject& s) {
-  const bool is_closed =
-      s.instance.access == GuestAccess::none || has_host_check(s.desired, s.instance);
-  if (!is_closed || needs_guest(s.desired, s.instance)) return Decision::pass();
+  if (!starts_by_booting(s.desired, s.instance)) return Decision::pass();
   // A role that must share a host with this VM cannot be placed before it.
   const auto follows_it = [&](const auto& entry) {
     return std::ranges::any_of(s.instance.roles, [&](const RoleName& own) {

@@ -1,0 +1,34 @@
+// Times the starts of instances, from the leader's plans and the status that follows from them.
+// Pure. (docs/design/RECOVERY_TIME.md)
+#pragma once
+#include <map>
+#include <vector>
+
+#include "monitor/recovery/history.hpp"
+#include "monitor/status/status.hpp"
+
+namespace cierzo {
+
+class StartStopwatch {
+ public:
+  // Call it for each plan. Returns the starts that have just ended with a serving instance. A start
+  // is not measured if it fails, is interrupted, or began before the first call.
+  [[nodiscard]] std::map<InstanceName, MeasuredStart> update(
+      const ClusterState& cluster, const Plan& plan, const std::vector<ResourceStatus>& status);
+
+ private:
+  struct Watch {
+    MeasuredStart start{};
+    RecoveryPart part = RecoveryPart::boot;   // The one in progress.
+    bool counts = true;                       // The instance does not wait for others.
+    bool has_vm = false;                      // A further start is then a new attempt.
+    std::optional<std::uint32_t> revision{};  // That of its resource at the beginning.
+  };
+
+  void note(const Action& action, Time now);
+
+  std::map<InstanceName, Watch> watches_;
+  Time updated_{};
+};
+
+}  // namespace cierzo
