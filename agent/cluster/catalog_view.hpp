@@ -20,6 +20,7 @@
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
 //   quorum-grace           BootRecord (agent/leader/controllers/failover_delay.cpp)
 //   platforms              PlatformRecord (agent/leader/controllers/platforms.cpp)
+//   recovery/NAME          RecoveryRecord (agent/leader/controllers/recovery_times.cpp)
 //   settled/NAME           the resource was applied or deleted after a recovery (rule 22)
 #pragma once
 #include <map>

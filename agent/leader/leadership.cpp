@@ -49,6 +49,7 @@ void Leadership::begin(Term term, std::function<void()> started) {
   leader_->add(make_cloud_return_controller(context_, *leader_));
   leader_->add(make_initial_networks_controller(context_));
   leader_->add(make_overdue_controller());
+  leader_->add(make_recovery_times_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
   context_.catalog.prepare_with(std::bind_front(&Leader::prepare, leader_.get()));
   leader_->prepare(context_.node.committed(), [this, started = std::move(started)] {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include "agent/proto/codec.hpp"
 #include "agent/proto/codec_parts.hpp"
+#include "monitor/recovery/history.hpp"
 
 namespace cierzo::codec {
 
@@ -20,6 +21,7 @@ static_assert(has_same_order(ReplicationState::promoting, wire::ReplicationState
 static_assert(has_same_order(LaunchPhase::terminated, wire::LaunchPhase_MAX));
 static_assert(has_same_order(HostFault::Kind::hung_disk, wire::DegradedRecord::Kind_MAX, 0));
 static_assert(has_same_order(DegradedMoves::all, wire::DegradedRecord::Moves_MAX, 0));
+static_assert(has_same_order(RecoveryPart::start, wire::RecoveryRecord::Part_MAX, 0));
 
 void describe(Table<TypeRecord>& table) { table.add("files", &TypeRecord::files, required); }
 
@@ -36,6 +38,14 @@ void describe(Table<PlatformRecord::Group>& table) {
 }
 
 void describe(Table<PlatformRecord>& table) { table.add("groups", &PlatformRecord::groups); }
+
+void describe(Table<RecordedTime>& table) {
+  table.add("length", &RecordedTime::length, duration);
+  table.add("from_failover", &RecordedTime::from_failover);
+  table.add("basis", &RecordedTime::basis);
+}
+
+void describe(Table<RecoveryRecord>& table) { table.add("times", &RecoveryRecord::times); }
 
 void describe(Table<Revision>& table) {
   table.add("number", &Revision::number, required);
@@ -247,6 +257,7 @@ wire::StoppedHostRecord stored_as(const StoppedHostRecord&);
 wire::HostShutdownRecord stored_as(const HostShutdownRecord&);
 wire::ClusterShutdownRecord stored_as(const ClusterShutdownRecord&);
 wire::PlatformRecord stored_as(const PlatformRecord&);
+wire::RecoveryRecord stored_as(const RecoveryRecord&);
 wire::DegradedRecord stored_as(const DegradedRecord&);
 wire::MoveRecord stored_as(const Move&);
 wire::MaintenanceRecord stored_as(const MaintenanceRecord&);
@@ -281,6 +292,7 @@ template struct RecordCodec<StoppedHostRecord>;
 template struct RecordCodec<HostShutdownRecord>;
 template struct RecordCodec<ClusterShutdownRecord>;
 template struct RecordCodec<PlatformRecord>;
+template struct RecordCodec<RecoveryRecord>;
 template struct RecordCodec<DegradedRecord>;
 template struct RecordCodec<Move>;
 template struct RecordCodec<MaintenanceRecord>;

@@ -12,6 +12,7 @@
 
 #include <fmt/format.h>
 #include "agent/proto/peer.pb.h"
+#include "monitor/recovery/history.hpp"
 #include "tests/agent/proto/fields.hpp"
 #include "tests/agent/proto/samples.hpp"
 #include "tests/support/source_path.hpp"
@@ -138,6 +139,7 @@ TEST(Codec, every_field_of_the_other_records_is_stored) {
   expect_round_trip<MaintenanceRecord>();
   expect_round_trip<DegradedRecord>();
   expect_round_trip<PlatformRecord>();
+  expect_round_trip<RecoveryRecord>();
   expect_round_trip<BootRecord>();
   expect_round_trip<RoleOutputs>();
   expect_round_trip<Cloud>();

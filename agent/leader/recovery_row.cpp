@@ -1,0 +1,110 @@
+#include "agent/leader/recovery_row.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/desired/standby/support.hpp"
+
+namespace cierzo {
+namespace {
+
+double recovery_seconds(Duration length) {
+  return static_cast<double>(std::chrono::round<std::chrono::milliseconds>(length).count()) / 1000;
+}
+
+api::RecoveryStepRow recovery_step_row(const RecoveryStep& step) {
+  api::RecoveryStepRow row;
+  row.set_instance(step.instance.value);
+  row.set_part(to_string(step.part));
+  if (step.length) row.set_seconds(recovery_seconds(*step.length));
+  row.set_text(to_string(step));
+  return row;
+}
+
+std::string advise_shortening(const DesiredResource& desired, const RecoveryStep& step) {
+  Instance instance = *find_by(desired.instances, &Instance::name, step.instance);
+  const std::string role = "role " + instance.roles.front().value;
+  const bool has_standby = std::exchange(instance.standby, true);
+  const bool can_have_standby =
+      standby_conflict(instance).empty() && standby_storage_obstacle(instance).empty();
+  const auto standby_or = [&](const std::string& other) {
+    if (!can_have_standby) return other;
+    return has_standby ? "make room for the standby of " + instance.name.value
+                       : "set standby: true for " + role;
+  };
+  switch (step.part) {
+    case RecoveryPart::lease:
+      return "shorten the host lease with agentctl cluster timing";
+    case RecoveryPart::fencing:
+      return "use a replicated or RBD disk for " + role;
+    case RecoveryPart::delay:
+      return standby_or("lower failover_delay for " + role);
+    case RecoveryPart::queue:
+      return standby_or("raise the resource's priority");
+    case RecoveryPart::boot:
+      return standby_or("shorten the boot of " + instance.image);
+    case RecoveryPart::start:
+      return "shorten the start script or the crash recovery of " + role;
+    case RecoveryPart::promotion:
+    case RecoveryPart::takeover:
+      break;
+  }
+  return "check the hosts' load and disks with agentctl doctor";
+}
+
+// A drill measures neither a fence agent nor a cloud.
+std::string advise_measuring(const Resource& resource, const RecoveryTimeline& recovery) {
+  const auto awaits_fence_agent = [](const RecoveryStep& step) {
+    return step.part == RecoveryPart::fencing && !step.length;
+  };
+  if (recovery.steps.empty() || std::ranges::any_of(recovery.steps, awaits_fence_agent)) return {};
+  return "to measure it with a short outage, run: agentctl drill " + resource.name.value;
+}
+
+}  // namespace
+
+api::RecoveryRow recovery_row(const DesiredResource& desired, const std::string& host,
+                              const RecoveryTimeline& recovery) {
+  using State = RecoveryTimeline::State;
+  const Resource& resource = *desired.resource;
+  const std::string loss = " after the loss of " + host;
+  api::RecoveryRow row;
+  row.set_resource(resource.name.value);
+  row.set_host(host);
+  if (resource.recover_within > Duration::zero()) {
+    row.set_goal_s(recovery_seconds(resource.recover_within));
+    row.set_misses_goal(recovery.state == State::never ||
+                        recovery.length() > resource.recover_within);
+  }
+  if (recovery.state == State::never) {
+    row.set_state(api::RecoveryState::never);
+    row.set_text("no recovery" + loss + ": " + recovery.reason);
+    if (row.misses_goal())
+      row.set_hint("remove that obstacle, or remove recover_within from the manifest");
+    return row;
+  }
+  std::string text = "no outage" + loss;
+  const auto largest = std::ranges::max_element(recovery.steps, {}, &RecoveryStep::length);
+  for (const RecoveryStep& step : recovery.steps) *row.add_steps() = recovery_step_row(step);
+  if (!recovery.steps.empty()) {
+    *row.mutable_largest() = recovery_step_row(*largest);
+    text = fmt::format("{:.1f} s{}, of which {:.1f} s are {}", recovery_seconds(recovery.length()),
+                       loss, row.largest().seconds(), row.largest().text());
+  }
+  if (recovery.state == State::known) {
+    row.set_state(api::RecoveryState::known);
+    row.set_seconds(recovery_seconds(recovery.length()));
+    row.set_text(text);
+  } else {
+    row.set_text("unknown: " + recovery.reason +
+                 (recovery.steps.empty() ? "" : "; the known parts take " + text));
+    row.set_hint(advise_measuring(resource, recovery));
+  }
+  if (row.misses_goal())
+    row.set_hint(advise_shortening(desired, *largest) + ", or raise recover_within");
+  return row;
+}
+
+}  // namespace cierzo
