@@ -218,6 +218,33 @@ void add_missing_standbys(const api::StatusView& view, std::vector<Problem>& fou
   }
 }
 
+// A prediction swings during an outage, maintenance, a sync or the boot of a standby.
+bool has_steady_prediction(const api::StatusView& view, const api::ResourceRow& resource) {
+  const auto is_in_service = [](const api::HostRow& host) {
+    return host.state() == api::HostState::online && !host.maintenance() &&
+           !host.drained_for_reboot() && host.reason_code() != api::HostReason::no_report;
+  };
+  const auto awaits_standby = [](const api::InstanceRow& one) {
+    return one.has_standby() && one.standby().state() != "ready" && !one.standby().blocked();
+  };
+  return resource.state() == api::ResourceState::running && view.network_maintenance().empty() &&
+         std::ranges::none_of(resource.instances(), awaits_standby) &&
+         (resource.recovery().state() != api::RecoveryState::never ||
+          std::ranges::all_of(view.hosts(), is_in_service));
+}
+
+void add_slow_recovery(const api::StatusView& view, const api::ResourceRow& resource,
+                       std::vector<Problem>& found) {
+  const api::RecoveryRow& recovery = resource.recovery();
+  if (!recovery.misses_goal() || !has_steady_prediction(view, resource)) return;
+  found.push_back(titled("recovery/" + resource.name() + "/goal",
+                         resource.name() + " would not recover within " +
+                             std::to_string(static_cast<int>(recovery.goal_s())) + " s",
+                         recovery.text()));
+  found.back().hint = recovery.hint();
+  found.back().remedies = {{"edit", {resource.name()}}};
+}
+
 void add_differing_disks(const api::StatusView& view, std::vector<Problem>& found) {
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& instance : resource.instances()) {
@@ -429,6 +456,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
       found.back().awaits_start = has_starting && is_unhealthy(*groups[key].front());
     }
     add_autoscaling(resource, found);
+    add_slow_recovery(view, resource, found);
     const api::BackupSummary& backup = resource.backup();
     for (int i = 0; i < backup.problems_size(); ++i) {
       const std::string kind = i < backup.problem_kinds_size() ? backup.problem_kinds(i) : "other";
@@ -480,6 +508,11 @@ notify::Observation observe(const api::StatusView& view) {
       if (instance.state() != api::InstanceState::running &&
           instance.state() != api::InstanceState::stopped)
         made.hidden.push_back(instance_key(instance, false));
+    }
+    const bool may_have_goal = !resource.has_recovery() || resource.recovery().has_goal_s();
+    if (may_have_goal && resource.state() != api::ResourceState::stopped &&
+        !has_steady_prediction(view, resource)) {
+      made.hidden.push_back("recovery/" + resource.name() + "/");
     }
     hide_quarantined(resource, made.hidden);
     if (has_outage) hide_consequences(resource, made);

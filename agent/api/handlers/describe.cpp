@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/api/handlers/events.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/autoscale_view.hpp"
 #include "agent/api/views/status_view.hpp"
@@ -342,21 +343,37 @@ class Describer {
   api::DescribeView view_;
 };
 
+void add_recovery_time(const FailoverFacts& facts, ClusterState cluster, api::DescribeView& view) {
+  for (const auto& [name, row] : worst_recoveries(facts, cluster, {view.name()})) {
+    *view.mutable_resources(0)->mutable_recovery() = row;
+    api::FactRow& fact = *view.add_facts();
+    fact.set_name("recovery time");
+    fact.set_value(row.text());
+    if (row.misses_goal()) {
+      view.add_hints("the recovery would miss recover_within: " + row.hint());
+    } else if (!row.hint().empty()) {
+      fact.mutable_value()->append("; " + row.hint());
+    }
+  }
+}
+
 }  // namespace
 
 // A name that is both a resource and a host means the resource.
 void api::describe_object(const Call& call, Leader& leader) {
   answer_aside(call, Lane::status,
-               [name = call.target.name, cluster = leader.snapshot(), hosts = call.cluster.hosts(),
+               [name = call.target.name, cluster = leader.snapshot(), facts = failover_facts(call),
                 rows = call.cluster.host_rows(), autoscaling = leader.autoscaling(),
                 events = select_events(call, call.target.name)] {
-                 Describer describer(name, cluster, hosts, rows);
+                 Describer describer(name, cluster, facts.hosts, rows);
                  auto view = describer.describe();
                  if (!view)
                    return not_found("there is no resource, instance or host named " + name,
                                     describer.suggest_name());
-                 if (view->kind() == "resource")
+                 if (view->kind() == "resource") {
                    add_autoscale_rows(autoscaling, WithHistory::yes, *view->mutable_resources());
+                   add_recovery_time(facts, cluster, *view);
+                 }
                  auto& latest = *view->mutable_events();
                  latest = events.view().events();
                  latest.DeleteSubrange(0, std::max(0, latest.size() - latest_events_max));

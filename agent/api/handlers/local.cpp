@@ -1,5 +1,8 @@
 // Requests that every host answers about itself.
+#include <limits>
+
 #include "agent/api/access/login.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -8,6 +11,28 @@
 #include "monitor/metrics/prometheus.hpp"
 
 namespace cierzo::api {
+namespace {
+
+void add_recovery_metrics(Exposition& out, const std::map<ResourceName, RecoveryRow>& rows) {
+  out.family("predicted_recovery_seconds", "gauge",
+             "Predicted recovery time after the worst loss of one host.");
+  for (const auto& [name, row] : rows) {
+    if (row.state() == RecoveryState::unknown) continue;
+    out.sample(row.has_seconds() ? row.seconds() : std::numeric_limits<double>::infinity(),
+               {{"resource", name.value}});
+  }
+  out.family("predicted_recovery_largest_part_seconds", "gauge", "Its largest part.");
+  for (const auto& [name, row] : rows) {
+    if (!row.has_seconds() || !row.has_largest()) continue;
+    out.sample(row.largest().seconds(), {{"resource", name.value}, {"part", row.largest().part()}});
+  }
+  out.family("recover_within_seconds", "gauge", "`recover_within` of a running resource.");
+  for (const auto& [name, row] : rows) {
+    if (row.has_goal_s()) out.sample(row.goal_s(), {{"resource", name.value}});
+  }
+}
+
+}  // namespace
 
 void list_types(const Call& call) {
   answer_from_files(call,
@@ -66,11 +91,14 @@ void get_metrics(const Call& call) {
   }
   const std::string text = call.host.metrics() + port.text() + used;
   const auto resources = call.cluster.last_status();
-  if (!resources) return call.answer({200, text, metrics_type});
-  answer_aside(call, Lane::status, [text, resources] {
+  const Leader* leader = call.cluster.active_leader();
+  if (!resources || leader == nullptr) return call.answer({200, text, metrics_type});
+  const auto now = std::make_shared<ClusterState>(leader->snapshot());
+  answer_aside(call, Lane::status, [text, resources, now, facts = failover_facts(call)] {
     Exposition out;
     add_resources(out, *resources);
     add_guest_metrics(out, *resources);
+    add_recovery_metrics(out, worst_recoveries(facts, *now));
     return ApiResponse{200, text + out.text(), metrics_type};
   });
 }

@@ -131,6 +131,10 @@ void collect_status(const Call& call, Leader& leader, WithNextLoss with_next_los
     append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), facts.hosts));
     add_instance_sizes(*now, *view);
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
+    const auto recoveries = worst_recoveries(facts, *now);
+    for (ResourceRow& row : *view->mutable_resources()) {
+      if (const auto* one = find_value(recoveries, {row.name()})) *row.mutable_recovery() = *one;
+    }
     view->set_failover_hosts(losses_to_survive(*now));
     if (with_next_loss == WithNextLoss::yes)
       *view->mutable_next_loss() = next_loss_view(facts, *now);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/leader/recovery_row.hpp"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
@@ -16,6 +17,7 @@ namespace {
 constexpr std::size_t tried_losses_max = 300;
 constexpr const char* quorum_loss_text =
     "the cluster would lose quorum, and nothing would fail over";
+constexpr const char* too_many_losses = "the cluster is too large to try every loss";
 
 constexpr api::LossEffect::Value loss_effect_of(LossEffect::Kind kind) {
   return api::in_same_order(kind, api::LossEffect::restart);
@@ -88,6 +90,26 @@ api::LossView judge_loss(const FailoverFacts& facts, ClusterState& cluster,
   return view;
 }
 
+std::map<ResourceName, RecoveryTimeline> predict_recoveries(const FailoverFacts& facts,
+                                                            ClusterState& cluster,
+                                                            const RecoveryPredictor& predictor,
+                                                            const std::set<HostId>& lost,
+                                                            std::vector<LossEffect> effects) {
+  for (LossEffect& effect : effects) {
+    if (!effect.is_unguarded || effect.to.empty()) continue;
+    const HostFacts* host = find_by(facts.hosts, &HostFacts::name, effect.host);
+    if (host && facts.with_fence_agent.contains(host->id)) continue;
+    effect.to.clear();
+    effect.reason = "neither a guard nor a fence agent would stop it on " + effect.host;
+  }
+  auto all = predictor.predict(lost, effects);
+  const api::LossView obstacles = judge_loss(facts, cluster, lost, {});
+  for (auto& [name, recovery] : all) {
+    if (!obstacles.survives()) recovery = {RecoveryTimeline::State::never, obstacles.warnings(0)};
+  }
+  return all;
+}
+
 // Returns the sets of `number` remaining hosts, but at most one more than tried_losses_max.
 std::vector<std::set<HostId>> list_next_losses(const FailoverFacts& facts, std::size_t number) {
   std::vector<HostId> left;
@@ -128,7 +150,63 @@ api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason
 api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
                         const std::set<HostId>& lost) {
   ClusterState assumed = cluster;
-  return judge_loss(facts, assumed, lost, assume_lost(cluster, lost));
+  const std::vector<LossEffect> effects = assume_lost(cluster, lost);
+  api::LossView view = judge_loss(facts, assumed, lost, effects);
+  const RecoveryPredictor predictor(cluster);
+  const std::string hosts = manifests::join(view.hosts(), " and ");
+  for (const auto& [name, recovery] : predict_recoveries(facts, assumed, predictor, lost, effects))
+    *view.add_recoveries() = recovery_row(*cluster.find_desired(name), hosts, recovery);
+  return view;
+}
+
+std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& facts,
+                                                          ClusterState& cluster,
+                                                          const ResourceName& only) {
+  const StateIndex index(cluster);
+  std::map<HostId, std::set<ResourceName>> untried;
+  std::set<HostId> with_goal;
+  for (const DesiredResource& desired : cluster.desired) {
+    const Resource& resource = *desired.resource;
+    if (resource.ensure != Ensure::running || (!only.value.empty() && only != resource.name))
+      continue;
+    for (const Instance& instance : desired.instances) {
+      const Observed* vm = index.may_run(instance.name);
+      if (!vm || vm->host == HostId{}) continue;
+      untried[vm->host].insert(resource.name);
+      if (resource.recover_within > Duration::zero()) with_goal.insert(vm->host);
+    }
+  }
+  // The work has a limit, so the hosts of the resources with a goal come first.
+  std::vector<std::set<HostId>> losses;
+  for (const auto& [host, names] : untried) losses.emplace_back().insert(host);
+  std::ranges::stable_partition(
+      losses, [&](const std::set<HostId>& lost) { return with_goal.contains(*lost.begin()); });
+  std::map<ResourceName, std::pair<HostId, RecoveryTimeline>> worst;
+  const auto consider = [&](const ResourceName& name, HostId host, const RecoveryTimeline& one) {
+    auto& kept = worst.try_emplace(name, host, one).first->second;
+    if (kept.second.keep_worst(one)) kept.first = host;
+  };
+  const RecoveryPredictor predictor(cluster);
+  (void)assume_each_lost(cluster, losses,
+                         [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
+                           const auto tried = untried.extract(*lost.begin());
+                           for (const auto& [name, one] :
+                                predict_recoveries(facts, cluster, predictor, lost, effects)) {
+                             if (tried.mapped().contains(name)) consider(name, tried.key(), one);
+                           }
+                           return true;
+                         });
+  for (const auto& [host, names] : untried) {
+    for (const ResourceName& name : names)
+      consider(name, host, {RecoveryTimeline::State::unknown, too_many_losses});
+  }
+  std::map<ResourceName, api::RecoveryRow> rows;
+  for (const DesiredResource& desired : cluster.desired) {
+    if (const auto* one = find_value(worst, desired.resource->name))
+      rows[desired.resource->name] =
+          recovery_row(desired, index.host_name(one->first), one->second);
+  }
+  return rows;
 }
 
 api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster) {
@@ -149,7 +227,7 @@ api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& clust
       return next_loss_of(Survival::unknown, "the state of " + host.name + " is unknown");
   }
   if (!is_complete || losses.size() > tried_losses_max)
-    return next_loss_of(Survival::unknown, "the cluster is too large to try every loss");
+    return next_loss_of(Survival::unknown, too_many_losses);
   return next_loss_of(Survival::safe, {});
 }
 

@@ -1,6 +1,7 @@
 // What the loss of hosts would do. `plan --assume-lost` and the N+1 state of the status share this
 // judgment, so that they cannot disagree. Pure. (docs/design/CAPACITY.md, "The N+1 state")
 #pragma once
+#include <map>
 #include <set>
 #include <vector>
 
@@ -23,5 +24,10 @@ struct FailoverFacts {
 
 // Tries every loss of losses_to_survive() further hosts. Leaves `cluster` as it was.
 [[nodiscard]] api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster);
+
+// Predicts each resource's recovery from the worst loss of one host, or only that of the named
+// resource. Leaves `cluster` as it was. (docs/design/RECOVERY_TIME.md)
+[[nodiscard]] std::map<ResourceName, api::RecoveryRow> worst_recoveries(
+    const FailoverFacts& facts, ClusterState& cluster, const ResourceName& only = {});
 
 }  // namespace cierzo

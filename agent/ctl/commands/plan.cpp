@@ -40,6 +40,10 @@ int preview_loss(Context& context, const PlanOptions& options) {
   }
   if (!view.warnings().empty() && !rows.empty()) text += "Once that is resolved:\n";
   if (!rows.empty()) text += table({{"INSTANCE"}, {"HOST"}, {"EFFECT"}}, rows, context.color);
+  for (const api::RecoveryRow& row : view.recoveries()) {
+    if (row.state() == api::RecoveryState::never) continue;  // The lines above say why.
+    text += "recovery time of " + row.resource() + ": " + row.text() + "\n";
+  }
   const std::string lost = manifests::join(view.hosts(), " and ");
   text += !view.survives() ? "service or data would be unavailable after the loss of " + lost + "\n"
           : rows.empty()   ? "no instance would be affected by the loss of " + lost + "\n"
