@@ -1,4 +1,4 @@
-"""The services of `standby`, and their clients.
+"""The services of `standby` and `recovery`, and their clients.
 
 A service has the name of its `resource`, an image directory, a manifest, and clients like those of
 harness.writers. The first client is timed, and the last one writes directly to the database.
@@ -8,14 +8,31 @@ import contextlib
 import json
 import re
 import socket
+import subprocess
+import sys
 import threading
 import time
 
-from bench_harness import IMAGES, RESOURCE
+from bench_harness import IMAGES, REPOSITORY, RESOURCE, UP_SECONDS
 from harness import disks, samples
 from harness.writers import Writer
 
 CONNECT_SECONDS = 0.1  # TCP would repeat its attempt only after a second.
+
+
+def wait_until_protected(cluster, resource):
+    """Waits until all VMs are healthy, with their replicas and standbys. Returns their rows."""
+    def protected():
+        rows = samples.instances(cluster, resource)
+        return all(row["health"] == "passing" and samples.is_protected(row)
+                   for row in rows.values()) and rows
+    return cluster.wait_until(protected, UP_SECONDS, f"{resource} can fail over", poll=0.5)
+
+
+def resumed_at(client, cut_at):
+    """Returns when the client's outage ended. A reply may have been on its way at the cut."""
+    times = [cut_at, *sorted(at for at in client.acknowledged.copy().values() if at > cut_at)]
+    return max(zip(times, times[1:]), key=lambda gap: gap[1] - gap[0])[1]
 
 
 class Visitors(Writer):
@@ -129,6 +146,14 @@ class Debian:
     """The guest `postgres` of tests/disks/build, whose role starts Debian's own unit."""
 
     resource, address = "shop", "10.77.6.10"
+
+    @staticmethod
+    def build():
+        """Installs the client's packages, and builds the image."""
+        for command in (["tests/install", "tests/ordinary/packages"],
+                        ["resources/images/build", IMAGES, "mini"],
+                        ["tests/disks/build", IMAGES, "postgres"]):
+            subprocess.run(command, cwd=REPOSITORY, stdout=sys.stderr, check=True)
 
     @staticmethod
     def images():
