@@ -1,0 +1,25 @@
+// Runs the test VMs of a verification or a rehearsal as the planner would run the VMs, but repairs
+// nothing. It runs on the thread of a task, blocks, and throws Refused.
+#pragma once
+#include <set>
+#include <string>
+
+#include "resources/model/cluster_state.hpp"
+#include "resources/providers/backup.hpp"
+
+namespace cierzo {
+
+// A shell command that runs once, after the health checks and with their environment.
+struct FinalCheck {
+  std::string command{};    // Empty means that there is none.
+  InstanceName instance{};  // Empty selects the first VM of the role that starts last.
+};
+
+// Starts the roles of the `booted` VMs, and returns the number of checks that passed. The other
+// instances look like members that are down. `output` gets the last lines of the script that has
+// failed, or else those of the final check.
+int run_test_vms(const DesiredResource& desired, const std::set<InstanceName>& booted,
+                 Sandbox& sandbox, TaskControl& control, std::string& output,
+                 const FinalCheck& last = {});
+
+}  // namespace cierzo
