@@ -476,7 +476,9 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   if (link == peers_.end()) return false;
   constexpr std::size_t small_bytes_max = 16 * 1024;  // The logs of a bug report are larger.
   const auto* checkup = std::get_if<DoctorMessage>(&message);
+  const auto* job = std::get_if<JobMessage>(&message);
   const bool bulk = std::holds_alternative<ImageBytes>(message) ||
+                    (job != nullptr && job->is_bulk) ||
                     std::holds_alternative<BackupChains>(message) ||
                     (checkup != nullptr && checkup->bytes.size() > small_bytes_max);
   return bulk ? link->second.send_bulk(encode(message), instant_now())

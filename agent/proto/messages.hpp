@@ -191,6 +191,7 @@ struct UsageAnswer {
 // A task of a job, or its status: a serialized jobs::Message (jobs/job.proto).
 struct JobMessage {
   std::string bytes;
+  bool is_bulk = false;  // It takes the connection of ImageBytes. The receiver is not told.
 };
 
 // Sender to receiver, once a second: the measured rate of each transfer between them on that link,

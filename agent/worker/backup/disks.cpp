@@ -89,24 +89,6 @@ std::string find_full_reason(const backup::Chain::Disk* parent, const CapturedDi
   return {};
 }
 
-UniqueFd create_raw_disk(const std::string& path, std::uint64_t bytes) {
-  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file || ::ftruncate(file.get(), static_cast<off_t>(bytes)) != 0) refuse_errno(path);
-  return file;
-}
-
-void write_unless_zeros(const UniqueFd& file, const std::string& path, std::uint64_t offset,
-                        std::span<const char> bytes) {
-  if (is_all_zeros(bytes)) return;
-  while (!bytes.empty()) {
-    const ssize_t count =
-        ::pwrite(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
-    if (count < 0) refuse_errno(path);
-    offset += static_cast<std::size_t>(count);
-    bytes = bytes.subspan(static_cast<std::size_t>(count));
-  }
-}
-
 class DiskWriter {
  public:
   DiskWriter(Restic& repository, const DiskToStore& source, TaskControl& control)
@@ -195,6 +177,24 @@ class DiskWriter {
 };
 
 }  // namespace
+
+UniqueFd create_raw_disk(const std::string& path, std::uint64_t bytes) {
+  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file || ::ftruncate(file.get(), static_cast<off_t>(bytes)) != 0) refuse_errno(path);
+  return file;
+}
+
+void write_unless_zeros(const UniqueFd& file, const std::string& path, std::uint64_t offset,
+                        std::span<const char> bytes) {
+  if (is_all_zeros(bytes)) return;
+  while (!bytes.empty()) {
+    const ssize_t count =
+        ::pwrite(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (count < 0) refuse_errno(path);
+    offset += static_cast<std::size_t>(count);
+    bytes = bytes.subspan(static_cast<std::size_t>(count));
+  }
+}
 
 ChainRecord::ChainRecord(std::string directory, const std::string& instance,
                          const std::string& repository_url)

@@ -7,6 +7,7 @@
 
 #include "agent/proto/backup.pb.h"
 #include "resources/backup/restic/repository.hpp"
+#include "resources/os/unique_fd.hpp"
 #include "resources/providers/backup.hpp"
 
 namespace cierzo {
@@ -62,6 +63,12 @@ struct DiskToStore {
 // has that backup's data. Otherwise it stores all data of the disk.
 [[nodiscard]] StoredDisk store_disk(Restic& repository, const DiskToStore& source,
                                     const backup::Chain& last, TaskControl& control);
+
+// Creates a file with mode 0600 that is one hole.
+[[nodiscard]] UniqueFd create_raw_disk(const std::string& path, std::uint64_t bytes);
+// Fills a hole of such a file. `path` is for errors.
+void write_unless_zeros(const UniqueFd& file, const std::string& path, std::uint64_t offset,
+                        std::span<const char> bytes);
 
 // Writes the disk as a new, sparse raw file with mode 0600. Returns false if its layers are not
 // valid. It keeps the reserve of require_free_space().

@@ -14,6 +14,7 @@ constexpr Duration task_orphan_after = 60s;
 // A new leader must still find the result, or it would run the task again.
 constexpr Duration task_forgotten_after = 10min;
 constexpr Duration task_expiry_interval = 2s;
+constexpr std::size_t small_signal_bytes_max = 4096;  // No heartbeat waits behind a larger one.
 
 }  // namespace
 
@@ -106,7 +107,9 @@ void TaskRunner::start(const jobs::Task& task, std::uint64_t free_memory_kib) {
   made.running.send_signal = [this, send](HostId to, const jobs::Signal& signal) {
     jobs::Message message;
     *message.mutable_signal() = signal;
-    executor_.post([send, to, it = JobMessage{message.SerializeAsString()}] { send(to, it); });
+    const bool is_bulk = signal.text().size() > small_signal_bytes_max;
+    executor_.post(
+        [send, to, it = JobMessage{message.SerializeAsString(), is_bulk}] { send(to, it); });
   };
   const Outcome started = guarded([&] {
     made.thread = std::thread([this, report, &running = made.running] {
