@@ -264,6 +264,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         return images::perform_build(running, config.socket);
       case jobs::CLONE:
         return backups_.clone(running, *drivers_);
+      case jobs::REHEARSAL:
+        return backups_.rehearse(running, *drivers_);
       case jobs::SNAPSHOT:
         return backups_.take_snapshot(running, *drivers_->snapshots);
       default:

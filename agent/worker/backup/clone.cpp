@@ -13,11 +13,10 @@
 namespace cierzo {
 namespace {
 
-// C5: cancels the task once the rest of its step would take the reservations of other disks, or the
-// margin in which the host pauses VMs. It runs on a thread, because qemu-img does most of the
-// writing.
+// It runs on a thread, because QEMU and qemu-img do most of the writing.
 void protect_headroom(const std::stop_token& stop, SpaceWatch& watch,
-                      const std::string& storage_class, TaskControl& control) {
+                      const std::string& storage_class, const std::string& need,
+                      TaskControl& control) {
   using std::chrono::milliseconds;
   while (!stop.stop_requested()) {
     const SpaceReading reading =
@@ -26,9 +25,8 @@ void protect_headroom(const std::stop_token& stop, SpaceWatch& watch,
     const std::uint64_t kept = reading.promised + space_margin(reading.total);
     const std::uint64_t left = step.bytes - std::min(step.bytes, step.done);
     if (reading.total > 0 && reading.free + reading.spare < kept + left) {
-      return control.cancel("not enough space in " + reading.directory +
-                            ": a clone needs up to twice its data, and " + print_disk_space(kept) +
-                            " is reserved for the VMs; free space there");
+      return control.cancel("not enough space in " + reading.directory + ": " + need + ", and " +
+                            print_disk_space(kept) + " is reserved for the VMs; free space there");
     }
     // A reading examines each disk.
     std::this_thread::sleep_for(milliseconds(50) + milliseconds(2) * std::ssize(reading.excess));
@@ -57,6 +55,13 @@ FetchedDisks export_for(const Instance& vm, const backup::Part& part, const std:
 
 }  // namespace
 
+std::jthread watch_headroom(const HostDrivers& drivers, const std::string& storage_class,
+                            const std::string& need, TaskControl& control) {
+  if (drivers.space_watch == nullptr) return {};
+  return std::jthread(protect_headroom, std::ref(*drivers.space_watch), storage_class, need,
+                      std::ref(control));
+}
+
 FetchedDisks copy_present_disks(const DesiredResource& source, const backup::Part& part,
                                 const HostDrivers& drivers, const std::string& state_directory,
                                 const std::string& directory, TaskControl& control) {
@@ -70,6 +75,7 @@ FetchedDisks copy_present_disks(const DesiredResource& source, const backup::Par
                                                record.tracking(), directory, control, "copy");
   FetchedDisks copied{{}, capture->disk_id, capture->shared_format};
   for (const CapturedDisk& disk : capture->disks) {
+    if (part.volumes_only() && disk.volume.empty()) continue;
     copied.files[disk.volume] = raw_copy_path(directory, part, disk.volume);
     copy_disk(*capture, disk, copied.files[disk.volume],
               "copying " + describe_disk(part.source(), disk.volume), control);
@@ -89,10 +95,8 @@ void perform_clone_task(RunningTask& running, const HostDrivers& drivers,
   const DesiredResource copy = read_desired(task.declaration());
   const Instance& vm = require_instance(copy, part.instance());
   const WorkDirectory directory(*drivers.backup, task.id(), &vm);
-  std::jthread guard;
-  if (drivers.space_watch != nullptr)
-    guard = std::jthread(protect_headroom, std::ref(*drivers.space_watch), vm.storage_class,
-                         std::ref(running.control));
+  const std::jthread guard = watch_headroom(drivers, vm.storage_class,
+                                            "a clone needs up to twice its data", running.control);
   FetchedDisks disks = task.snapshot().empty()
                            ? copy_present_disks(read_desired(task.source()), part, drivers,
                                                 state_directory, directory.path, running.control)

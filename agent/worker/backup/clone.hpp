@@ -2,12 +2,20 @@
 // a task, block, and throw Refused. `state_directory` is as for perform_backup_task().
 #pragma once
 #include <string>
+#include <thread>
 
 #include "agent/worker/jobs/task.hpp"
 #include "resources/providers/backup.hpp"
 #include "resources/providers/drivers.hpp"
 
 namespace cierzo {
+
+// C5: while the thread exists, it cancels the task once the rest of its step would take the
+// reservations of other disks, or the margin in which the host pauses VMs. `need` is a clause for
+// that error.
+[[nodiscard]] std::jthread watch_headroom(const HostDrivers& drivers,
+                                          const std::string& storage_class, const std::string& need,
+                                          TaskControl& control);
 
 // Writes the disks of the instance `part.source()` to `directory`, as raw files that
 // BackupDriver::retain() and Sandbox::start() take. They are those of one instant, with the scripts

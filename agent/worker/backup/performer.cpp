@@ -4,6 +4,7 @@
 
 #include "agent/runtime/log.hpp"
 #include "agent/worker/backup/clone.hpp"
+#include "agent/worker/backup/rehearsal.hpp"
 #include "agent/worker/backup/snapshot.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/common/work_scope.hpp"
@@ -47,6 +48,12 @@ void BackupPerformer::clone(RunningTask& running, const HostDrivers& drivers) {
   begin_recovery();
   make_qemu_directory(directory_);
   perform_clone_task(running, drivers, directory_);
+}
+
+void BackupPerformer::rehearse(RunningTask& running, const HostDrivers& drivers) {
+  begin_recovery();
+  make_qemu_directory(directory_);
+  perform_rehearsal_task(running, drivers, directory_);
 }
 
 void BackupPerformer::perform(RunningTask& running) {
