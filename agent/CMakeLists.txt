@@ -47,7 +47,7 @@ cierzo_library(worker worker worker/backup worker/network worker/checks worker/j
   worker/upgrade worker/disk
   DEPENDS cluster remote_storage)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/planning leader/snapshots
-  leader/clone leader/upgrade telemetry
+  leader/clone leader/rehearsal leader/upgrade telemetry
   DEPENDS clouds cluster LINKS ${CCTZ})
 add_subdirectory(ui)
 cierzo_library(http_server http DEPENDS runtime ui LINKS OpenSSL::SSL)

@@ -192,6 +192,9 @@ void delete_snapshot(const Call&, Leader&, const SnapshotRequest&);
 // ../jobs/clone_job.cpp
 void clone_resource(const Call&, Leader&, const CloneRequest&);
 
+// ../jobs/rehearsal_job.cpp
+void rehearse_change(const Call&, Leader*);
+
 // ../jobs/instance_jobs.cpp
 void start_instance(const Call&, Leader&, const InstanceJobRequest&);
 void stop_instance(const Call&, Leader&, const InstanceJobRequest&);
@@ -447,6 +450,9 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/resources/{resource}/clone", "Begin to copy a resource or one of its VMs.",
      Role::operating, ServedBy::leader, Mutates::yes, adapt<clone_resource, CloneAnswer>,
      Scope::resource},
+    {"POST", "/v1/resources/{resource}/rehearse", "Begin to try a change on a copy of the data.",
+     Role::operating, ServedBy::leader, Mutates::yes,
+     unparsed<rehearse_change, RehearsalRequest, JobRow>, Scope::resource},
     {"GET", "/v1/jobs", "List the current and recent jobs.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_jobs, JobsView>},
     // The output can come from a guest, like its logs.

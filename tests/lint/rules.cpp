@@ -92,7 +92,7 @@ const std::vector<Library>& libraries() {
       {"agent/tunnel"},
       {"agent/leader",
        false,
-       {"backup", "clone", "controllers", "jobs", "planning", "snapshots", "upgrade"}},
+       {"backup", "clone", "controllers", "jobs", "planning", "rehearsal", "snapshots", "upgrade"}},
       {"agent/telemetry"},
       {"agent/problems", true},
       {"agent/ui"},

@@ -232,11 +232,10 @@ void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
   }
 }
 
-// A verification may use the failover capacity, and gives it back when a VM needs it.
+// Test VMs give their memory back when a VM needs it.
 void BackupCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
-  if (records_.repositories.empty()) return;
   for (const Action& action : plan.actions) {
-    if (empties_backed_up_disk(cluster, action))
+    if (!records_.repositories.empty() && empties_backed_up_disk(cluster, action))
       emptied_.insert(std::get<StartVm>(action.work).instance.resource.value);
   }
   std::set<InstanceName> without_capacity;
@@ -247,7 +246,7 @@ void BackupCoordinator::after_plan(const ClusterState& cluster, const Plan& plan
   const bool has_more = !std::ranges::includes(without_capacity_, without_capacity);
   without_capacity_ = std::move(without_capacity);
   for (const auto& [id, job] : jobs_.records()) {
-    if (has_more && job.state() == jobs::RUNNING && job.kind() == jobs::VERIFY)
+    if (has_more && job.state() == jobs::RUNNING && boots_test_vms(job))
       jobs_.cancel(job, "it was canceled because a VM needs the memory");
   }
 }

@@ -26,8 +26,8 @@ bool has_begun(const jobs::Job& job) {
 }
 
 bool works_on_disks(const jobs::Job& job) {
-  return job.has_snapshot() || job.has_clone() || job.kind() == jobs::BACKUP ||
-         job.kind() == jobs::RESTORE;
+  return job.has_snapshot() || job.has_clone() || job.has_rehearsal() ||
+         job.kind() == jobs::BACKUP || job.kind() == jobs::RESTORE;
 }
 
 // "snapshot a of shop", "rollback of shop to snapshot a"
@@ -87,8 +87,9 @@ void finish_snapshot_job(JobRound& round, jobs::Job job, jobs::State end, const 
 }  // namespace
 
 bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
-  return (!one.has_backup() || !other.has_backup()) && works_on_disks(one) &&
-         works_on_disks(other) &&
+  if (one.has_backup() && other.has_backup()) return false;
+  if (boots_test_vms(one) && boots_test_vms(other)) return true;  // Both count on the free memory.
+  return works_on_disks(one) && works_on_disks(other) &&
          (concerns(other, one.resource()) || concerns(other, one.clone().source()));
 }
 

@@ -32,6 +32,10 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
   return job.has_request() && !has_ended(job.state());
 }
 
+[[nodiscard]] inline bool boots_test_vms(const jobs::Job& job) {
+  return job.kind() == jobs::VERIFY || job.has_rehearsal();
+}
+
 // True if the job changes or copies that resource.
 [[nodiscard]] inline bool concerns(const jobs::Job& job, const std::string& resource) {
   return !resource.empty() && (job.resource() == resource || job.clone().source() == resource);

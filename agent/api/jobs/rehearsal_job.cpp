@@ -1,0 +1,73 @@
+// Passes a change through the admission of `apply`, and stores a rehearsal in its place.
+#include <algorithm>
+
+#include "agent/api/handlers/composer.hpp"
+#include "agent/api/jobs/submit.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/leader/rehearsal/assignment.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// These bound what the catalog stores. Each open job has a whole declaration.
+constexpr std::ptrdiff_t open_rehearsals_max = 8;
+constexpr std::size_t rehearsal_check_bytes_max = 16 * 1024;
+
+// Runs in the child process. `row` is the body of a success.
+Verdict decide_rehearsal(const std::string& body, jobs::Job job, const std::string& row,
+                         const AdmissionState& state, const JudgeDeclarations& judge) {
+  RehearsalRequest request;
+  std::string error = parse_json(body, request, UnknownFields::refuse).value_or(JsonError{}).text;
+  std::optional<Declarations> requested;
+  if (error.empty()) requested = read_declarations(request.declared(), error);
+  if (!requested) return usage("invalid request body: " + error);
+  if (request.check().size() > rehearsal_check_bytes_max)
+    return usage("the check command is longer than 16 KiB; put the script into the image");
+  Verdict verdict = judge(std::move(*requested));
+  if (verdict.response.status != 200) return verdict;
+  const auto name_of = [](const DesiredResource& one) { return one.resource->name.value; };
+  const DesiredResource* changed = find_by(state.admitted, name_of, job.resource());
+  if (changed == nullptr) return usage("the request does not declare " + job.resource());
+  const std::string obstacle = changed->resource->renamed_from.value.empty()
+                                   ? find_rehearsal_obstacle(*changed)
+                                   : "the manifest renames it";
+  if (!obstacle.empty()) {
+    return refused(job.resource() + " cannot be rehearsed: " + obstacle, {},
+                   "apply this change without a rehearsal");
+  }
+  jobs::Rehearsal& rehearsal = *job.mutable_rehearsal();
+  rehearsal = make_rehearsal(state.cluster, *changed);
+  rehearsal.set_check(request.check());
+  if (const std::string& on = request.check_on(); !on.empty()) {
+    const auto vm = std::ranges::find_if(changed->instances, [&](const Instance& one) {
+      return one.name.value == on || std::ranges::count(one.roles, RoleName{on}) > 0;
+    });
+    if (vm == changed->instances.end())
+      return refused(job.resource() + " has no role or instance " + on + " for the check command",
+                     {});
+    rehearsal.set_check_instance(vm->name.value);
+  }
+  verdict.response.body = row;
+  verdict.changes.clear();  // H1
+  verdict.changes.push_back({job_key(job.id()), job.SerializeAsString()});
+  return verdict;
+}
+
+}  // namespace
+
+void rehearse_change(const Call& call, Leader* leader) {
+  const auto is_open = [](const auto& entry) {
+    return entry.second.has_rehearsal() && !has_ended(entry.second.state());
+  };
+  if (std::ranges::count_if(leader->jobs().records(), is_open) >= open_rehearsals_max)
+    return call.answer(refused("too many rehearsals are waiting", {}, "see: agentctl job list"));
+  jobs::Job job = make_user_job(call, *leader, jobs::REHEARSAL);
+  job.set_resource(call.target.name);
+  job.mutable_rehearsal();
+  admit_composed(
+      call,
+      std::bind_front(decide_rehearsal, call.request.body, job, to_json(job_row(*leader, job))),
+      false, call.executor.now() + planning_limit);
+}
+
+}  // namespace cierzo::api

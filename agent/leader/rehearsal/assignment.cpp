@@ -1,0 +1,192 @@
+#include "agent/leader/rehearsal/assignment.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include "agent/leader/clone/assignment.hpp"
+#include "manifests/join.hpp"
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/backup/groups.hpp"
+#include "resources/common/text.hpp"
+#include "resources/common/units.hpp"
+#include "resources/scheduler/placement.hpp"
+
+namespace cierzo {
+namespace {
+
+// The disks are copied at the same time, so that they are of nearly the same instant.
+constexpr std::ptrdiff_t rehearsed_stateful_vms_max = 16;
+constexpr std::size_t rehearsal_hosts_named_max = 5;
+
+Assignment refuse_rehearsal(std::string why) {
+  return {.wait_reason = std::move(why), .permanent = true};
+}
+
+// Returns a part for each stateful VM that keeps a disk in the change.
+Assignment locate_kept_disks(const ClusterState& cluster, const StateIndex& index,
+                             const DesiredResource& changed) {
+  Assignment all;
+  const DesiredResource* stored = find_declared(cluster, changed.resource->name.value);
+  for (const Instance& vm : changed.instances) {
+    const Instance* was = stored ? find_instance(*stored, vm.name.value) : nullptr;
+    if (!was || !(was->stateful || vm.stateful)) continue;
+    // With `update: manual`, the VM may still have the root disk of an earlier manifest.
+    const Observed* seen = index.copies(*was).right();
+    const bool keeps_root =
+        vm.image == (seen && seen->spec.is_known() ? seen->spec.image : was->image);
+    const auto is_kept = [&](const auto& volume) { return vm.volumes.contains(volume.first); };
+    Assignment located;
+    if (uses_pool(*was) == uses_pool(vm) &&
+        (keeps_root || std::ranges::any_of(was->volumes, is_kept)))
+      located = locate_for_copy(cluster, *stored, *was);
+    if (!located.wait_reason.empty()) return located;
+    if (located.parts.empty()) {
+      all.warnings.push_back(vm.name.value +
+                             " has no disk that the change keeps, so its test VM has no data");
+      continue;
+    }
+    all.parts.emplace_back(located.parts.front()).set_volumes_only(!keeps_root);
+  }
+  return all;
+}
+
+// Returns why the host cannot run the test VMs whatever its load is, as a phrase after its name.
+std::string sandbox_host_problem(const FreeCapacity& capacity, const DesiredResource& changed) {
+  const HostView& host = *capacity.host;
+  if (host.drain != HostDrain::no) return describe_drain(host);
+  if (host.maintenance) return "is in maintenance";
+  bool is_in_pool = false;
+  for (Instance vm : changed.instances) {
+    is_in_pool = is_in_pool || pool_rank(vm, host).has_value();
+    vm.memory_kib = 0;
+    vm.vcpus = 0;
+    if (const Reason problem = cannot_take_with_image(capacity, vm); !problem.empty())
+      return problem.text;
+  }
+  return is_in_pool ? "" : "is not in the pool";
+}
+
+// Adds the first part, and one for each image that its host lacks.
+Assignment add_sandbox_parts(const ClusterState& cluster, const HostView& sandbox,
+                             const std::set<std::string>& images, Assignment all) {
+  all.parts.emplace(all.parts.begin())->set_host(sandbox.id.value);
+  for (const std::string& image : images) {
+    if (sandbox.images.contains(image)) continue;
+    const auto holder = std::ranges::find_if(cluster.hosts, [&](const HostView& host) {
+      return StateIndex::answers(host) && host.images.contains(image);
+    });
+    if (holder == cluster.hosts.end()) {
+      if (image.starts_with('/')) continue;  // Hosts report only the paths of stored manifests.
+      return refuse_rehearsal("no online host has the image " + image +
+                              "; see: agentctl image list");
+    }
+    all.parts.emplace_back().set_host(holder->id.value);
+    all.parts.back().add_images(image);
+  }
+  return all;
+}
+
+}  // namespace
+
+std::string find_rehearsal_obstacle(const DesiredResource& changed) {
+  if (changed.resource->ensure == Ensure::absent) return "the manifest deletes it";
+  if (changed.instances.empty()) return "it has no VM";
+  if (std::ranges::count(changed.instances, true, &Instance::stateful) > rehearsed_stateful_vms_max)
+    return "it has more than " + counted(rehearsed_stateful_vms_max, "stateful VM");
+  for (const Instance& vm : changed.instances) {
+    const std::string& name = vm.name.value;
+    if (!has_host_image(*changed.resource, vm)) return name + " runs only in a cloud";
+    for (const ExternalDisk& disk : vm.external_disks) {
+      if (disk.source != pool_source)
+        return name + " has the external disk " + disk.source + ", which cannot be copied";
+    }
+    for (const Requirement& one : vm.requirements) {
+      if (one.kind == Requirement::Kind::pci_device || one.kind == Requirement::Kind::usb_device ||
+          one.kind == Requirement::Kind::mediated_device)
+        return name + " uses the host's device " + one.name + ", which cannot be isolated";
+    }
+  }
+  return {};
+}
+
+jobs::Rehearsal make_rehearsal(const ClusterState& cluster, const DesiredResource& changed) {
+  jobs::Rehearsal made;
+  *made.mutable_declaration() = to_declaration(changed);
+  if (const DesiredResource* stored = find_declared(cluster, changed.resource->name.value))
+    made.set_revision(stored->resource->revision);
+  for (const Instance& vm : changed.instances) {
+    made.set_memory_kib(made.memory_kib() + vm.memory_kib);
+    made.set_cpus(made.cpus() + vm.vcpus);
+    made.set_vms(made.vms() + 1);
+  }
+  return made;
+}
+
+int count_unprotected(ClusterState cluster) {
+  cluster.failover_hosts = cluster.failover_hosts.value_or(1);
+  return capacity_shortage(std::move(cluster)).unprotected;
+}
+
+std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
+                                   const jobs::Rehearsal& rehearsal, int unprotected) {
+  const StateIndex index(cluster);
+  CapacityLedger ledger(cluster, index);
+  const FreeCapacity* left = ledger.of(host);
+  if (left == nullptr || !StateIndex::answers(*left->host)) return "is not responding";
+  const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
+  const std::uint64_t overhead = rehearsal.vms() * left->host->capacity.vm_overhead_kib;
+  const std::uint64_t spare =
+      minus(left->memory_free_kib, left->memory_for_standbys_kib + overhead);
+  if (spare < rehearsal.memory_kib() || left->cpus_free < rehearsal.cpus()) {
+    return "can spare only " + std::to_string(spare / 1024) + " MiB and " +
+           counted(std::max(left->cpus_free, 0), "vCPU");
+  }
+  ClusterState loaded = cluster;
+  HostCapacity& capacity = find_by(loaded.hosts, &HostView::id, host)->capacity;
+  capacity.memory_free_kib = minus(capacity.memory_free_kib, rehearsal.memory_kib() + overhead);
+  capacity.memory_returning_kib = minus(capacity.memory_returning_kib, rehearsal.memory_kib());
+  capacity.cpus_free -= rehearsal.cpus();
+  return count_unprotected(std::move(loaded)) > unprotected ? "needs that capacity for a failover"
+                                                            : "";
+}
+
+Assignment assign_rehearsal(const ClusterState& cluster, const jobs::Rehearsal& rehearsal,
+                            int unprotected) {
+  std::string error;
+  const std::optional<DesiredResource> changed = from_declaration(rehearsal.declaration(), error);
+  if (!changed) return refuse_rehearsal(error);
+  if (cluster.maintenance) return refuse_rehearsal("the cluster is in maintenance");
+  for (const HostView& host : cluster.hosts) {
+    if (host.state == HostState::online && !host.inventory_known && host.hypervisor_error.empty())
+      return {.wait_reason = host.name + " has not reported yet"};
+  }
+  const StateIndex index(cluster);
+  const Assignment disks = locate_kept_disks(cluster, index, *changed);
+  if (!disks.wait_reason.empty()) return disks;
+  std::set<std::string> images;
+  for (const Instance& vm : changed->instances) images.insert(vm.image);
+  CapacityLedger ledger(cluster, index);
+  std::vector<HostId> hosts = backup_hosts(cluster);
+  if (hosts.empty()) return {.wait_reason = "no host is available"};
+  std::ranges::stable_sort(hosts, std::greater{}, [&](HostId id) {
+    const HostView& host = *index.host(id);
+    const auto has = [&](const std::string& image) { return host.images.contains(image); };
+    return std::tuple(!host.degraded,
+                      std::ranges::count(disks.parts, id.value, &backup::Part::host),
+                      std::ranges::count_if(images, has), ledger.of(id)->memory_free_kib);
+  });
+  std::vector<std::string> problems;
+  for (const HostId id : hosts) {
+    std::string problem = sandbox_host_problem(*ledger.of(id), *changed);
+    if (problem.empty()) problem = spare_capacity_problem(cluster, id, rehearsal, unprotected);
+    if (problem.empty()) return add_sandbox_parts(cluster, *index.host(id), images, disks);
+    if (problems.size() < rehearsal_hosts_named_max)
+      problems.push_back(index.host_name(id) + " " + problem);
+  }
+  return refuse_rehearsal("the test VMs need " + print_memory(rehearsal.memory_kib()) + " and " +
+                          counted(rehearsal.cpus(), "vCPU") + " on one host, but " +
+                          manifests::join(problems, ", and ") +
+                          ". Free capacity on a host, and try again");
+}
+
+}  // namespace cierzo

@@ -1,0 +1,175 @@
+// The job of `agentctl apply --rehearse`. It only reports, and its client applies the change.
+// (docs/design/REHEARSALS.md)
+#include "agent/leader/rehearsal/assignment.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
+
+namespace cierzo {
+namespace {
+
+// How long a job waits for a VM or for a report. Waiting for other jobs has no limit.
+constexpr Duration rehearsal_wait_limit = std::chrono::minutes(10);
+constexpr Duration rehearsal_cleanup_limit = std::chrono::minutes(2);
+constexpr Duration rehearsal_capacity_interval = std::chrono::seconds(3);
+
+class Rehearsals final : public JobKind {
+ public:
+  using JobKind::JobKind;
+
+  void observe(ClusterState& cluster) const override {
+    for (const auto& [id, job] : jobs_.records()) {
+      if (job.has_rehearsal() && job.state() == jobs::RUNNING)
+        cluster.backing_up.insert({job.resource()});
+    }
+  }
+
+  void advance(JobRound& round, jobs::Job job) override {
+    if (job.state() == jobs::DELETING) return await_cleanup(round, job);
+    if (const std::string why = find_obstacle(round, job); !why.empty())
+      return conclude(round, job, why);
+    job.state() == jobs::WAITING ? assign_hosts(round, job) : follow_tasks(round, job);
+  }
+
+  void announce_end(const jobs::Job& job) const override {
+    deps_.events.add("job", job.resource(), job.message());
+  }
+
+ private:
+  // The last result of watch_capacity(). Only one rehearsal runs at a time.
+  struct CapacityCheck {
+    std::string job{};
+    Time at{};
+    bool may_boot = false;
+  };
+
+  // Returns why the job must fail now, or an empty string.
+  std::string find_obstacle(JobRound& round, const jobs::Job& job) const {
+    if (job.cluster() != deps_.cluster_id) return "the cluster was recovered";
+    if (std::string why = why_unusable(round.cluster().unreadable, job.resource()); !why.empty())
+      return why;
+    const DesiredResource* stored = find_declared(round.cluster(), job.resource());
+    if ((stored ? stored->resource->revision : 0) != job.rehearsal().revision())
+      return "the resource has changed meanwhile; see: agentctl history " + job.resource();
+    return jobs_.cancel_reason(job);
+  }
+
+  void assign_hosts(JobRound& round, jobs::Job& job) {
+    for (const auto& [id, other] : round.jobs) {
+      if (other.state() == jobs::WAITING || has_ended(other.state()) ||
+          !excludes_each_other(job, other))
+        continue;
+      jobs_.live(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
+      return;
+    }
+    const auto result = round.compute(job, [details = job.rehearsal()](const ClusterState& then) {
+      const int unprotected = count_unprotected(then);
+      return std::pair(assign_rehearsal(then, details, unprotected), unprotected);
+    });
+    if (!result) return;
+    const Assignment& assigned = result->first;
+    if (!assigned.wait_reason.empty()) {
+      if (assigned.permanent || jobs_.record_wait(job, assigned.wait_reason, rehearsal_wait_limit))
+        conclude(round, job, assigned.wait_reason);
+      return;
+    }
+    job.mutable_parts()->Assign(assigned.parts.begin(), assigned.parts.end());
+    for (const std::string& warning : abridge_warnings(assigned.warnings))
+      job.add_warnings(warning);
+    job.mutable_rehearsal()->set_unprotected(result->second);
+    job.set_started_at(deps_.wall_seconds());
+    enter(round, job, jobs::RUNNING);
+  }
+
+  // H3: returns whether the test VMs may boot now, and cancels the job if the failover capacity
+  // has shrunk. Their host reports them as load once they run.
+  bool watch_capacity(JobRound& round, const jobs::Job& job) {
+    const Time now = deps_.executor.now();
+    if (checked_.job != job.id() || now - checked_.at >= rehearsal_capacity_interval) {
+      const auto result = round.compute(job, [job](const ClusterState& then) {
+        const int unprotected = count_unprotected(then);
+        return std::pair(unprotected, spare_capacity_problem(then, {job.parts(0).host()},
+                                                             job.rehearsal(), unprotected));
+      });
+      const bool has_shrunk = result && result->first > job.rehearsal().unprotected();
+      if (has_shrunk)
+        jobs_.cancel(job, "it was canceled because the cluster lacks failover capacity");
+      if (result) checked_ = {job.id(), now, !has_shrunk && result->second.empty()};
+    }
+    return checked_.job == job.id() && checked_.may_boot &&
+           now - checked_.at < 2 * rehearsal_capacity_interval;
+  }
+
+  void follow_tasks(JobRound& round, jobs::Job& job) {
+    const std::uint64_t memory_kib = watch_capacity(round, job) ? job.rehearsal().memory_kib() : 0;
+    // The first task comes last, because the failure of another one would be the cause of its own.
+    for (int i = job.parts_size(); i-- > 0;) {
+      const HostId host{job.parts(i).host()};
+      const jobs::Status& status = jobs_.track(
+          task_id(job, i), host, [&] { return make_task(round, job, i); }, memory_kib);
+      job.mutable_warnings()->MergeFrom(status.warnings());  // Only conclude() stores them.
+      if (!has_ended(status.state())) continue;
+      if (i == 0 && status.state() == jobs::SUCCEEDED) return conclude(round, job, {});
+      *job.mutable_errors() = status.errors();
+      return conclude(
+          round, job,
+          "on " + StateIndex(round.cluster()).host_name(host) + ": " + status.message());
+    }
+  }
+
+  static jobs::Task make_task(JobRound& round, const jobs::Job& job, int part) {
+    jobs::Task task;
+    task.set_id(task_id(job, part));
+    task.set_kind(jobs::REHEARSAL);
+    *task.mutable_part() = job.parts(part);
+    task.set_part_index(static_cast<std::uint32_t>(part));
+    for (int i = 0; i < job.parts_size(); ++i)
+      (*task.mutable_partners())[static_cast<std::uint32_t>(i)] = job.parts(i);
+    if (part == 0) *task.mutable_rehearsal() = job.rehearsal();
+    const DesiredResource* stored = find_declared(round.cluster(), job.resource());
+    if (stored && !task.part().source().empty()) *task.mutable_source() = to_declaration(*stored);
+    return task;
+  }
+
+  // Stores the result before any task is canceled, so that the next leader has the same one.
+  void conclude(JobRound& round, jobs::Job& job, const std::string& error) {
+    job.set_message("the rehearsal of " + job.resource() +
+                    (error.empty() ? " passed" : " failed: " + error));
+    job.mutable_rehearsal()->Clear();
+    job.mutable_rehearsal()->set_passed(error.empty());
+    round.keep_output(job);
+    enter(round, job, jobs::DELETING);
+  }
+
+  // H4: a task ends only when its VMs and files are gone. A lost host removes them by itself.
+  void await_cleanup(JobRound& round, jobs::Job& job) {
+    jobs_.cancel_tasks(job);
+    std::string open;
+    for (int i = 0; i < job.parts_size(); ++i) {
+      const HostView* host =
+          find_by(round.cluster().hosts, &HostView::id, HostId{job.parts(i).host()});
+      if (host == nullptr || host->state == HostState::lost) continue;
+      const std::string id = task_id(job, i);
+      if (!has_ended(jobs_.track(id, host->id, nullptr).state()) && !jobs_.is_unknown_to_host(id))
+        open = host->name + " is removing the copy";
+    }
+    if (!open.empty() && !jobs_.record_wait(job, open, rehearsal_cleanup_limit)) return;
+    if (!open.empty()) job.add_warnings(open);
+    round.finish(job, job.rehearsal().passed() ? jobs::SUCCEEDED : jobs::FAILED, job.message());
+  }
+
+  void enter(JobRound& round, jobs::Job& job, jobs::State state) {
+    jobs_.live(job) = {};
+    job.set_state(state);
+    round.put(job);
+  }
+
+  CapacityCheck checked_;
+};
+
+}  // namespace
+
+std::unique_ptr<JobKind> make_rehearsal_jobs(JobCoordinator& coordinator,
+                                             const JobDependencies& deps) {
+  return std::make_unique<Rehearsals>(coordinator, deps);
+}
+
+}  // namespace cierzo
