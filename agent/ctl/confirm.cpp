@@ -83,11 +83,13 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
   if (!options.yes && !command.empty()) require_terminal(context, "", command);
   PendingImports imports(context, request);
   const bool asks = context.interactive && !options.yes;
-  if (asks || options.snapshot) {
+  if (asks || options.snapshot || options.rehearsal.is_wanted) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     shown = asks && confirm_changes(context, view);
+    if (options.rehearsal.is_wanted && !changes_nothing(view.changes()))
+      rehearse_changes(context, options.rehearsal, request, view);
     if (options.snapshot) snapshot_before_changes(context, view, options.yes);
   }
   imports.copy_disks();

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "agent/ctl/backup/rehearsals.hpp"
 #include "agent/ctl/output/progress.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/proto/api.pb.h"
@@ -17,6 +18,7 @@ struct ChangeOptions : WaitOptions {
   bool snapshot = false;       // Each changed resource gets a snapshot first.
   bool new_disks = false;      // The caller passes this on as ApplyRequest's `new_disks`.
   bool allow_restart = false;  // The same.
+  RehearsalOptions rehearsal{};
 };
 
 [[nodiscard]] Option new_disks_option(bool& new_disks);

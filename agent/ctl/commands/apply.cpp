@@ -38,9 +38,10 @@ int apply_plan(Context& context, const ApplyOptions& options) {
 }
 
 // The leader refuses the request if a resource has changed since the check. That is normal when all
-// hosts apply one manifest at once, so the check is then repeated.
+// hosts apply one manifest at once, so the check is then repeated. A rehearsal promises the
+// refusal.
 int apply_keeping_disks(Context& context, const ApplyOptions& options, Declarations request) {
-  constexpr int attempts_max = 3;
+  const int attempts_max = options.rehearsal.is_wanted ? 1 : 3;
   request.planned = require_disks_kept(context, request);
   for (int attempt = 1;; ++attempt) {
     try {
@@ -56,8 +57,13 @@ int apply_keeping_disks(Context& context, const ApplyOptions& options, Declarati
 
 int run_apply(Context& context, const ApplyOptions& options) {
   if (options.dry_run) {
-    return run_plan(
-        context, {options.files, {}, options.new_disks, options.keep_disks, options.allow_restart});
+    return run_plan(context, {options.files,
+                              {},
+                              options.new_disks,
+                              options.keep_disks,
+                              options.allow_restart,
+                              {},
+                              options.rehearsal});
   }
   if (!options.plan_file.empty()) return apply_plan(context, options);
   LoadedManifests declared = load_manifests(context, options.files);
@@ -70,18 +76,16 @@ int run_apply(Context& context, const ApplyOptions& options) {
 
 std::vector<Option> declare_apply(ApplyOptions& options) {
   const auto has_no_input = [&] { return options.files.empty() && options.plan_file.empty(); };
-  return {manifests_argument(options.files).require_if(has_no_input),
-          dry_run_option(options.dry_run),
-          Option("--plan FILE", &options.plan_file,
-                 "Apply a saved plan, unless its resources have changed since")
-              .exclude({"FILE", "--dry-run"}),
-          yes_option(options.yes),
-          new_disks_option(options.new_disks),
-          allow_restart_option(options.allow_restart),
-          keep_disks_option(options.keep_disks),
-          Option("--snapshot", &options.snapshot, "Take a snapshot of each changed resource first"),
-          no_wait_option(options),
-          timeout_option(options)};
+  return with_rehearsal_options(
+      options.rehearsal,
+      {manifests_argument(options.files).require_if(has_no_input), dry_run_option(options.dry_run),
+       Option("--plan FILE", &options.plan_file,
+              "Apply a saved plan, unless its resources have changed since")
+           .exclude({"FILE", "--dry-run"}),
+       yes_option(options.yes), new_disks_option(options.new_disks),
+       allow_restart_option(options.allow_restart), keep_disks_option(options.keep_disks),
+       Option("--snapshot", &options.snapshot, "Take a snapshot of each changed resource first"),
+       no_wait_option(options), timeout_option(options)});
 }
 
 const Registration apply_subcommand({.name = "apply",
@@ -96,8 +100,13 @@ Disks grow while their VMs run, and so do memory and CPUs up to `vm_mem_max` and
 `vm_ncpu_max`. Other changes of a VM restart the VMs one at a time (rolling
 update), unless the manifest sets `update: manual`. A new image means a new
 disk; the old disk is retained.
+
+With --rehearse, each changed resource first boots with its new manifest on an
+isolated copy of its data. Nothing is applied if a script or a check fails
+there, if the resource changes meanwhile, or if you interrupt the command.
 )",
                                      .examples = {"agentctl apply --timeout 5m web.yaml",
+                                                  "agentctl apply --rehearse web.yaml",
                                                   "agentctl apply --plan web.plan"}},
                                     declare_apply, run_apply);
 

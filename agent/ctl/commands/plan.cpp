@@ -54,6 +54,8 @@ int preview_loss(Context& context, const PlanOptions& options) {
 }  // namespace
 
 int run_plan(Context& context, const PlanOptions& options) {
+  if (options.rehearsal.is_wanted && (options.files.empty() || !options.assume_lost.empty()))
+    throw Refusal{exit_usage, "--rehearse needs a manifest, and excludes --assume-lost"};
   if (!options.assume_lost.empty()) return preview_loss(context, options);
   Declarations request;
   if (!options.files.empty()) {
@@ -67,8 +69,9 @@ int run_plan(Context& context, const PlanOptions& options) {
   const auto view = value_or_throw(ask_view<api::PlanView>(
       context, "POST", "/v1/plan",
       options.files.empty() ? "" : api::to_request_json(to_request(request))));
+  for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
+  if (options.rehearsal.is_wanted) rehearse_changes(context, options.rehearsal, request, view);
   if (!options.out_file.empty()) {
-    for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     write_private(options.out_file, api::to_json(to_request(request)) + "\n");
   }
   print(context, view, show_plan(view));
@@ -82,16 +85,17 @@ int run_plan(Context& context, const PlanOptions& options) {
 namespace {
 
 std::vector<Option> declare_plan(PlanOptions& options) {
-  return {manifests_argument(options.files),
-          Option("--out FILE", &options.out_file,
-                 "Save the plan for `agentctl apply --plan`, with mode 0600")
-              .need("FILE"),
-          new_disks_option(options.new_disks),
-          keep_disks_option(options.keep_disks),
-          allow_restart_option(options.allow_restart),
-          Option("--assume-lost HOST", &options.assume_lost,
-                 "Show what would happen if this host or zone and those named after it failed")
-              .exclude({"--out", "--new-disks"})};
+  return with_rehearsal_options(
+      options.rehearsal,
+      {manifests_argument(options.files),
+       Option("--out FILE", &options.out_file,
+              "Save the plan for `agentctl apply --plan`, with mode 0600")
+           .need("FILE"),
+       new_disks_option(options.new_disks), keep_disks_option(options.keep_disks),
+       allow_restart_option(options.allow_restart),
+       Option("--assume-lost HOST", &options.assume_lost,
+              "Show what would happen if this host or zone and those named after it failed")
+           .exclude({"--out", "--new-disks"})});
 }
 
 const Registration plan_subcommand(

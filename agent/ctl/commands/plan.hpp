@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/ctl/backup/rehearsals.hpp"
 #include "agent/ctl/context.hpp"
 
 namespace cierzo::ctl {
@@ -15,6 +16,7 @@ struct PlanOptions {
   bool keep_disks = false;
   bool allow_restart = false;
   std::vector<std::string> assume_lost{};  // Names of hosts or zones.
+  RehearsalOptions rehearsal{};
 };
 
 // Returns the exit code.
