@@ -122,6 +122,13 @@ jobs::Rehearsal make_rehearsal(const ClusterState& cluster, const DesiredResourc
   return made;
 }
 
+bool awaits_first_reports(const ClusterState& cluster) {
+  return std::ranges::any_of(cluster.hosts, [](const HostView& host) {
+    return host.state == HostState::online && !host.inventory_known &&
+           host.hypervisor_error.empty();
+  });
+}
+
 int count_unprotected(ClusterState cluster) {
   cluster.failover_hosts = cluster.failover_hosts.value_or(1);
   return capacity_shortage(std::move(cluster)).unprotected;
@@ -156,10 +163,7 @@ Assignment assign_rehearsal(const ClusterState& cluster, const jobs::Rehearsal& 
   const std::optional<DesiredResource> changed = from_declaration(rehearsal.declaration(), error);
   if (!changed) return refuse_rehearsal(error);
   if (cluster.maintenance) return refuse_rehearsal("the cluster is in maintenance");
-  for (const HostView& host : cluster.hosts) {
-    if (host.state == HostState::online && !host.inventory_known && host.hypervisor_error.empty())
-      return {.wait_reason = host.name + " has not reported yet"};
-  }
+  if (awaits_first_reports(cluster)) return {.wait_reason = "not all hosts have reported yet"};
   const StateIndex index(cluster);
   const Assignment disks = locate_kept_disks(cluster, index, *changed);
   if (!disks.wait_reason.empty()) return disks;

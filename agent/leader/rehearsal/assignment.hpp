@@ -11,6 +11,9 @@ namespace cierzo {
 [[nodiscard]] jobs::Rehearsal make_rehearsal(const ClusterState& cluster,
                                              const DesiredResource& changed);
 
+// True while a new leader does not know the capacity of all online hosts.
+[[nodiscard]] bool awaits_first_reports(const ClusterState& cluster);
+
 // The following simulate the loss of each host, and must not run on the main loop.
 
 // Returns CapacityShortage::unprotected. It covers one loss by default, even with two hosts.

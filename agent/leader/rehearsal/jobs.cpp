@@ -82,6 +82,7 @@ class Rehearsals final : public JobKind {
   // H3: returns whether the test VMs may boot now, and cancels the job if the failover capacity
   // has shrunk. Their host reports them as load once they run.
   bool watch_capacity(JobRound& round, const jobs::Job& job) {
+    if (awaits_first_reports(round.cluster())) return false;
     const Time now = deps_.executor.now();
     if (checked_.job != job.id() || now - checked_.at >= rehearsal_capacity_interval) {
       const auto result = round.compute(job, [job](const ClusterState& then) {

@@ -16,7 +16,8 @@ namespace cierzo {
 // For each resource. The snapshots that undo a rollback count, but are never refused.
 inline constexpr std::size_t snapshots_max = 32;
 
-// True when one job is for a snapshot or a clone, and both work on the disks of the same resource.
+// True when both jobs work on the disks of the same resource, or both boot test VMs. Two jobs of
+// backups are left to jobs_conflict().
 [[nodiscard]] bool excludes_each_other(const jobs::Job& one, const jobs::Job& other);
 
 // plan_rollback(), with the hint that a change of the manifest calls for.
