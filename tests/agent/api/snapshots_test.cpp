@@ -164,5 +164,23 @@ TEST_F(SnapshotRequests, ACloneDoesNotTakeOverADiskThatARecoveredCatalogLacks) {
   EXPECT_NE(answer.body.find("from before the recovery"), std::string::npos) << answer.body;
 }
 
+TEST_F(SnapshotRequests, ARehearsalPassesTheAdmissionAndStoresOnlyItsJob) {
+  const auto rehearse = [&](const std::string& address, const std::string& check_on) {
+    Declarations changed = plain("shop", address);
+    changed.resources[0].memory_kib *= 2;
+    api::RehearsalRequest body;
+    *body.mutable_declared() = to_request(changed);
+    body.set_check_on(check_on);
+    return request("POST", "/v1/resources/shop/rehearse", api::to_request_json(body)).status;
+  };
+  const Resource before = *leader_->desired().find({"shop"})->resource;
+  EXPECT_EQ(rehearse("10.0.0.12", ""), 409) << "bank has that address";
+  EXPECT_EQ(rehearse("10.0.0.11", "nobody"), 409);
+  EXPECT_EQ(rehearse("10.0.0.11", "app"), 200);
+  ASSERT_EQ(leader_->jobs().records().size(), 1U);
+  EXPECT_EQ(leader_->jobs().records().begin()->second.rehearsal().check_instance(), "shop-app-1");
+  EXPECT_TRUE(*leader_->desired().find({"shop"})->resource == before);
+}
+
 }  // namespace
 }  // namespace cierzo::snapshots_test

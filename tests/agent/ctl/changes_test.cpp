@@ -77,6 +77,20 @@ TEST_F(CtlChanging, ApplyShowsChangesAndAsksOnATerminal) {
       << "the request names the revision that was shown";
 }
 
+TEST_F(CtlChanging, OnlyARehearsedRevisionIsApplied) {
+  auto job = message<api::JobRow>("id: 'a' state: failed errors: 'unknown table format'");
+  script("POST /v1/resources/mine/rehearse", job);
+  script("GET /v1/jobs/a", job);
+  EXPECT_EQ(apply("", false, {"--rehearse"}), exit_failed);
+  EXPECT_NE(err_.find("unknown table format"), err_.npos) << err_;
+  job.set_state(api::JobState::succeeded);
+  script("GET /v1/jobs/a", job);
+  EXPECT_EQ(apply("", false, {"--rehearse", "--dry-run"}), exit_done);
+  EXPECT_EQ(requests().find("/v1/apply"), std::string::npos);
+  EXPECT_EQ(apply("", false, {"--rehearse"}), exit_done);
+  EXPECT_EQ(sent().planned, (std::map<std::string, std::string>{{"mine", "7"}}));
+}
+
 TEST_F(CtlChanging, ApplyDoesNotAskWithoutATerminalOrWithoutChanges) {
   EXPECT_EQ(apply("", false), exit_done);
   EXPECT_EQ(out_,

@@ -1,9 +1,11 @@
-// Tests the jobs that clone a resource and delete an image together with the planner, against
-// scripted hosts in virtual time. There is a new leader before every step.
+// Tests the jobs that clone a resource, rehearse a change and delete an image together with the
+// planner, against scripted hosts in virtual time. There is a new leader before every step.
 #include <gtest/gtest.h>
 
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/rehearsal/assignment.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/support/virtual_executor.hpp"
 
@@ -120,10 +122,12 @@ class CloneJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, 
   jobs::Job job_;
   std::map<std::string, jobs::State> outcomes_;  // By task. The others succeed.
   std::optional<HostId> started_on_;
+  std::uint64_t granted_kib_ = 0;  // The most memory that a poll has allowed.
 
  private:
   void perform(HostView& host, const jobs::Task& task) {
     tasks_.insert(task.id());
+    if (task.kind() == jobs::REHEARSAL) return;
     if (task.kind() == jobs::IMAGE_DELETE) {
       if (!task.dry_run()) host.images.erase(task.image());
     } else if (task.discards()) {
@@ -138,6 +142,7 @@ class CloneJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, 
   bool send(HostId to, const PeerMessage& sent) override {
     jobs::Message message, reply;
     message.ParseFromString(std::get<JobMessage>(sent).bytes);
+    granted_kib_ = std::max(granted_kib_, message.free_memory_kib());
     if (message.has_cancel()) {
       outcomes_[message.cancel()] = jobs::FAILED;
       return true;
@@ -254,6 +259,101 @@ TEST_F(ImageDeletionJobs, TheRefusalOfOneHostKeepsAllCopies) {
   run();
   EXPECT_EQ(job_.state(), jobs::FAILED);
   EXPECT_TRUE(cluster().hosts[0].images.contains("old.iso"));
+}
+
+// node2 has the disk of shop, and the change gives its VM 600 of a host's 1,024 MiB.
+class RehearsalJobs : public CloneJobs {
+ protected:
+  RehearsalJobs() {
+    changed_.memory_kib = 600 << 10;
+    outcomes_["0000000a.1"] = jobs::RUNNING;  // A provider runs until it is canceled.
+  }
+  DesiredResource expanded() const {
+    return make_desired(std::make_shared<const Resource>(changed_), desired_.type(digest_));
+  }
+  void rehearse(jobs::State outcome) {
+    job_ = leader_->make_job("0000000a", jobs::REHEARSAL);
+    job_.set_resource("shop");
+    *job_.mutable_rehearsal() = make_rehearsal(cluster(), expanded());
+    outcomes_["0000000a.0"] = outcome;
+    run();
+  }
+  // Declares a stateless VM of 600 MiB, which needs the other host for its failover.
+  void declare_large_neighbor() {
+    const std::map<std::string, std::string> files = {
+        {"type.yaml", "type: bare\nsummary: No data\nroles:\n  db: {count: 1}\n"}};
+    Resource other = *desired_.find({"copy"})->resource;
+    other.type = "bare";
+    other.type_digest = read_type(files, "bare").type.value().digest;
+    other.ensure = Ensure::running;
+    other.memory_kib = 600 << 10;
+    commit({{type_key(other.type_digest), encode_type_files(files)},
+            {resource_key(other.name), encode_record(other)}});
+  }
+  void expect_failure(const std::string& part) {
+    EXPECT_EQ(job_.state(), jobs::FAILED);
+    EXPECT_NE(job_.message().find(part), std::string::npos) << job_.message();
+  }
+
+  Resource changed_ = *desired_.find({"shop"})->resource;
+};
+
+TEST_F(RehearsalJobs, PassesBesideTheDataAndLeavesNoTaskOrSecret) {
+  rehearse(jobs::SUCCEEDED);
+  EXPECT_EQ(job_.state(), jobs::SUCCEEDED) << job_.message();
+  ASSERT_EQ(job_.parts_size(), 2);
+  EXPECT_EQ(job_.parts(0).host(), 2U);
+  EXPECT_EQ(outcomes_["0000000a.1"], jobs::FAILED) << "it was canceled";
+  EXPECT_FALSE(job_.rehearsal().has_declaration());
+}
+
+TEST_F(RehearsalJobs, AFullHostSendsItsDataAndItsImageToAnother) {
+  hosts_[1].capacity.memory_free_kib = 0;
+  hosts_[0].images.clear();
+  outcomes_["0000000a.2"] = jobs::RUNNING;
+  rehearse(jobs::RUNNING);
+  ASSERT_EQ(job_.parts_size(), 3) << job_.message();
+  EXPECT_EQ(job_.parts(0).host(), 1U);
+  EXPECT_EQ(job_.parts(1).source(), "shop-db-1");
+  EXPECT_EQ(job_.parts(2).images(0), "a.qcow2");
+}
+
+TEST_F(RehearsalJobs, TakesNoCapacityThatAFailoverNeeds) {
+  declare_large_neighbor();
+  rehearse(jobs::SUCCEEDED);
+  expect_failure("node2 needs that capacity for a failover");
+}
+
+TEST_F(RehearsalJobs, YieldsToAVmThatIsDeclaredMeanwhile) {
+  rehearse(jobs::RUNNING);
+  EXPECT_EQ(std::exchange(granted_kib_, 0), changed_.memory_kib);
+  declare_large_neighbor();
+  run();
+  EXPECT_EQ(granted_kib_, 0U) << "the test VM must not boot";
+  hosts_[1].capacity.memory_free_kib -= changed_.memory_kib;  // It had booted just before.
+  run();
+  expect_failure("lacks failover capacity");
+}
+
+TEST_F(RehearsalJobs, FailsOnceTheResourceHasChanged) {
+  rehearse(jobs::RUNNING);
+  ++changed_.revision;
+  commit({{resource_key(changed_.name), encode_record(changed_)}});
+  run();
+  expect_failure("has changed meanwhile");
+  EXPECT_EQ(outcomes_["0000000a.0"], jobs::FAILED) << "it was canceled";
+}
+
+TEST_F(RehearsalJobs, NamesWhatCannotBeCopiedOrIsolated) {
+  DesiredResource desired = expanded();
+  EXPECT_EQ(find_rehearsal_obstacle(desired), "");
+  Instance& vm = desired.instances.edit().front();
+  vm.requirements.push_back({Requirement::Kind::pci_device, "0000:03:00.0"});
+  EXPECT_EQ(find_rehearsal_obstacle(desired),
+            "shop-db-1 uses the host's device 0000:03:00.0, which cannot be isolated");
+  vm.external_disks.push_back({"/dev/sdb"});
+  EXPECT_EQ(find_rehearsal_obstacle(desired),
+            "shop-db-1 has the external disk /dev/sdb, which cannot be copied");
 }
 
 }  // namespace

@@ -1,0 +1,96 @@
+"""A new image is rehearsed on the data of a running resource.
+
+Its two stateful VMs are on different hosts, and only the third host has the new images. The tests
+share that cluster, and run in this order.
+"""
+
+import json
+import shutil
+import subprocess
+
+import pytest
+
+from harness import backups, image, samples, writers
+from harness.replication import Instance
+from harness.restores import agentctl
+
+DATABASE, APPLICATION = "10.77.9.1", "10.77.9.2"
+# The database accepts an empty volume, and otherwise only the format of its own image.
+START = """format=$(cat /etc/format 2>/dev/null || echo 1)
+[ -e /store/format ] || echo $format >/store/format
+grep -qx $format /store/format || { echo "cannot read format $(cat /store/format)"; seq 5; exit 1; }
+"""
+
+
+def manifest(cluster, database_image):
+    """Writes the manifest, and returns its path."""
+    common = {"stateful": True, "disk": "local",
+              "volumes": {"store": {"size": "32M", "mount": "/store"}},
+              "health_check": {"run": "test -d /store", "interval": "500ms"}}
+    return samples.write(cluster, "shop.yaml", json.dumps({"generic": {"shop": {
+        "ensure": "running", "vm_mem": "128 MiB",
+        "db": {**common, "ip": DATABASE, "image": database_image, "pool": ["node1"],
+               "start": START},
+        "app": {**common, "ip": APPLICATION, "image": "mini.qcow2", "pool": ["node2"]}}}}))
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_fixture():
+    """Three hosts with their own images, and the resource."""
+    with samples.OwnImagesCluster(hosts=3, images=writers.recorder_images()) as created:
+        for host in created.hosts:
+            shutil.copytree(created.images, samples.images_of(host), dirs_exist_ok=True)
+        directory = samples.images_of(created.hosts[2])
+        for name, number in (("good", "1"), ("bad", "2")):
+            image.add_to_mini(directory, directory / f"{name}.qcow2", {"/etc/format": number})
+            sidecar = directory / f"{name}.qcow2.yaml"
+            sidecar.write_text(sidecar.read_text("utf-8").replace(f"{directory}/", ""), "utf-8")
+        created.start_agents()
+        created.wait_until_online()
+        agentctl(created, "apply", manifest(created, writers.RECORDER_IMAGE))
+        yield created
+
+
+def test_an_image_that_cannot_read_the_data_is_refused_and_no_client_notices(cluster):
+    database = Instance(cluster, "shop-db-1")
+    process = database.pid()
+    with writers.RecordWriter(cluster, DATABASE, "/store/records") as client:
+        client.wait_for_writes()
+        refusal = samples.expect_failure(cluster, cluster.leader(), "apply", "--rehearse",
+                                         manifest(cluster, "bad.qcow2"), seconds=backups.SECONDS)
+        assert not client.missing()
+    assert "the start script of db failed" in refusal.errors
+    assert "cannot read format 1" in refusal.errors
+    assert sorted(client.acknowledged) == list(range(1, len(client.acknowledged) + 1))
+    assert database.pid() == process and "bad.qcow2" not in agentctl(cluster, "get", "shop")
+    assert not backups.leftovers(cluster)
+
+
+def test_a_good_image_is_applied_after_a_check_in_the_isolated_copy(cluster):
+    application = Instance(cluster, "shop-app-1")
+    digest = application.shell("head -c 999999 /dev/urandom | tee /store/rows | md5sum").split()[0]
+    # Only the database of production has the recorder.
+    ask_production = f"echo list /store/records 0 | nc -w 2 {DATABASE} {writers.RECORDER_PORT}"
+    application.shell(ask_production)
+    check = (f"md5sum /store/rows && rm /store/rows && ping -c 1 -w 5 {DATABASE} && "
+             f"! {ask_production}")
+    output = agentctl(cluster, "apply", "--rehearse", "--check", check, "--check-on", "app",
+                      manifest(cluster, "good.qcow2"))
+    assert digest in output and digest in application.shell("md5sum /store/rows")
+    assert Instance(cluster, "shop-db-1").shell("cat /etc/format") == "1"
+    assert not backups.leftovers(cluster)
+
+
+def test_the_loss_of_its_host_ends_a_rehearsal_and_leaves_no_copy(cluster):
+    command = cluster.agentctl_command(cluster.hosts[2], "plan", "--rehearse", "--check",
+                                       "sleep 200", manifest(cluster, "good.qcow2"))
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                          stderr=subprocess.PIPE, text=True) as client:
+        host = cluster.wait_until(
+            lambda: next((one for one in cluster.hosts if "verify." in one.virsh("list")), None),
+            backups.SECONDS, "a test VM runs")
+        host.power_cut()
+        assert f"{host.name} was lost" in client.communicate(timeout=backups.SECONDS)[1]
+    assert not backups.leftovers(cluster)
+    cluster.boot(host)
+    cluster.wait_until(lambda: not backups.leftovers(cluster), 60, "the host has removed its copy")
