@@ -114,7 +114,8 @@ bool PeerConnection::is_idle() const {
 
 bool PeerConnection::send(const PeerMessage& message, Instant now) {
   note_use(now);
-  if (std::holds_alternative<ImageRequest>(message))
+  const auto* job = std::get_if<JobMessage>(&message);
+  if (std::holds_alternative<ImageRequest>(message) || (job != nullptr && job->may_request_bulk))
     rate_limit_.expect(image_bytes_max + image_header_bytes);
   const std::uint64_t copy_id = links_.size() > 1 ? redundancy_.on_send(message) : 0;
   const std::string bytes = encode(message, copy_id);

@@ -191,7 +191,9 @@ struct UsageAnswer {
 // A task of a job, or its status: a serialized jobs::Message (jobs/job.proto).
 struct JobMessage {
   std::string bytes;
-  bool is_bulk = false;  // It takes the connection of ImageBytes. The receiver is not told.
+  // These two are for the transport, and are not sent.
+  bool is_bulk = false;           // It takes the connection of ImageBytes.
+  bool may_request_bulk = false;  // Its answer is exempt from the rate limit, as for ImageRequest.
 };
 
 // Sender to receiver, once a second: the measured rate of each transfer between them on that link,

@@ -108,8 +108,9 @@ void TaskRunner::start(const jobs::Task& task, std::uint64_t free_memory_kib) {
     jobs::Message message;
     *message.mutable_signal() = signal;
     const bool is_bulk = signal.text().size() > small_signal_bytes_max;
-    executor_.post(
-        [send, to, it = JobMessage{message.SerializeAsString(), is_bulk}] { send(to, it); });
+    executor_.post([send, to, it = JobMessage{message.SerializeAsString(), is_bulk, !is_bulk}] {
+      send(to, it);
+    });
   };
   const Outcome started = guarded([&] {
     made.thread = std::thread([this, report, &running = made.running] {

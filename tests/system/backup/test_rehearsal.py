@@ -70,7 +70,7 @@ def test_a_good_image_is_applied_after_a_check_in_the_isolated_copy(cluster):
     application = Instance(cluster, "shop-app-1")
     digest = application.shell("head -c 999999 /dev/urandom | tee /store/rows | md5sum").split()[0]
     # Only the database of production has the recorder.
-    ask_production = f"echo list /store/records 0 | nc -w 2 {DATABASE} {writers.RECORDER_PORT}"
+    ask_production = f"nc -w 2 {DATABASE} {writers.RECORDER_PORT} -e true"
     application.shell(ask_production)
     check = (f"md5sum /store/rows && rm /store/rows && ping -c 1 -w 5 {DATABASE} && "
              f"! {ask_production}")
