@@ -436,8 +436,9 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           if (now >= asking.give_up) {
             return done(no_answer("the command timed out, and the guest could not kill it"));
           }
-          // The command's end is noticed at most 25 % late.
-          asking.pause = std::clamp((now - asking.started) / 4, poll_first, poll_slowest);
+          // The end is noticed at most 25 % late, or 10 % if the next step of a start waits for it.
+          const Duration late = (now - asking.started) / (asking.is_action ? 10 : 4);
+          asking.pause = std::clamp(late, poll_first, poll_slowest);
           asking.first = false;
           self->poll(std::move(asking), std::move(done));
         });
