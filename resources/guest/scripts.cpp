@@ -300,7 +300,7 @@ fi
 
 // The takeover then finds its programs in the guest's page cache.
 constexpr std::string_view standby_done_part = R"sh(mkdir -p -m 700 /run/cierzo/outputs
-for program in busctl ip od sleep tail; do $program --help; done >/dev/null 2>&1
+for program in busctl ip mount od sleep; do $program --help; done >/dev/null 2>&1
 sync
 echo "$cierzo_boot" >/run/cierzo/standby
 )sh";

@@ -10,6 +10,8 @@ namespace cierzo {
 namespace {
 
 // `locate NAME SERIAL MOUNT` sets $device, and $directory to the mount point without symlinks.
+// A takeover waits for it, so it starts no process. In vpd_pg80, the serial number follows a byte
+// with its length, which is a newline or another control character.
 constexpr std::string_view locate_functions = R"sh(
 volume_fails() {
   echo "volume $volume: $*"
@@ -23,8 +25,9 @@ find_volume() {
     [ "$serial" != "$2" ] || device=/dev/${block##*/}
   done
   [ -n "$device" ] || for block in /sys/block/sd*; do
-    [ -e "$block" ] || continue
-    [ "$(tail -c +5 "$block/device/vpd_pg80" 2>/dev/null)" != "$2" ] || device=/dev/${block##*/}
+    serial=
+    { while LC_ALL=C IFS= read -r serial; do :; done <"$block/device/vpd_pg80"; } 2>/dev/null
+    case $serial in "$2" | *[[:cntrl:]]"$2") device=/dev/${block##*/} ;; esac
   done
   [ -n "$device" ]
 }
@@ -146,7 +149,7 @@ await_volume() {
 mount_volume() {
   # A booting guest scans its SCSI bus in the background.
   { [ -z "$taking_over" ] && find_volume "$@"; } || await_volume "$@"
-  locate "$@"
+  resolve "$3"
   read -r sectors <"/sys/block/${device##*/}/size"
   size=$((sectors / 2048 - 1)) blocks=
   if ! is_mounted; then

@@ -389,6 +389,24 @@ TEST_P(Sandbox, a_guest_gets_its_address_and_names) {
   EXPECT_EQ(probe().network_digest, "");
 }
 
+// The lengths of the serial numbers include the codes of a tab and of a newline.
+TEST_P(Sandbox, a_scsi_volume_is_found_by_its_whole_serial_number) {
+  std::string script = "mount --bind " + (directory_ / "block").string() + " /sys/block\n";
+  const std::string part = require_volumes_part({{"data", {1 << 20, "/data"}}});
+  script += part.substr(0, part.find("require_volume()"));
+  std::string disk = "block/sda";
+  for (const std::string serial : {"vol-data", "vol-data1", "vol-data12", "vol-vol-data"}) {
+    fs::create_directories(directory_ / disk / "device");
+    write(disk + "/device/vpd_pg80",
+          std::string("\0\x80\0", 3) + static_cast<char>(serial.size()) + serial);
+    script += "find_volume data " + serial + " && echo $device\n";
+    ++disk.back();
+  }
+  fs::create_directories(directory_ / disk);  // It has no serial number.
+  EXPECT_EQ(run(script + "find_volume dat vol-dat"), 1);
+  EXPECT_EQ(printed_, "/dev/sda\n/dev/sdb\n/dev/sdc\n/dev/sdd\n");
+}
+
 // Each run has a mount namespace of its own, so the second one finds the directory uncovered.
 TEST_P(Sandbox, a_standby_covers_its_mount_points_once_in_a_boot) {
   write("standby", standby_script({.volumes = {{"cz-test", {1 << 20, "/var/lib/cz-test"}}}}));
