@@ -207,6 +207,19 @@ def test_the_balancer_skips_a_dead_server_and_drops_a_removed_one(cluster, guest
     cluster.wait_until(lambda: page()["server"] == "back", 10, "the server gets requests again")
 
 
+def test_a_silent_server_delays_only_one_request(guests):
+    front, back = guests
+    assert front.script("balancer-start", servers=[BACK, FRONT]) == (0, "")  # BACK is next.
+    httpd = "$(cat /run/cierzo-web-server.pid)"
+    assert back.shell(f"kill -STOP {httpd}")[0] == 0
+    try:
+        with socket.create_connection((FRONT, 80), timeout=5) as first:
+            first.sendall(b"GET / HTTP/1.0\r\nHost: front\r\n\r\n")
+            assert {page()["server"] for _ in range(3)} == {"front"}
+    finally:
+        back.shell(f"kill -CONT {httpd}")
+
+
 @pytest.mark.parametrize("seconds, restarted", [(4, False), (1000, True)])
 def test_the_balancer_start_returns_only_when_the_new_servers_are_in_effect(
         guests, seconds, restarted):
