@@ -26,6 +26,7 @@ sys.path.insert(0, str(REPOSITORY / "tests" / "system"))
 from harness import enclosure  # noqa: E402  (needs the path above)
 from harness.cluster import BUILD, IMAGES, CommandFailed, Cluster  # noqa: E402
 from harness.port_forward import PortForward  # noqa: E402
+from harness.writers import Visitors  # noqa: E402
 
 HOSTS = 3
 MANIFEST = "manifests/examples/web.yaml"
@@ -281,6 +282,19 @@ class Demo:
         self.cluster.wait_until(lambda: resource_state(self.cluster.status()) == "running", 30,
                                 f"the leader reports {RESOURCE} as running")
 
+    def _wait_for_visit(self):
+        """Prints the progress until a visitor gets the page, and returns that monotonic time.
+
+        A single client would add its own timeouts and TCP's backoff to the outage.
+        """
+        with Visitors(self.cluster) as visitors:
+            def visited():
+                self._follow(self.cluster.status())
+                return visitors.acknowledged.copy()
+            times = self.cluster.wait_until(visited, RECOVERY_SECONDS, "the page is served", poll=0.3)
+        self.reporter.success("the page is served")
+        return min(times.values())
+
     def power_off_leader(self):
         """Powers off the leader's host and measures the failover."""
         visits = [visit_count(self.cluster.wait_until(served, 30, "the page is served", poll=0.2))
@@ -303,16 +317,16 @@ class Demo:
         self.result["leader_after"] = after
         self.reporter.success(f"{after} is the new leader")
 
-        last_failure, first_success = cut_at, None
+        first_success = self._wait_for_visit()
 
         def recovered():
-            nonlocal last_failure, first_success
+            nonlocal first_success
             page = served()
             now = time.monotonic()
             if page is not None:
                 visits.append(visit_count(page))
             if page is None:
-                last_failure, first_success = now, None
+                first_success = None
             elif first_success is None:
                 first_success = now
                 self.reporter.success("the page is served")

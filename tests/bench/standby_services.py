@@ -6,16 +6,13 @@ harness.writers. The first client is timed, and the last one writes directly to 
 
 import contextlib
 import json
-import re
 import socket
 import subprocess
 import sys
-import threading
-import time
 
 from bench_harness import IMAGES, REPOSITORY, RESOURCE, UP_SECONDS
 from harness import disks, samples
-from harness.writers import Writer
+from harness.writers import Visitors, Writer
 
 CONNECT_SECONDS = 0.1  # TCP would repeat its attempt only after a second.
 
@@ -33,39 +30,6 @@ def resumed_at(client, cut_at):
     """Returns when the client's outage ended. A reply may have been on its way at the cut."""
     times = [cut_at, *sorted(at for at in client.acknowledged.copy().values() if at > cut_at)]
     return max(zip(times, times[1:]), key=lambda gap: gap[1] - gap[0])[1]
-
-
-class Visitors(Writer):
-    """Requests the page that counts visits. Like real visitors, requests do not wait for others."""
-
-    pause = 0.25
-
-    def __init__(self, cluster):
-        super().__init__(cluster)
-        self._counts = []
-        self._slots = threading.Semaphore(5)  # More requests would overload an emulated server.
-
-    def run(self):
-        while not self._done.wait(self.pause):
-            if self._slots.acquire(blocking=False):
-                threading.Thread(target=self._visit, args=[next(self._numbers)], daemon=True).start()
-
-    def _visit(self, number):
-        with contextlib.suppress(OSError), \
-                socket.create_connection(("10.77.1.10", 80), self.pause) as connection:
-            connection.settimeout(5)
-            connection.sendall(b"GET / HTTP/1.0\r\nHost: 10.77.1.10\r\n\r\n")
-            page = b"".join(iter(lambda: connection.recv(4096), b""))
-            if count := re.search(rb"visit (\d+)\n", page):
-                self._counts.append(int(count[1]))
-                self.acknowledged[number] = time.monotonic()
-        self._slots.release()
-
-    def missing(self):
-        """Returns the counts that the database has forgotten, and therefore given out again."""
-        self.wait_for_writes()
-        counts = sorted(self._counts)
-        return [count for count, later in zip(counts, counts[1:]) if count == later]
 
 
 class RedisWriter(Writer):

@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import json
 import pathlib
+import re
 import shutil
 import socket
 import tempfile
@@ -75,6 +76,39 @@ class Writer(threading.Thread):
         self.wait_for_writes()
         acknowledged = set(self.acknowledged.copy())
         return sorted(acknowledged - self.stored())
+
+
+class Visitors(Writer):
+    """Requests the web example's page. Like real visitors, requests do not wait for others."""
+
+    pause = 0.25
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self._counts = []
+        self._slots = threading.Semaphore(5)  # More requests would overload an emulated server.
+
+    def run(self):
+        while not self._done.wait(self.pause):
+            if self._slots.acquire(blocking=False):
+                threading.Thread(target=self._visit, args=[next(self._numbers)], daemon=True).start()
+
+    def _visit(self, number):
+        with contextlib.suppress(OSError), \
+                socket.create_connection(("10.77.1.10", 80), self.pause) as connection:
+            connection.settimeout(5)
+            connection.sendall(b"GET / HTTP/1.0\r\nHost: 10.77.1.10\r\n\r\n")
+            page = b"".join(iter(lambda: connection.recv(4096), b""))
+            if count := re.search(rb"visit (\d+)\n", page):
+                self._counts.append(int(count[1]))
+                self.acknowledged[number] = time.monotonic()
+        self._slots.release()
+
+    def missing(self):
+        """Returns the counts that the database has forgotten, and therefore given out again."""
+        self.wait_for_writes()
+        counts = sorted(self._counts)
+        return [count for count, later in zip(counts, counts[1:]) if count == later]
 
 
 class RecorderConnection:
