@@ -59,7 +59,9 @@ def standby(result):
             ["Debian with PostgreSQL, against a failover without a standby", seconds("debian"),
              seconds("debian_cold"), ratio("debian_ratio"), "at most 0.2"],
             ["`web` example, against unfenced Pacemaker's order to restart", seconds("web"),
-             seconds("pacemaker"), ratio("pacemaker_ratio"), "at most 0.55"],
+             seconds("pacemaker"), ratio("pacemaker_ratio"), "at most 0.4"],
+            ["the same with the `fast` profile", seconds("web_fast"),
+             seconds("pacemaker"), ratio("fast_pacemaker_ratio"), "at most 0.25"],
             ["live migration, against plain libvirt with TLS", speed("cierzo"),
              speed("libvirt_tls"), ratio("migration_ratio"), "at least 0.8"],
             ["acknowledged writes that were lost", result["lost_writes"], None, None, 0]]
