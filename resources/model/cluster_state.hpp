@@ -103,14 +103,14 @@ struct Move {
 // What a user has asked of one instance. It lasts as long as its job, and a restart or a reset goes
 // on as a `start` once it has taken effect. (docs/design/INSTANCES.md)
 struct InstanceRequest {
-  enum class Kind { start, stop, restart, reset, migrate };
+  enum class Kind { start, stop, restart, reset, migrate, drill };
   Kind kind = Kind::start;
   std::string id{}, user{};
   HostId to{};         // The host to start on or to migrate to. Zero lets the scheduler choose.
   bool force = false;  // A stop destroys the VM at once.
-  // For a migration: the host to leave, and the count of Leave::failure before the request.
-  HostId from{};
-  int failures = 0;
+  HostId from{};       // For a migration and a drill: the host to leave.
+  int failures = 0;    // For a migration: the count of Leave::failure before the request.
+  std::string vm{};    // For a drill: the incarnation to kill, as text. Empty kills none.
 };
 
 // An outage in which the cluster lost quorum, such as a power cut. The missing hosts have not been
@@ -228,6 +228,9 @@ struct ClusterState {
                                                     InstanceRequest::Kind kind) const {
     const InstanceRequest* request = find_value(requests, name);
     return request && request->kind == kind ? request : nullptr;
+  }
+  [[nodiscard]] const InstanceRequest* find_drill(const InstanceName& name) const {
+    return find_request(name, InstanceRequest::Kind::drill);
   }
   // Returns the entry of `desired`, or nullptr.
   [[nodiscard]] const DesiredResource* find_desired(const ResourceName& name) const {

@@ -76,7 +76,10 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
       if (cluster.ensure_of(desired, instance.name) != Ensure::running &&
           !index.may_run(instance.name))
         continue;
-      if (const auto on = current_host(index, desired, i, which)) put(*on, instance);
+      // Partners leave together in a drill, so each counts on its next host already.
+      const InstanceRequest* drill = cluster.find_drill(instance.name);
+      if (const auto on = current_host(index, desired, i, which))
+        put(drill && drill->from == *on ? drill->to : *on, instance);
     }
     for (const auto& [name, surplus] : desired.surplus) {
       if (const Observed* going = index.may_run(name)) put(going->host, surplus);

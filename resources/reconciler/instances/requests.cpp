@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/instances/drill.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
@@ -138,6 +139,7 @@ RequestProblem check_subject(Context& ctx, const Subject& s, InstanceRequest& re
       return check_migration(ctx, s);
     case RequestKind::stop:
     case RequestKind::reset:
+    case RequestKind::drill:
       break;
   }
   return {};
@@ -172,6 +174,7 @@ Decision follow_request(Context& ctx, LiveMigration& migrations, const Subject& 
   const InstanceRequest* request = find_value(ctx.cluster.requests, s.name);
   if (!request || request->kind == RequestKind::start || request->kind == RequestKind::stop)
     return Decision::pass();
+  if (request->kind == RequestKind::drill) return kill_for_drill(ctx, s, *request);
   const bool migrates = request->kind == RequestKind::migrate;
   if (!s.vm || s.copies.launch) {
     ctx.plan.requests[s.name] = {migrates ? "the VM has ended before it was migrated" : ""};

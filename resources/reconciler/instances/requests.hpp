@@ -28,6 +28,7 @@ Decision cut_shutdown_short(Context& ctx, const Subject& s);
 
 // Takes the next step of a restart, a reset or a migration, and adds its end to Plan::requests. An
 // instance without a VM is not started until the request has changed, so its job cannot miss that.
+// A drill delays no start.
 Decision follow_request(Context& ctx, LiveMigration& migrations, const Subject& s);
 
 }  // namespace reconciler

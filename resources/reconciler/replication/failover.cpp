@@ -25,6 +25,7 @@ bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
 
 bool is_requested(const Context& ctx, const Subject& s, const HostedReplica& replica) {
   const InstanceRequest* start = ctx.cluster.find_request(s.name, InstanceRequest::Kind::start);
+  if (!start) start = ctx.cluster.find_drill(s.name);
   return start != nullptr && start->to == replica.host->id;
 }
 

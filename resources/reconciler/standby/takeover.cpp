@@ -87,6 +87,8 @@ const Action* find_standby_command(const Context& ctx, const InstanceName& name,
 }
 
 bool may_restart_on_standby(const Context& ctx, const Subject& s) {
+  // The user of a drill has accepted what a failover costs.
+  if (!s.vm && ctx.cluster.find_drill(s.name)) return s.instance.standby;
   const auto& move = ctx.cluster.move;
   return s.instance.standby && (s.instance.stateful || s.instance.volumes.empty()) &&
          may_replace_root_disk(ctx, s) && !ctx.cluster.requests.contains(s.name) &&

@@ -220,6 +220,9 @@ Decision await_image_reports(Context& ctx, const Subject& s) {
 // Returns why the instance's former VM or disk is replaced; empty when nothing is replaced.
 std::string replacement_reason(const Context& ctx, const Subject& s, const Observed* old_disk) {
   if (ctx.record(s).abandoned) return "an administrator abandoned its disk";
+  if (const InstanceRequest* drill = ctx.cluster.find_drill(s.name);
+      drill && storage_traits(s.instance.disk).survives_host_loss)
+    return "drill by " + drill->user;
   if (old_disk) {
     if (std::string why = evacuation_reason(ctx, s, *old_disk); !why.empty()) return why;
     const HostView& home = *ctx.index.host(old_disk->host);
@@ -393,7 +396,9 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
     request.towards = stored->next_host;
   const InstanceRequest* start = ctx.cluster.find_request(s.name, InstanceRequest::Kind::start);
   if (start && start->to != HostId{}) request.towards = start->to;
-  const auto& move = ctx.cluster.move;
+  std::optional<Move> move = ctx.cluster.move;
+  if (const InstanceRequest* drill = ctx.cluster.find_drill(s.name))
+    move = Move{s.name, {}, drill->from, drill->to};
   if (!move || move->instance != s.name) return request;
   // A new start on the source host would destroy the disk that the instance may have to return to.
   // If nothing of the instance is left there, that host is as good as any other.

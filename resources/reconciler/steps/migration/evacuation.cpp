@@ -73,6 +73,9 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
   const InstanceRequest* asked = ctx.cluster.find_request(s.name, InstanceRequest::Kind::migrate);
   if (asked && asked->from == there.host && there.presence == Presence::present)
     return "requested by " + asked->user;
+  const InstanceRequest* drill = ctx.cluster.find_drill(s.name);
+  if (drill && drill->from == there.host && there.presence == Presence::absent)
+    return "drill by " + drill->user;
   // A VM that had to return has another incarnation, and stays. A disk alone has no incarnation.
   const auto& move = ctx.cluster.move;
   const bool is_moved = move && move->instance == s.name && move->from == there.host &&

@@ -1,0 +1,170 @@
+#include "resources/reconciler/instances/drill.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/standby/takeover.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/start.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+struct DrillDestination {
+  std::string obstacle{};
+  const HostView* host = nullptr;  // Null if there is an obstacle.
+};
+
+std::string why_vm_is_not_drilled(const Context& ctx, const Subject& s) {
+  const HostView& home = *ctx.index.host(s.vm->host);
+  if (ctx.cluster.maintenance) return cluster_maintenance_text;
+  if (ctx.cluster.network_maintenance) return "the network is in maintenance";
+  if (ctx.cluster.losing_quorum) return losing_quorum_text;
+  if (home.maintenance) return home.name + " is in maintenance";
+  if (s.vm->run != RunState::running) return "it is not running";
+  if (std::string why = evacuation_reason(ctx, s, *s.vm); !why.empty())
+    return "it is about to move: " + why;
+  if (std::string why = restart_reason(ctx.cluster, s.desired, s.instance, *s.vm); !why.empty())
+    return "its next start would update it: " + why;
+  if (!fails_over(s.instance) && !needs_replica_host(s.instance))
+    return "its only disk is on " + home.name;
+  return why_unsafe_to_move(ctx, s);
+}
+
+DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const HostedReplica* one = find_promotable(ctx, s);
+  if (!one || syncing_replica(record) ||
+      std::ssize(record.replicas) + 1 < s.instance.replication.copies)
+    return {"its disk is not in sync"};
+  if (one->replica->unverified)
+    return {"its replica is unverified; run: agentctl disk scrub " + s.name.value};
+  const HostView& host = *one->host;
+  const std::string why =
+      host.drain != HostDrain::no ? describe_drain(host) : why_cannot_start(ctx, s, host);
+  if (!why.empty()) return {"its replica is on " + host.name + ", which " + why};
+  return {{}, &host};
+}
+
+// Returns where the next VM would start if the present one were killed now.
+DrillDestination find_drill_destination(Context& ctx, const Subject& s) {
+  if (std::string why = why_vm_is_not_drilled(ctx, s); !why.empty()) return {why};
+  // A standby that became ready after the confirmation would replace a disk without consent.
+  const HostedStandby* standby = find_ready_standby(ctx, s);
+  if (!standby && why_no_standby(ctx, s).empty()) return {"its standby is not ready"};
+  if (needs_replica_host(s.instance)) return find_drill_replica(ctx, s);
+  PlacementRequest request = placement_request(ctx, s);
+  if (standby) request.only = standby->host->id;
+  request.spares_standbys = !standby;
+  const Placement there = place(request, ctx.ledger());
+  if (!there.host) return {there.reason.text};
+  if (failed_start(s.copies.tried, there.host->id))
+    return {"its last start on " + there.host->name + " failed"};
+  return {{}, there.host};
+}
+
+// Returns what a drill of that resource has to wait for; usually empty.
+std::string find_unsettled_instance(const Context& ctx, std::size_t drilled) {
+  for (std::size_t resource = 0; resource < ctx.cluster.desired.size(); ++resource) {
+    for (std::size_t which = 0; which < ctx.cluster.desired[resource].instances.size(); ++which) {
+      const Subject s = ctx.subject(resource, which);
+      if (s.ensure != Ensure::running) continue;
+      if (resource == drilled && (!is_ready(s) || ctx.index.in_flight<MigrateVm>(s.name)))
+        return s.name.value + " is not ready";
+      if (!s.vm && (s.copies.lost || s.copies.on_unreachable_host) && fails_over(s.instance))
+        return s.name.value + " is waiting for a real failover";
+    }
+  }
+  return {};
+}
+
+// Returns "" if the instance keeps all its disks.
+std::string name_replaced_disks(const Context& ctx, const Subject& s) {
+  if (!may_be_replaced(s.instance) && !find_ready_standby(ctx, s)) return {};
+  std::string text = "the root disk";
+  for (const auto& volume : s.instance.volumes) {
+    if (may_be_replaced(s.instance)) text += " and the volume " + volume.first;
+  }
+  const bool has_snapshots =
+      find_by(ctx.index.host(s.vm->host)->snapshot_holders, &SnapshotHolder::instance, s.name);
+  return text + " of " + s.name.value + (has_snapshots ? ", including snapshots" : "");
+}
+
+// Completes the requests of the plan, which the context has too. Returns the obstacle, if any.
+std::string assign_drill_hosts(Context& ctx, std::size_t resource, DrillPlan& drill) {
+  if (std::string why = find_unsettled_instance(ctx, resource); !why.empty()) return why;
+  reserve_homes(ctx, std::nullopt);
+  (void)reserve_evacuations(ctx);
+  Dependencies dependencies(ctx);
+  for (const std::size_t which : dependencies.placement_order(ctx.cluster.desired[resource])) {
+    const Subject s = ctx.subject(resource, which);
+    InstanceRequest* request = find_value(drill.requests, s.name);
+    if (!request) continue;
+    const auto [obstacle, host] = find_drill_destination(ctx, s);
+    if (!host) return s.name.value + ": " + obstacle;
+    if (host->degraded) return s.name.value + " would start on the degraded host " + host->name;
+    request->to = host->id;
+    request->vm = to_string(s.vm->incarnation);
+    if (std::string disks = name_replaced_disks(ctx, s); !disks.empty())
+      drill.replaced[s.name] = std::move(disks);
+    ctx.reservations.note_start(host->id, s.instance);
+    std::uint64_t& standbys = ctx.ledger().of(host->id)->memory_for_standbys_kib;
+    if (!needs_replica_host(s.instance) && find_ready_standby(ctx, s))
+      standbys -= std::min(standbys, s.instance.memory_kib);
+  }
+  // A promotion may use the reserve that the replicas of other hosts' VMs share with it.
+  for (const auto& [name, request] : drill.requests) {
+    const FreeCapacity& left = *ctx.ledger().of(request.to);
+    if (left.memory_held_kib < left.held.memory_kib || left.cpus_free < 0 ||
+        left.memory_free_kib < left.memory_for_standbys_kib) {
+      return name.value + " would take the capacity that " + left.host->name +
+             " keeps for the replicas and standbys of other VMs";
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Decision kill_for_drill(Context& ctx, const Subject& s, const InstanceRequest& drill) {
+  if (!s.vm || to_string(s.vm->incarnation) != drill.vm) return Decision::pass();
+  const auto [obstacle, host] = find_drill_destination(ctx, s);
+  if (host && host->id == drill.to)
+    return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation},
+                    "killed in a drill by " + drill.user);
+  ctx.plan.requests[s.name] = {host ? ctx.index.host_name(drill.to) + " can no longer take it"
+                                    : obstacle};
+  return Decision::pass();
+}
+
+}  // namespace cierzo::reconciler
+
+namespace cierzo {
+
+DrillPlan plan_drill(ClusterState cluster, const ResourceName& name, HostId from) {
+  const DesiredResource* desired = cluster.find_desired(name);
+  const StateIndex index(cluster);
+  DrillPlan drill;
+  for (const Instance& instance : desired->instances) {
+    if (const InstanceRequest* other = find_value(cluster.requests, instance.name)) {
+      return {{"job " + other->id + " is working on " + instance.name.value,
+               "run: agentctl job wait " + other->id}};
+    }
+    const Observed* vm = index.copies(instance).right();
+    if (vm && vm->host == from && cluster.ensure_of(*desired, instance.name) == Ensure::running)
+      drill.requests[instance.name] = {.kind = InstanceRequest::Kind::drill, .from = from};
+  }
+  // The planner's functions find the requests in the state.
+  cluster.requests.insert(drill.requests.begin(), drill.requests.end());
+  reconciler::Context ctx(cluster);
+  const auto resource = static_cast<std::size_t>(desired - cluster.desired.data());
+  drill.problem = {drill.requests.empty() ? "it has no running VM on " + index.host_name(from)
+                                          : reconciler::assign_drill_hosts(ctx, resource, drill),
+                   "see: agentctl describe " + name.value};
+  return drill;
+}
+
+}  // namespace cierzo
