@@ -195,6 +195,9 @@ void clone_resource(const Call&, Leader&, const CloneRequest&);
 // ../jobs/rehearsal_job.cpp
 void rehearse_change(const Call&, Leader*);
 
+// ../jobs/drill_job.cpp
+void drill_resource(const Call&, Leader&, const DrillRequest&);
+
 // ../jobs/instance_jobs.cpp
 void start_instance(const Call&, Leader&, const InstanceJobRequest&);
 void stop_instance(const Call&, Leader&, const InstanceJobRequest&);
@@ -453,6 +456,9 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/resources/{resource}/rehearse", "Begin to try a change on a copy of the data.",
      Role::operating, ServedBy::leader, Mutates::yes,
      unparsed<rehearse_change, RehearsalRequest, JobRow>, Scope::resource},
+    {"POST", "/v1/resources/{resource}/drill", "Begin to test a failover by killing VMs.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<drill_resource, DrillAnswer>,
+     Scope::resource},
     {"GET", "/v1/jobs", "List the current and recent jobs.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_jobs, JobsView>},
     // The output can come from a guest, like its logs.

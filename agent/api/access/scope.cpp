@@ -21,7 +21,8 @@ bool has_job_in_scope(const Call& call, const Leader& leader) {
   const jobs::Job* job = find_value(leader.jobs().records(), call.target.name);
   if (job && job->has_request())
     return has_instance_in_scope(call, leader, {job->request().instance()});
-  return job && (job->has_snapshot() || job->has_clone() || job->has_rehearsal()) &&
+  return job &&
+         (job->has_snapshot() || job->has_clone() || job->has_rehearsal() || job->has_drill()) &&
          is_in_scope(call.request.identity, job->resource());
 }
 

@@ -22,6 +22,7 @@ constexpr std::pair<jobs::Job::DetailsCase, JobKindFactory*> job_kinds[] = {
     {jobs::Job::kScrub, make_kind<Scrubs>},
     {jobs::Job::kUpgrade, make_kind<Upgrades>},
     {jobs::Job::kClone, make_clone_jobs},
+    {jobs::Job::kDrill, make_drill_jobs},
     {jobs::Job::kRehearsal, make_rehearsal_jobs},
 };
 

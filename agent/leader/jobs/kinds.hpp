@@ -48,7 +48,7 @@ using JobKinds = std::map<jobs::Job::DetailsCase, std::unique_ptr<JobKind>>;
 
 // The factories of the kinds whose class needs no header.
 using JobKindFactory = std::unique_ptr<JobKind>(JobCoordinator&, const JobDependencies&);
-JobKindFactory make_clone_jobs, make_image_jobs, make_instance_jobs, make_rebalance_jobs,
-    make_rehearsal_jobs;
+JobKindFactory make_clone_jobs, make_drill_jobs, make_image_jobs, make_instance_jobs,
+    make_rebalance_jobs, make_rehearsal_jobs;
 
 }  // namespace cierzo

@@ -59,7 +59,7 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
             "/v1/resources/a/b: no such path|valid endings: settings, "
             "stop, start, scale, retry, outputs, "
             "history, seats, reset, snapshots, snapshots/create, snapshots/rollback, "
-            "snapshots/delete, clone, rehearse");
+            "snapshots/delete, clone, rehearse, drill");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
             "/v1/instances/a: no such path|valid endings: start, stop, restart, reset, migrate, "
             "exec, logs, console");

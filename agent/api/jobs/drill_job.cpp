@@ -1,0 +1,121 @@
+// Plans the drill of a resource on another thread, and creates its job.
+#include <algorithm>
+
+#include "agent/api/handlers/host_loss.hpp"
+#include "agent/api/jobs/submit.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
+#include "agent/leader/backup/assignment.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/reconciler/instances/drill.hpp"
+
+namespace cierzo::api {
+namespace {
+
+struct CheckedDrill {
+  ClusterState cluster;
+  FailoverFacts facts;
+  ResourceName resource;
+  std::string host;  // Empty selects the worst one.
+  RequestProblem problem{};
+  DrillAnswer answer{};
+  jobs::Drill details{};
+
+  void compute() {
+    if (host.empty()) host = worst_recoveries(facts, cluster, resource)[resource].host();
+    const HostFacts* from = find_by(facts.hosts, &HostFacts::name, host);
+    if (!from) {
+      problem = {"it has no running VM on a host", "see: agentctl describe " + resource.value};
+      return;
+    }
+    const DrillPlan drill = plan_drill(cluster, resource, from->id);
+    problem = drill.problem;
+    if (!problem.text.empty()) return;
+    answer.set_host(host);
+    details.set_from(from->id.value);
+    for (const auto& [name, request] : drill.requests) {
+      jobs::Drill::Vm& vm = *details.add_vms();
+      vm.set_instance(name.value);
+      vm.set_incarnation(request.vm);
+      vm.set_to(request.to.value);
+      DrilledVmRow& row = *answer.add_vms();
+      row.set_instance(name.value);
+      row.set_to(find_by(cluster.hosts, &HostView::id, request.to)->name);
+      if (drill.replaced.contains(name)) answer.add_losses(drill.replaced.at(name));
+      const auto left = find_snapshots_left_behind(cluster, {name, {}, from->id, request.to});
+      if (!left.empty())
+        answer.add_losses("the snapshots " + manifests::join(left, ", ") + " of " + name.value);
+    }
+    const LossView loss = loss_view(facts, cluster, {from->id});
+    for (const RecoveryRow& row : loss.recoveries()) {
+      if (row.resource() == resource.value) *answer.mutable_predicted() = row;
+    }
+    DrillTimes times;
+    *times.mutable_predicted() = answer.predicted();
+    details.set_times(times.SerializeAsString());
+  }
+};
+
+// The planner checks each VM again before its kill, so the hosts' reports may have changed.
+void submit_drill(const Call& call, Leader& leader, const DrillRequest& body,
+                  CheckedDrill& checked) {
+  const std::string& name = call.target.name;
+  const auto refuse = [&](const std::string& why, const std::string& hint) {
+    call.answer(refused("cannot drill " + name + ": " + why, {}, hint));
+  };
+  const auto with_job = [&](const JobRow& row) {
+    *checked.answer.mutable_job() = row;
+    return to_json(checked.answer);
+  };
+  jobs::Job job = make_user_job(call, leader, jobs::DRILL);
+  if (!body.request_id().empty())
+    job.set_id(sha256_of({call.request.user, name, "drill", body.request_id()}).substr(0, 8));
+  if (leader.jobs().records().contains(job.id())) {
+    checked.answer.Clear();
+    return submit_job(call, leader, job, with_job);
+  }
+  for (const auto& [id, other] : leader.jobs().records()) {
+    const bool moves_vms = other.has_drill() || other.has_upgrade() || other.has_rebalance();
+    if (!has_ended(other.state()) && (moves_vms || concerns(other, name))) {
+      return refuse("job " + id + " (" + kind_name(other.kind()) + ") has not ended",
+                    "run: agentctl job wait " + id);
+    }
+  }
+  if (!checked.problem.text.empty()) return refuse(checked.problem.text, checked.problem.hint);
+  const DesiredResource* now = leader.desired().find(checked.resource);
+  if (!now || now->resource != checked.cluster.find_desired(checked.resource)->resource)
+    return refuse("it has just changed", "try again");
+  if (body.dry_run()) return call.reply(checked.answer);
+  for (const std::string& loss : checked.answer.losses()) {
+    if (std::ranges::count(body.accepted_losses(), loss) == 0)
+      return refuse("it would give up " + loss, "confirm the losses of a new dry run");
+  }
+  job.set_resource(name);
+  job.set_state(jobs::RUNNING);
+  job.set_started_at(job.created_at());
+  *job.mutable_drill() = checked.details;
+  submit_job(call, leader, job, with_job);
+}
+
+}  // namespace
+
+void drill_resource(const Call& call, Leader& leader, const DrillRequest& body) {
+  const std::string& name = call.target.name;
+  const auto checked = std::make_shared<CheckedDrill>(
+      CheckedDrill{leader.cluster(), failover_facts(call), {name}, body.host()});
+  if (const std::string why = why_unusable(checked->cluster.unreadable, name); !why.empty())
+    return call.answer(refused(why, {}, "see: agentctl status"));
+  if (!find_declared(checked->cluster, name))
+    return call.answer(not_found("there is no resource " + name, "see: agentctl list"));
+  if (!body.host().empty() && !find_by(checked->facts.hosts, &HostFacts::name, body.host())) {
+    return call.answer(not_found("there is no host " + body.host(),
+                                 suggest_host(body.host(), checked->facts.hosts)));
+  }
+  compute_aside(
+      call, leader, Lane::change, call.executor.now() + planning_limit,
+      [checked] { checked->compute(); },
+      [call, body, checked](Leader& still) { submit_drill(call, still, body, *checked); });
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,192 @@
+// Drills in a simulated cluster, whose checkers watch for duplicate VMs and lost writes.
+#include "resources/reconciler/instances/drill.hpp"
+
+#include <gtest/gtest.h>
+
+#include "agent/proto/json.hpp"
+#include "agent/runtime/log.hpp"
+#include "manifests/join.hpp"
+#include "tests/simulation/cluster/simulator.hpp"
+
+namespace cierzo::simulation::drill_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::IsSubstring;
+
+const std::string replicated = "disk: replicated", stateless = "stateful: false";
+const std::string with_volume = ", volumes: {data: {size: 64M, mount: /data}}";
+
+class Drill : public testing::Test {
+ public:
+  static void SetUpTestSuite() { log::start(log::Level::error); }
+
+ protected:
+  explicit Drill(std::uint64_t seed = 1)
+      : cluster(ClusterOptions{.seed = seed, .replicates = true}) {}
+  void TearDown() override { EXPECT_EQ(manifests::join(cluster.checker().failures(), "\n"), ""); }
+
+  void apply(const std::string& name, const std::string& fields) {
+    ASSERT_TRUE(cluster.run_until([this] { return cluster.leader().has_value(); }, 20s));
+    (void)cluster.apply(node3, "generic: {" + name + ": {ensure: running, " + fields + "}}");
+    cluster.run_for(30s);
+  }
+  void declare(const std::string& fields, const std::string& others = {}) {
+    apply("crm", "pool: [node1, node2], failover_delay: 5s, " + others +
+                     "vm: {ip: 10.1.0.10, image: mini.qcow2, start: serve, " + fields + "}");
+    ASSERT_EQ(cluster.host_of_vm(vm), node1);
+  }
+  std::string ask(const std::string& target, const std::string& body = {}) {
+    const auto reply = cluster.request(node3, body.empty() ? "GET" : "POST", target, body);
+    // Short steps let a test strike before the kill.
+    for (int i = 0; i < 15'000 && !*reply; ++i) cluster.run_for(1ms);
+    return reply->value().body;
+  }
+  template <class View>
+  static View parse(const std::string& json) {
+    EXPECT_EQ(json.find("\"error\":"), json.npos) << json;
+    return std::get<View>(api::from_json<View>(json));
+  }
+  std::string post(const std::string& body = "{}") { return ask("/v1/resources/crm/drill", body); }
+  api::DrillAnswer begin() {
+    api::DrillRequest request;
+    *request.mutable_accepted_losses() =
+        parse<api::DrillAnswer>(post(R"({"dry_run":true})")).losses();
+    return parse<api::DrillAnswer>(post(api::to_json(request)));
+  }
+  api::JobRow finish(const api::DrillAnswer& drill) {
+    api::JobRow job = drill.job();
+    for (int i = 0; i < 40 && job.state() == api::JobState::running; ++i) {
+      cluster.run_for(5s);
+      job = parse<api::JobRow>(ask("/v1/jobs/" + job.id()));
+    }
+    return job;
+  }
+  static std::string measured_parts(const api::JobRow& job) {
+    std::vector<std::string> parts;
+    for (const auto& step : job.drill().measured().steps()) {
+      if (step.part() != "queue") parts.push_back(step.part());
+    }
+    return parts.empty() ? job.message() : manifests::join(parts, " ");
+  }
+
+  const HostId node1{1}, node2{2}, node3{3};
+  const InstanceName vm{"crm-vm-1"};
+  Simulator cluster;
+};
+
+TEST_F(Drill, promotes_the_replica_and_leaves_other_resources_alone) {
+  declare(replicated);
+  apply("wiki", "pool: [node1], vm: {ip: 10.1.0.20, image: mini.qcow2, stateful: false}");
+  const auto neighbor = [&] {
+    return cluster.hypervisor(node1).vms().at({"wiki-vm-1"}).incarnation;
+  };
+  const Incarnation before = neighbor();
+  const api::DrillAnswer first = begin();
+  EXPECT_EQ(first.losses_size(), 0);
+  EXPECT_FALSE(first.predicted().has_seconds());
+  EXPECT_EQ(measured_parts(finish(first)), "lease delay promotion boot start");
+  EXPECT_EQ(cluster.host_of_vm(vm), node2);
+  const api::DrillTimes second = finish(begin()).drill();
+  EXPECT_GT(second.measured().seconds(), 10);
+  EXPECT_NEAR(second.measured().seconds(), second.predicted().seconds(), 1);
+  EXPECT_EQ(neighbor(), before);
+}
+
+TEST_F(Drill, replaces_disks_only_with_consent) {
+  declare(stateless + with_volume);
+  EXPECT_PRED_FORMAT2(IsSubstring, "give up the root disk and the volume data of crm-vm-1", post());
+  EXPECT_EQ(measured_parts(finish(begin())), "lease delay boot start");
+  EXPECT_EQ(cluster.host_of_vm(vm), node2);
+}
+
+TEST_F(Drill, uses_the_standby) {
+  declare(replicated + with_volume + ", standby: true");
+  EXPECT_PRED_FORMAT2(IsSubstring, "give up the root disk of crm-vm-1", post());
+  EXPECT_EQ(measured_parts(finish(begin())), "lease promotion takeover start");
+}
+
+TEST_F(Drill, keeps_partners_together) {
+  declare(replicated, "app: {ip: 10.1.0.11, image: mini.qcow2, stateful: false, affinity: [vm]}, ");
+  EXPECT_EQ(finish(begin()).state(), api::JobState::succeeded);
+  EXPECT_EQ(cluster.host_of_vm({"crm-app-1"}), node2);
+}
+
+TEST_F(Drill, a_repeated_request_kills_nothing_more) {
+  declare(replicated);
+  const auto drill = [&] { return parse<api::DrillAnswer>(post(R"({"request_id":"a"})")); };
+  const api::DrillAnswer first = drill();
+  EXPECT_PRED_FORMAT2(IsSubstring, "(drill) has not ended", post());
+  finish(first);
+  EXPECT_EQ(finish(drill()).id(), first.job().id());
+  EXPECT_EQ(cluster.host_of_vm(vm), node2);
+}
+
+TEST_F(Drill, refuses_a_single_copy) {
+  declare("disk: local");
+  EXPECT_PRED_FORMAT2(IsSubstring, "crm-vm-1: its only disk is on node1", post());
+  EXPECT_PRED_FORMAT2(IsSubstring, "no running VM on node2", post(R"({"host":"node2"})"));
+}
+
+TEST_F(Drill, refuses_a_disk_that_is_not_in_sync) {
+  declare(replicated);
+  cluster.inject(fault::PowerCut{node2});
+  cluster.run_for(10s);
+  EXPECT_PRED_FORMAT2(IsSubstring, "crm-vm-1: its disk is not in sync", post());
+}
+
+TEST_F(Drill, refuses_to_take_the_reserve_of_another_resource) {
+  declare(replicated + ", vm_mem: 9G");
+  apply("wiki", "pool: [node3, node2], vm: {ip: 10.1.0.20, image: mini.qcow2, vm_mem: 9G, " +
+                    replicated + "}");
+  EXPECT_PRED_FORMAT2(IsSubstring, "would take the capacity that node2 keeps", post());
+}
+
+TEST_F(Drill, checks_again_before_the_kill) {
+  declare(replicated);
+  ClusterState state = cluster.agent(*cluster.leader())->leader()->cluster();
+  state.requests = plan_drill(state, {"crm"}, node1).requests;
+  const auto kills = [&] {
+    return std::ranges::any_of(plan(state).actions, [](const Action& action) {
+      return std::holds_alternative<StopVm>(action.work);
+    });
+  };
+  EXPECT_TRUE(kills());
+  state.hosts.at(1).maintenance = true;
+  EXPECT_FALSE(kills());
+  EXPECT_EQ(plan(state).requests.at(vm).error, "its replica is on node2, which is in maintenance");
+}
+
+TEST_F(Drill, a_vm_that_starts_nowhere_else_returns_to_its_disk) {
+  declare(stateless);
+  cluster.inject(fault::FailStarts{node2, 100});
+  EXPECT_EQ(finish(begin()).message(), "crm: crm-vm-1 has not failed over, and runs on node1");
+}
+
+class DrillWithFault : public Drill, public testing::WithParamInterface<unsigned> {
+ protected:
+  DrillWithFault() : Drill(GetParam() + 1) {}
+};
+
+TEST_P(DrillWithFault, ends_with_one_vm_and_its_data) {
+  declare(replicated + (GetParam() % 2 == 0 ? "" : with_volume + ", standby: true"));
+  const api::DrillAnswer drill = begin();
+  cluster.run_for(cluster.random.between(0ms, 100ms));
+  const std::vector<Fault> faults{fault::PowerCut{node1}, fault::PowerCut{node2},
+                                  fault::Isolate{node1}, fault::RestartAgent{node1, 200ms}};
+  if (GetParam() % 5 < faults.size()) {
+    cluster.inject(faults[GetParam() % 5]);
+  } else {
+    ask("/v1/jobs/" + drill.job().id() + "/cancel", "{}");
+  }
+  cluster.run_for(15s);
+  cluster.heal();
+  EXPECT_NE(finish(drill).state(), api::JobState::running);
+  const auto open = [&] { return cluster.difference({vm}, {}) + cluster.open_work(); };
+  EXPECT_TRUE(cluster.run_until([&] { return open().empty(); }, converge_limit)) << open();
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, DrillWithFault, testing::Range(0U, 10U));
+
+}  // namespace
+}  // namespace cierzo::simulation::drill_test
