@@ -38,7 +38,7 @@ const std::vector<Category> categories = {
       "snapshot rollback", "snapshot delete"}},
     {"Recover data and hosts",
      {"disk list", "disk scrub", "disk restore", "disk purge", "disk promote", "disk abandon",
-      "catalog export", "catalog import", "host confirm-lost", "cluster recover"}},
+      "catalog export", "catalog import", "host confirm-lost", "cluster recover", "drill"}},
     {"Other", {"version", "help"}},
 };
 
