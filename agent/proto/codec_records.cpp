@@ -41,7 +41,6 @@ void describe(Table<PlatformRecord>& table) { table.add("groups", &PlatformRecor
 
 void describe(Table<RecordedTime>& table) {
   table.add("length", &RecordedTime::length, duration);
-  table.add("from_failover", &RecordedTime::from_failover);
   table.add("basis", &RecordedTime::basis);
 }
 

@@ -21,12 +21,9 @@ void RecoveryHistory::add(const Resource& resource, const Instance& instance,
   for (const auto& [part, length] : start.parts) {
     RecordedTime& time = times[instance.name][part];
     const std::string basis = basis_of(resource, instance, part);
-    // A start after a clean shutdown replays no journal, so it cannot show that a failover is fast.
-    if (time.basis == basis && time.from_failover && !start.is_failover) {
-      time.length = std::max(time.length, length);
-    } else {
-      time = {length, start.is_failover, basis};
-    }
+    // A restart replays no journal and sets up no new disk, so it can be faster than a failover.
+    const bool only_lengthens = time.basis == basis && !start.is_failover;
+    time = {only_lengthens ? std::max(time.length, length) : length, basis};
   }
 }
 

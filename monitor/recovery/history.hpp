@@ -29,7 +29,6 @@ struct MeasuredStart {
 
 struct RecordedTime {
   Duration length{};
-  bool from_failover = false;
   std::string basis{};  // A digest of the settings for which it is valid.
   bool operator==(const RecordedTime&) const = default;
 };

@@ -1,5 +1,6 @@
 #include "monitor/recovery/stopwatch.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace cierzo {
@@ -7,6 +8,7 @@ namespace {
 
 // A guest without an agent and without a health check never shows that it has booted.
 constexpr Duration measured_start_max = std::chrono::hours(1);
+constexpr Duration usual_failover_length = std::chrono::minutes(5);
 
 // A failing health check does not end a start: a database fails it while it replays its journal.
 // The wait for a disk's lock is part of a failover too.
@@ -18,7 +20,15 @@ bool is_on_its_way_up(const InstanceStatus& row) {
 
 }  // namespace
 
-void StartStopwatch::note(const Action& action, Time now) {
+bool may_be_failing_over(const ClusterState& cluster) {
+  return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+    if (host.added || host.unjoined || host.vacated) return false;
+    if (host.state != HostState::lost) return host.state == HostState::unreachable;
+    return host.lost_at.has_value() && cluster.now < *host.lost_at + usual_failover_length;
+  });
+}
+
+void StartStopwatch::note(const Action& action, const ClusterState& cluster) {
   const auto* start = std::get_if<StartVm>(&action.work);
   Watch* watch = find_value(watches_, action.instance);
   if (watch && std::holds_alternative<RunScript>(action.work) &&
@@ -28,12 +38,15 @@ void StartStopwatch::note(const Action& action, Time now) {
   if (!start && !is_promotion(action.work)) return;
   if (!watch || watch->has_vm) {
     watch = &(watches_[action.instance] = Watch());
-    watch->start.began = now;
+    watch->start.began = cluster.now;
   }
   watch->part = !start                            ? RecoveryPart::promotion
                 : start->standby == Incarnation{} ? RecoveryPart::boot
                                                   : RecoveryPart::takeover;
-  if (watch->part != RecoveryPart::boot || start->replaces) watch->start.is_failover = true;
+  // A rolling update and a drain use the same commands, but after a clean shutdown.
+  const bool replaces = watch->part != RecoveryPart::boot || start->replaces;
+  if (cluster.find_drill(action.instance) || (replaces && may_be_failing_over(cluster)))
+    watch->start.is_failover = true;
 }
 
 std::map<InstanceName, MeasuredStart> StartStopwatch::update(
@@ -42,7 +55,7 @@ std::map<InstanceName, MeasuredStart> StartStopwatch::update(
   for (auto& [name, watch] : watches_) {
     if (watch.counts) watch.start.parts[watch.part] += elapsed;
   }
-  for (const Action& action : plan.actions) note(action, cluster.now);
+  for (const Action& action : plan.actions) note(action, cluster);
   if (watches_.empty()) return {};
   std::map<InstanceName, Incarnation> booted;
   for (const Observed& seen : cluster.observed) {

@@ -9,6 +9,9 @@
 
 namespace cierzo {
 
+// True while a host is unreachable, and in the first minutes after its loss.
+[[nodiscard]] bool may_be_failing_over(const ClusterState& cluster);
+
 class StartStopwatch {
  public:
   // Call it for each plan. Returns the starts that have just ended with a serving instance. A start
@@ -25,7 +28,7 @@ class StartStopwatch {
     std::optional<std::uint32_t> revision{};  // That of its resource at the beginning.
   };
 
-  void note(const Action& action, Time now);
+  void note(const Action& action, const ClusterState& cluster);
 
   std::map<InstanceName, Watch> watches_;
   Time updated_{};

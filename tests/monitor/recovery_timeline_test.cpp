@@ -50,12 +50,14 @@ class RecoveryTimelineTest : public testing::Test {
     for (const InstanceState state : states) {
       cluster_.now += 1s;
       Plan planned;
-      if (state == InstanceState::absent) planned.actions.push_back({vm.name, {}, StartVm{}, {}});
+      if (state == InstanceState::absent) planned.actions.push_back({vm.name, {}, start_, {}});
       ResourceStatus resource;
       resource.instances.push_back({vm.name, {}, {}, {}, state, {}, vm.incarnation});
       resource.instances[0].serves = state == InstanceState::running;
       const auto ended = stopwatch.update(cluster_, planned, {resource});
-      if (!ended.empty()) return ended.at(vm.name).parts.at(Part::boot);
+      if (ended.empty()) continue;
+      was_failover_ = ended.at(vm.name).is_failover;
+      return ended.at(vm.name).parts.at(Part::boot);
     }
     return std::nullopt;
   }
@@ -63,6 +65,8 @@ class RecoveryTimelineTest : public testing::Test {
   const std::shared_ptr<Resource> resource_ = std::make_shared<Resource>();
   const std::shared_ptr<RecoveryHistory> history_ = std::make_shared<RecoveryHistory>();
   ClusterState cluster_;
+  StartVm start_{};
+  bool was_failover_ = false;
 };
 
 TEST_F(RecoveryTimelineTest, OnlyAWholeStartIsMeasured) {
@@ -74,13 +78,24 @@ TEST_F(RecoveryTimelineTest, OnlyAWholeStartIsMeasured) {
   EXPECT_FALSE(time_boot({S::absent, S::booting, S::failed, S::running}));
 }
 
-TEST_F(RecoveryTimelineTest, ACleanRestartDoesNotShortenWhatAFailoverHasShown) {
+TEST_F(RecoveryTimelineTest, OnlyAFailoverShortensATime) {
   record(40s, false);
+  record(10s, false);
+  EXPECT_EQ(predict().length(), 48s);
   record(20s, true);
   record(10s, false);
   EXPECT_EQ(predict().length(), 28s);
   record(30s, false);
   EXPECT_EQ(predict().length(), 38s);
+}
+
+TEST_F(RecoveryTimelineTest, AReplacementIsAFailoverOnlySoonAfterALoss) {
+  start_.replaces = true;
+  cluster_.hosts[0].state = HostState::lost;
+  cluster_.hosts[0].lost_at = cluster_.now;
+  EXPECT_TRUE(time_boot({InstanceState::absent, InstanceState::running}) && was_failover_);
+  cluster_.now += 1h;
+  EXPECT_TRUE(time_boot({InstanceState::absent, InstanceState::running}) && !was_failover_);
 }
 
 TEST_F(RecoveryTimelineTest, ANewImageIsUnknown) {
