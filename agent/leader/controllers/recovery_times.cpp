@@ -4,6 +4,7 @@
 
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
+#include "agent/proto/codec.hpp"
 #include "monitor/recovery/stopwatch.hpp"
 
 namespace cierzo {
@@ -45,6 +46,7 @@ class RecoveryTimesController final : public Controller {
   void after_status(const ClusterState& cluster, const Plan& plan,
                     const std::vector<ResourceStatus>& status) override {
     if (!plan.actions.empty() || !plan.disk_records.empty()) busy_at_ = cluster.now;
+    is_failing_over_ = may_be_failing_over(cluster);
     const auto ended = stopwatch_.update(cluster, plan, status);
     if (ended.empty()) return;
     // Other threads may be reading the present history. The new one omits the deleted instances.
@@ -64,7 +66,7 @@ class RecoveryTimesController final : public Controller {
   }
 
   void tick() override {
-    if (!leader_.is_active() || context_.catalog.is_writing() ||
+    if (!leader_.is_active() || is_failing_over_ || context_.catalog.is_writing() ||
         context_.now() < busy_at_ + pause_before_storing_times ||
         !std::exchange(may_differ_, false)) {
       return;
@@ -81,11 +83,13 @@ class RecoveryTimesController final : public Controller {
       bytes += key.size() + value.size();
     for (const auto& [name, desired] : leader_.desired().resources()) {
       if (changes.size() >= recovery_records_per_write_max) break;
-      if (bytes > catalog_bytes_with_times_max && !stored_.contains(name)) continue;
       RecoveryRecord record = record_of(desired);
       const RecoveryRecord* before = find_value(stored_, name);
       if (before ? *before == record : record.times.empty()) continue;
       changes.push_back({recovery_times_prefix + name.value, encode_record(record)});
+      bytes += changes.back().value->size();
+      // The next leader is better off without times than with outdated ones.
+      if (bytes > catalog_bytes_with_times_max) changes.back().value.reset();
       stored_[name] = std::move(record);
     }
     if (!changes.empty()) context_.catalog.write(std::move(changes), {});
@@ -107,7 +111,8 @@ class RecoveryTimesController final : public Controller {
   StartStopwatch stopwatch_;
   std::shared_ptr<const RecoveryHistory> history_;  // Null before the term's first catalog.
   std::map<ResourceName, RecoveryRecord> stored_;
-  bool may_differ_ = false;  // The history may differ from `stored_`.
+  bool may_differ_ = false;      // The history may differ from `stored_`.
+  bool is_failing_over_ = true;  // The records of a promotion would wait for a write.
   Time busy_at_{};
 };
 

@@ -58,11 +58,11 @@ class RecoveryTime : public testing::Test {
   }
 
   const HostId observer{3};
-  Simulator cluster{ClusterOptions{}};
+  Simulator cluster{ClusterOptions{.replicates = true}};
 };
 
 TEST_F(RecoveryTime, is_unknown_until_a_promotion_was_measured_and_then_matches_the_outage) {
-  declare("");
+  declare(", disk: replicated");
   EXPECT_FALSE(worst().has_seconds());
   EXPECT_TRUE(worst().text().starts_with("unknown: the promotion of crm-vm-1 has not been"));
   EXPECT_TRUE(worst().hint().ends_with("agentctl drill crm"));
