@@ -54,15 +54,6 @@ std::string advise_shortening(const DesiredResource& desired, const RecoveryStep
   return "check the hosts' load and disks with agentctl doctor";
 }
 
-// A drill measures neither a fence agent nor a cloud.
-std::string advise_measuring(const Resource& resource, const RecoveryTimeline& recovery) {
-  const auto awaits_fence_agent = [](const RecoveryStep& step) {
-    return step.part == RecoveryPart::fencing && !step.length;
-  };
-  if (recovery.steps.empty() || std::ranges::any_of(recovery.steps, awaits_fence_agent)) return {};
-  return "to measure it with a short outage, run: agentctl drill " + resource.name.value;
-}
-
 }  // namespace
 
 api::RecoveryRow recovery_row(const DesiredResource& desired, const std::string& host,
@@ -100,7 +91,10 @@ api::RecoveryRow recovery_row(const DesiredResource& desired, const std::string&
   } else {
     row.set_text("unknown: " + recovery.reason +
                  (recovery.steps.empty() ? "" : "; the known parts take " + text));
-    row.set_hint(advise_measuring(resource, recovery));
+    if (!recovery.drill_host.empty()) {
+      row.set_hint("to measure it with a short outage, run: agentctl drill " + resource.name.value +
+                   " --host " + recovery.drill_host);
+    }
   }
   if (row.misses_goal())
     row.set_hint(advise_shortening(desired, *largest) + ", or raise recover_within");

@@ -38,6 +38,7 @@ bool RecoveryTimeline::keep_worst(const RecoveryTimeline& other) {
   if (other.state > state || (other.state == state && is_longer)) {
     state = other.state;
     reason = other.reason;
+    drill_host = other.drill_host;
   }
   return is_longer;
 }
@@ -89,6 +90,20 @@ class RecoveryPredictor::Schedule {
     }));
   }
 
+  // A drill measures neither a fence agent nor a guest that never shows that it has booted.
+  [[nodiscard]] RecoveryTimeline describe_unmeasured(const RecoveryStep& step) const {
+    RecoveryTimeline unknown{RecoveryTimeline::State::unknown,
+                             to_string(step) + " has not been measured"};
+    const Observed* vm = predictor_.index_.may_run(step.instance);
+    if (!vm || step.part == RecoveryPart::fencing) return unknown;
+    if (vm->is_up()) {
+      unknown.drill_host = predictor_.index_.host_name(vm->host);
+    } else {
+      unknown.reason += ", which needs an answer from a guest agent or a health check";
+    }
+    return unknown;
+  }
+
   // Returns when a boot can begin, and keeps its slots for as long as BootSlots would.
   Duration take_boot_slots(const HostView& host, Duration at, Duration boot) {
     const auto await = [&](std::multiset<Duration>& ends, int limit) {
@@ -121,9 +136,7 @@ class RecoveryPredictor::Schedule {
       const std::optional<Duration>* length = find_value(outage.parts, part);
       if (!length) return;
       path.steps.push_back({instance.name, part, *length});
-      if (length->has_value()) return;
-      path.keep_worst({RecoveryTimeline::State::unknown,
-                       to_string(path.steps.back()) + " has not been measured"});
+      if (!length->has_value()) path.keep_worst(describe_unmeasured(path.steps.back()));
     };
     const std::optional<Duration>* boot = find_value(outage.parts, RecoveryPart::boot);
     wait(RecoveryPart::lease, cluster_.time_to_loss);

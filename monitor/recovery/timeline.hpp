@@ -33,6 +33,7 @@ struct RecoveryTimeline {
   // The critical path: each step begins when the one before it ends. It is empty if the other
   // instances keep serving.
   std::vector<RecoveryStep> steps{};
+  std::string drill_host{};  // Where a drill would measure what `reason` names; empty if nowhere.
 
   // Returns the sum of the steps that have a length.
   [[nodiscard]] Duration length() const;

@@ -65,7 +65,7 @@ TEST_F(RecoveryTime, is_unknown_until_a_promotion_was_measured_and_then_matches_
   declare(", disk: replicated");
   EXPECT_FALSE(worst().has_seconds());
   EXPECT_TRUE(worst().text().starts_with("unknown: the promotion of crm-vm-1 has not been"));
-  EXPECT_TRUE(worst().hint().ends_with("agentctl drill crm"));
+  EXPECT_TRUE(worst().hint().ends_with("agentctl drill crm --host node1"));
   EXPECT_EQ(status().problems_size(), 0);
   cut_power(HostId{1});
   const api::RecoveryRow row = worst();
