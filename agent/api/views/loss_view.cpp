@@ -28,13 +28,16 @@ bool would_stay_down(const api::LossRow& row) {
   return row.effect() == api::LossEffect::no_host || row.effect() == api::LossEffect::unavailable;
 }
 
-// Adds what would keep the leader from failing over at all. Leaves `cluster` as it was.
-void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
-                            const std::set<HostId>& lost, api::LossView& view) {
-  const bool has_quorum = facts.members.has_quorum([&](HostId id) {
+bool keeps_quorum_without(const FailoverFacts& facts, const std::set<HostId>& lost) {
+  return facts.members.has_quorum([&](HostId id) {
     const HostFacts* host = find_by(facts.hosts, &HostFacts::id, id);
     return host && host->state == HostState::online && !lost.contains(id);
   });
+}
+
+// Adds what would keep the leader from failing over at all. Leaves `cluster` as it was.
+void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
+                            const std::set<HostId>& lost, api::LossView& view) {
   std::vector<std::pair<HostView*, HostState>> real;
   for (HostView& host : cluster.hosts) {
     if (!lost.contains(host.id)) continue;
@@ -47,7 +50,7 @@ void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
   for (const auto& [host, state] : real) host->state = state;
   if (facts.in_network_maintenance)
     view.add_warnings("nothing would fail over until the network maintenance ends");
-  if (!has_quorum) {
+  if (!keeps_quorum_without(facts, lost)) {
     view.add_warnings(
         std::string(quorum_loss_text) +
         ". The remaining hosts would "
@@ -105,7 +108,8 @@ std::map<ResourceName, RecoveryTimeline> predict_recoveries(const FailoverFacts&
   auto all = predictor.predict(lost, effects);
   const api::LossView obstacles = judge_loss(facts, cluster, lost, {});
   for (auto& [name, recovery] : all) {
-    if (!obstacles.survives()) recovery = {RecoveryTimeline::State::never, obstacles.warnings(0)};
+    if (!obstacles.survives() && recovery.state != RecoveryTimeline::State::never)
+      recovery = {RecoveryTimeline::State::never, obstacles.warnings(0)};
   }
   return all;
 }
@@ -199,6 +203,14 @@ std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& f
   for (const auto& [host, names] : untried) {
     for (const ResourceName& name : names)
       consider(name, host, {RecoveryTimeline::State::unknown, too_many_losses});
+  }
+  // Without quorum the VMs pause, even if the lost host has none of them.
+  for (const HostFacts& host : facts.hosts) {
+    if (keeps_quorum_without(facts, {host.id})) continue;
+    for (const auto& entry : worst)
+      consider(entry.first, host.id,
+               {RecoveryTimeline::State::never, "the cluster would lose quorum"});
+    break;
   }
   std::map<ResourceName, api::RecoveryRow> rows;
   for (const DesiredResource& desired : cluster.desired) {

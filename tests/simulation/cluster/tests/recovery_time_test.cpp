@@ -13,6 +13,8 @@ using namespace std::chrono_literals;
 
 class RecoveryTime : public testing::Test {
  protected:
+  explicit RecoveryTime(unsigned voters = 3)
+      : cluster(ClusterOptions{.voters = voters, .replicates = true}) {}
   static void SetUpTestSuite() { log::start(log::Level::error); }
 
   void apply(const std::string& manifest) {
@@ -58,8 +60,20 @@ class RecoveryTime : public testing::Test {
   }
 
   const HostId observer{3};
-  Simulator cluster{ClusterOptions{.replicates = true}};
+  Simulator cluster;
 };
+
+class RecoveryTimeWithOneVoter : public RecoveryTime {
+ protected:
+  RecoveryTimeWithOneVoter() : RecoveryTime(1) {}
+};
+
+TEST_F(RecoveryTimeWithOneVoter, the_worst_loss_is_that_of_the_voter) {
+  apply(
+      "generic: {crm: {ensure: running, pool: [node2, node3], "
+      "vm: {ip: 10.1.0.10, image: mini.qcow2, stateful: false}}}");
+  EXPECT_EQ(worst().text(), "no recovery after the loss of node1: the cluster would lose quorum");
+}
 
 TEST_F(RecoveryTime, is_unknown_until_a_promotion_was_measured_and_then_matches_the_outage) {
   declare(", disk: replicated");
@@ -72,6 +86,10 @@ TEST_F(RecoveryTime, is_unknown_until_a_promotion_was_measured_and_then_matches_
   EXPECT_EQ(row.host(), "node2");
   EXPECT_EQ(parts(row), "lease delay promotion boot start");
   EXPECT_EQ(row.largest().part(), "delay");
+  const auto metrics = cluster.request(cluster.leader().value(), "GET", "/metrics");
+  cluster.run_for(1s);
+  EXPECT_NE(metrics->value().body.find("part_seconds{resource=\"crm\",part=\"delay\"} 5\n"),
+            std::string::npos);
   EXPECT_NEAR(row.seconds(), cut_power(HostId{2}), 1);
 }
 
