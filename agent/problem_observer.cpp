@@ -12,7 +12,7 @@ void observe_problems(const api::Dependencies& dependencies,
   const api::Call call{dependencies, {}, {}, [done](const api::ApiResponse&) { done(nullptr); }};
   const auto observation = std::make_shared<notify::Observation>();
   api::collect_status(
-      call, *leader, api::WithNextLoss::no,
+      call, *leader, api::LossForecasts::for_problems,
       [observation](const api::StatusView& view) { *observation = problems::observe(view); },
       [observation, done] { done(observation.get()); });
 }

@@ -18,10 +18,11 @@ void get_status(const Call&);
 void get_hosts(const Call&);
 // Returns the view of get_hosts(). The leader may be null.
 [[nodiscard]] StatusView status_without_resources(const Call&, Leader*);
-enum class WithNextLoss { no, yes };  // It costs a simulation of the loss of each host.
+// The recovery times and the N+1 state each cost a simulation of the loss of each host.
+enum class LossForecasts { for_problems, recoveries, all };
 // Calls `use` with the view of get_status() on another thread, and then `then` on the main loop. An
 // error answers the call instead.
-void collect_status(const Call&, Leader&, WithNextLoss, std::function<void(StatusView&)> use,
+void collect_status(const Call&, Leader&, LossForecasts, std::function<void(StatusView&)> use,
                     std::function<void()> then);
 
 // doctor.cpp

@@ -121,23 +121,27 @@ void get_hosts(const Call& call) {
   call.reply(status_without_resources(call, call.cluster.active_leader()));
 }
 
-void collect_status(const Call& call, Leader& leader, WithNextLoss with_next_loss,
+void collect_status(const Call& call, Leader& leader, LossForecasts forecasts,
                     std::function<void(StatusView&)> use, std::function<void()> then) {
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
   const auto now = std::make_shared<ClusterState>(leader.snapshot());
   const Time give_up = call.executor.now() + planning_limit;
-  const auto add_plan = [view, now, with_next_loss, facts = failover_facts(call)] {
+  const auto add_plan = [view, now, forecasts, facts = failover_facts(call)] {
     const Plan planned = cierzo::plan(*now);
     append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), facts.hosts));
     add_instance_sizes(*now, *view);
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
-    const auto recoveries = worst_recoveries(facts, *now);
+    const auto has_goal = [](const DesiredResource& one) {
+      return one.resource->recover_within > Duration::zero();
+    };
+    std::map<ResourceName, RecoveryRow> recoveries;
+    if (forecasts != LossForecasts::for_problems || std::ranges::any_of(now->desired, has_goal))
+      recoveries = worst_recoveries(facts, *now);
     for (ResourceRow& row : *view->mutable_resources()) {
       if (const auto* one = find_value(recoveries, {row.name()})) *row.mutable_recovery() = *one;
     }
     view->set_failover_hosts(losses_to_survive(*now));
-    if (with_next_loss == WithNextLoss::yes)
-      *view->mutable_next_loss() = next_loss_view(facts, *now);
+    if (forecasts == LossForecasts::all) *view->mutable_next_loss() = next_loss_view(facts, *now);
     const Reason reserve = missing_failover_capacity(std::move(*now));
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));
@@ -165,7 +169,8 @@ void get_status(const Call& call) {
   const auto json = std::make_shared<std::string>();
   // The N+1 state can name any resource, so a limited token does not get it.
   collect_status(
-      call, *leader, call.request.identity.resources.empty() ? WithNextLoss::yes : WithNextLoss::no,
+      call, *leader,
+      call.request.identity.resources.empty() ? LossForecasts::all : LossForecasts::recoveries,
       [json, client = call.request.identity](StatusView& view) {
         keep_scope(client, view);
         problems::add_problem_rows(view);
