@@ -16,7 +16,7 @@ import {vm_section} from "../parts/vm_list.js";
 function draw_heading(resource) {
   const {name, ensure, instances, scale, backup, recovery} = resource;
   return heading(name, dotted(state(...classify_resource(resource)), `resource of type ${resource.type}`, backup && "backup: " + backup.text,
-    recovery?.seconds > 0 && `predicted recovery: ${recovery.seconds.toFixed(1)} s`),
+    recovery?.seconds > 0 && `predicted recovery: ${recovery.seconds.toFixed(1)} s (largest part: ${recovery.largest.part})`),
     ensure !== "absent" && toolbar(
       (ensure === "stopped" || instances.some((vm) => vm.state === "stopped")) && action("start", name),
       ensure === "running" && [action("stop", name), action("retry", name)],
