@@ -282,7 +282,7 @@ class Demo:
         self.cluster.wait_until(lambda: resource_state(self.cluster.status()) == "running", 30,
                                 f"the leader reports {RESOURCE} as running")
 
-    def _wait_for_visit(self):
+    def _wait_for_visit(self, visits):
         """Prints the progress until a visitor gets the page, and returns that monotonic time.
 
         A single client would add its own timeouts and TCP's backoff to the outage.
@@ -293,6 +293,7 @@ class Demo:
                 return visitors.acknowledged.copy()
             times = self.cluster.wait_until(visited, RECOVERY_SECONDS, "the page is served", poll=0.3)
         self.reporter.success("the page is served")
+        visits.extend(sorted(visitors.counts))  # These visits could otherwise hide lost ones.
         return min(times.values())
 
     def power_off_leader(self):
@@ -317,7 +318,7 @@ class Demo:
         self.result["leader_after"] = after
         self.reporter.success(f"{after} is the new leader")
 
-        first_success = self._wait_for_visit()
+        first_success = self._wait_for_visit(visits)
 
         def recovered():
             nonlocal first_success

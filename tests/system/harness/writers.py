@@ -85,7 +85,7 @@ class Visitors(Writer):
 
     def __init__(self, cluster):
         super().__init__(cluster)
-        self._counts = []
+        self.counts = []
         self._slots = threading.Semaphore(5)  # More requests would overload an emulated server.
 
     def run(self):
@@ -100,14 +100,14 @@ class Visitors(Writer):
             connection.sendall(b"GET / HTTP/1.0\r\nHost: 10.77.1.10\r\n\r\n")
             page = b"".join(iter(lambda: connection.recv(4096), b""))
             if count := re.search(rb"visit (\d+)\n", page):
-                self._counts.append(int(count[1]))
+                self.counts.append(int(count[1]))
                 self.acknowledged[number] = time.monotonic()
         self._slots.release()
 
     def missing(self):
         """Returns the counts that the database has forgotten, and therefore given out again."""
         self.wait_for_writes()
-        counts = sorted(self._counts)
+        counts = sorted(self.counts)
         return [count for count, later in zip(counts, counts[1:]) if count == later]
 
 
