@@ -27,7 +27,7 @@ std::string why_vm_is_not_drilled(const Context& ctx, const Subject& s) {
   if (s.vm->run != RunState::running) return "it is not running";
   if (std::string why = evacuation_reason(ctx, s, *s.vm); !why.empty())
     return "it is about to move: " + why;
-  if (std::string why = restart_reason(ctx.cluster, s.desired, s.instance, *s.vm); !why.empty())
+  if (std::string why = outdated_settings(home, s.instance, *s.vm); !why.empty())
     return "its next start would update it: " + why;
   if (!fails_over(s.instance) && !needs_replica_host(s.instance))
     return "its only disk is on " + home.name;
@@ -43,8 +43,13 @@ DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
   if (one->replica->unverified)
     return {"its replica is unverified; run: agentctl disk scrub " + s.name.value};
   const HostView& host = *one->host;
-  const std::string why =
+  std::string why =
       host.drain != HostDrain::no ? describe_drain(host) : why_cannot_start(ctx, s, host);
+  // A real failover has no choice, and ignores these two.
+  if (why.empty()) why = ctx.ledger().affinity().against(s.instance, host.id);
+  if (!state_of_network(host.network_states, s.instance.address, s.instance.interfaces)
+           .fault.empty())
+    why = "has a network fault";
   if (!why.empty()) return {"its replica is on " + host.name + ", which " + why};
   return {{}, &host};
 }
@@ -55,30 +60,56 @@ DrillDestination find_drill_destination(Context& ctx, const Subject& s) {
   // A standby that became ready after the confirmation would replace a disk without consent.
   const HostedStandby* standby = find_ready_standby(ctx, s);
   if (!standby && why_no_standby(ctx, s).empty()) return {"its standby is not ready"};
-  if (needs_replica_host(s.instance)) return find_drill_replica(ctx, s);
-  PlacementRequest request = placement_request(ctx, s);
-  if (standby) request.only = standby->host->id;
-  request.spares_standbys = !standby;
-  const Placement there = place(request, ctx.ledger());
-  if (!there.host) return {there.reason.text};
-  if (failed_start(s.copies.tried, there.host->id))
-    return {"its last start on " + there.host->name + " failed"};
-  return {{}, there.host};
+  DrillDestination next;
+  if (needs_replica_host(s.instance)) {
+    next = find_drill_replica(ctx, s);
+  } else {
+    PlacementRequest request = placement_request(ctx, s);
+    if (standby) request.only = standby->host->id;
+    request.spares_standbys = !standby;
+    const Placement there = place(request, ctx.ledger());
+    next = {there.reason.text, there.host};
+  }
+  if (!next.host) return next;
+  if (failed_start(s.copies.tried, next.host->id))
+    return {"its last start on " + next.host->name + " failed"};
+  if (next.host->degraded) return {"it would start on the degraded host " + next.host->name};
+  return next;
 }
 
-// Returns what a drill of that resource has to wait for; usually empty.
-std::string find_unsettled_instance(const Context& ctx, std::size_t drilled) {
+// Describes an outage that a drill of that resource would make worse; usually empty.
+std::string find_outage_beside_drill(const Context& ctx, std::size_t drilled) {
   for (std::size_t resource = 0; resource < ctx.cluster.desired.size(); ++resource) {
     for (std::size_t which = 0; which < ctx.cluster.desired[resource].instances.size(); ++which) {
       const Subject s = ctx.subject(resource, which);
-      if (s.ensure != Ensure::running) continue;
-      if (resource == drilled && (!is_ready(s) || ctx.index.in_flight<MigrateVm>(s.name)))
-        return s.name.value + " is not ready";
-      if (!s.vm && (s.copies.lost || s.copies.on_unreachable_host) && fails_over(s.instance))
+      if (s.vm || s.ensure != Ensure::running || ctx.cluster.find_drill(s.name)) continue;
+      if (resource == drilled) return s.name.value + " is not running";
+      if ((s.copies.lost || s.copies.on_unreachable_host) &&
+          (fails_over(s.instance) || needs_replica_host(s.instance)))
         return s.name.value + " is waiting for a real failover";
     }
   }
   return {};
+}
+
+bool awaits_drill_kill(const Context& ctx, const Subject& s) {
+  const InstanceRequest* drill = ctx.cluster.find_drill(s.name);
+  return drill && s.vm && to_string(s.vm->incarnation) == drill->vm &&
+         (s.vm->run == RunState::running || s.vm->run == RunState::paused) &&
+         !ctx.index.in_flight<StopVm>(s.name);
+}
+
+// One VM's obstacle fails the drill, so it spares the other VMs too.
+std::string why_drill_is_called_off(Context& ctx, std::size_t resource) {
+  for (std::size_t which = 0; which < ctx.cluster.desired[resource].instances.size(); ++which) {
+    const Subject s = ctx.subject(resource, which);
+    if (!awaits_drill_kill(ctx, s)) continue;
+    const auto [obstacle, host] = find_drill_destination(ctx, s);
+    if (!host) return s.name.value + ": " + obstacle;
+    if (const HostId to = ctx.cluster.find_drill(s.name)->to; host->id != to)
+      return ctx.index.host_name(to) + " can no longer take " + s.name.value;
+  }
+  return find_outage_beside_drill(ctx, resource);
 }
 
 // Returns "" if the instance keeps all its disks.
@@ -95,19 +126,19 @@ std::string name_replaced_disks(const Context& ctx, const Subject& s) {
 
 // Completes the requests of the plan, which the context has too. Returns the obstacle, if any.
 std::string assign_drill_hosts(Context& ctx, std::size_t resource, DrillPlan& drill) {
-  if (std::string why = find_unsettled_instance(ctx, resource); !why.empty()) return why;
+  if (std::string why = find_outage_beside_drill(ctx, resource); !why.empty()) return why;
   reserve_homes(ctx, std::nullopt);
   (void)reserve_evacuations(ctx);
   Dependencies dependencies(ctx);
   for (const std::size_t which : dependencies.placement_order(ctx.cluster.desired[resource])) {
     const Subject s = ctx.subject(resource, which);
+    if (s.ensure == Ensure::running && (!is_ready(s) || ctx.index.in_flight<MigrateVm>(s.name)))
+      return s.name.value + " is not ready";
     InstanceRequest* request = find_value(drill.requests, s.name);
     if (!request) continue;
     const auto [obstacle, host] = find_drill_destination(ctx, s);
     if (!host) return s.name.value + ": " + obstacle;
-    if (host->degraded) return s.name.value + " would start on the degraded host " + host->name;
     request->to = host->id;
-    request->vm = to_string(s.vm->incarnation);
     if (std::string disks = name_replaced_disks(ctx, s); !disks.empty())
       drill.replaced[s.name] = std::move(disks);
     ctx.reservations.note_start(host->id, s.instance);
@@ -130,13 +161,12 @@ std::string assign_drill_hosts(Context& ctx, std::size_t resource, DrillPlan& dr
 }  // namespace
 
 Decision kill_for_drill(Context& ctx, const Subject& s, const InstanceRequest& drill) {
-  if (!s.vm || to_string(s.vm->incarnation) != drill.vm) return Decision::pass();
-  const auto [obstacle, host] = find_drill_destination(ctx, s);
-  if (host && host->id == drill.to)
+  if (!awaits_drill_kill(ctx, s)) return Decision::pass();
+  const std::string why = why_drill_is_called_off(ctx, s.resource);
+  if (why.empty())
     return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation},
                     "killed in a drill by " + drill.user);
-  ctx.plan.requests[s.name] = {host ? ctx.index.host_name(drill.to) + " can no longer take it"
-                                    : obstacle};
+  ctx.plan.requests[s.name] = {why};
   return Decision::pass();
 }
 
@@ -155,7 +185,8 @@ DrillPlan plan_drill(ClusterState cluster, const ResourceName& name, HostId from
     }
     const Observed* vm = index.copies(instance).right();
     if (vm && vm->host == from && cluster.ensure_of(*desired, instance.name) == Ensure::running)
-      drill.requests[instance.name] = {.kind = InstanceRequest::Kind::drill, .from = from};
+      drill.requests[instance.name] = {
+          .kind = InstanceRequest::Kind::drill, .from = from, .vm = to_string(vm->incarnation)};
   }
   // The planner's functions find the requests in the state.
   cluster.requests.insert(drill.requests.begin(), drill.requests.end());

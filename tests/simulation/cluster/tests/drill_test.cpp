@@ -16,6 +16,8 @@ using testing::IsSubstring;
 
 const std::string replicated = "disk: replicated", stateless = "stateful: false";
 const std::string with_volume = ", volumes: {data: {size: 64M, mount: /data}}";
+const std::string partner =
+    "app: {ip: 10.1.0.11, image: mini.qcow2, stateful: false, affinity: [vm]}, ";
 
 class Drill : public testing::Test {
  public:
@@ -35,6 +37,9 @@ class Drill : public testing::Test {
     apply("crm", "pool: [node1, node2], failover_delay: 5s, " + others +
                      "vm: {ip: 10.1.0.10, image: mini.qcow2, start: serve, " + fields + "}");
     ASSERT_EQ(cluster.host_of_vm(vm), node1);
+  }
+  void declare_wiki(const std::string& pool, const std::string& fields) {
+    apply("wiki", "pool: [" + pool + "], vm: {ip: 10.1.0.20, image: mini.qcow2, " + fields + "}");
   }
   std::string ask(const std::string& target, const std::string& body = {}) {
     const auto reply = cluster.request(node3, body.empty() ? "GET" : "POST", target, body);
@@ -77,7 +82,7 @@ class Drill : public testing::Test {
 
 TEST_F(Drill, promotes_the_replica_and_leaves_other_resources_alone) {
   declare(replicated);
-  apply("wiki", "pool: [node1], vm: {ip: 10.1.0.20, image: mini.qcow2, stateful: false}");
+  declare_wiki("node1", stateless);
   const auto neighbor = [&] {
     return cluster.hypervisor(node1).vms().at({"wiki-vm-1"}).incarnation;
   };
@@ -107,7 +112,7 @@ TEST_F(Drill, uses_the_standby) {
 }
 
 TEST_F(Drill, keeps_partners_together) {
-  declare(replicated, "app: {ip: 10.1.0.11, image: mini.qcow2, stateful: false, affinity: [vm]}, ");
+  declare(replicated, partner);
   EXPECT_EQ(finish(begin()).state(), api::JobState::succeeded);
   EXPECT_EQ(cluster.host_of_vm({"crm-app-1"}), node2);
 }
@@ -137,24 +142,43 @@ TEST_F(Drill, refuses_a_disk_that_is_not_in_sync) {
 
 TEST_F(Drill, refuses_to_take_the_reserve_of_another_resource) {
   declare(replicated + ", vm_mem: 9G");
-  apply("wiki", "pool: [node3, node2], vm: {ip: 10.1.0.20, image: mini.qcow2, vm_mem: 9G, " +
-                    replicated + "}");
+  declare_wiki("node3, node2", replicated + ", vm_mem: 9G");
   EXPECT_PRED_FORMAT2(IsSubstring, "would take the capacity that node2 keeps", post());
 }
 
-TEST_F(Drill, checks_again_before_the_kill) {
+TEST_F(Drill, refuses_to_apply_a_manual_update) {
+  declare(replicated + ", vm_mem: 2G", "update: manual, ");
+  declare(replicated + ", vm_mem: 1G", "update: manual, ");
+  EXPECT_PRED_FORMAT2(IsSubstring, "its next start would update it", post());
+}
+
+TEST_F(Drill, refuses_to_break_the_anti_affinity_of_another_resource) {
   declare(replicated);
-  ClusterState state = cluster.agent(*cluster.leader())->leader()->cluster();
-  state.requests = plan_drill(state, {"crm"}, node1).requests;
-  const auto kills = [&] {
-    return std::ranges::any_of(plan(state).actions, [](const Action& action) {
+  declare_wiki("node2", stateless + ", anti_affinity: [crm]");
+  EXPECT_PRED_FORMAT2(IsSubstring, "runs wiki-vm-1, which violates anti-affinity", post());
+}
+
+TEST_F(Drill, checks_again_before_the_kill) {
+  declare(replicated, partner);
+  declare_wiki("node3", stateless);
+  ClusterState accepted = cluster.agent(*cluster.leader())->leader()->cluster();
+  accepted.requests = plan_drill(accepted, {"crm"}, node1).requests;
+  const auto kills = [](const ClusterState& now) {
+    return std::ranges::count_if(plan(now).actions, [](const Action& action) {
       return std::holds_alternative<StopVm>(action.work);
     });
   };
-  EXPECT_TRUE(kills());
-  state.hosts.at(1).maintenance = true;
-  EXPECT_FALSE(kills());
-  EXPECT_EQ(plan(state).requests.at(vm).error, "its replica is on node2, which is in maintenance");
+  EXPECT_EQ(kills(accepted), 2);
+
+  ClusterState state = accepted;
+  state.hosts.at(1).replicas.clear();
+  EXPECT_EQ(kills(state), 0);
+  EXPECT_EQ(plan(state).requests.at(vm).error, "crm-vm-1: its disk is not in sync");
+
+  state = accepted;
+  state.hosts.at(2).state = HostState::unreachable;
+  EXPECT_EQ(kills(state), 0);
+  EXPECT_EQ(plan(state).requests.at(vm).error, "wiki-vm-1 is waiting for a real failover");
 }
 
 TEST_F(Drill, a_vm_that_starts_nowhere_else_returns_to_its_disk) {
