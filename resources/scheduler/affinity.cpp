@@ -35,6 +35,15 @@ bool repels(const Resource& resource, const One& one, const Other& other) {
   });
 }
 
+// Partners leave together in a drill, so each counts on its next host until it starts somewhere.
+HostId host_after_drill(const ClusterState& cluster, const StateIndex& index,
+                        const InstanceName& name, HostId on) {
+  const InstanceRequest* drill = cluster.find_drill(name);
+  if (!drill || drill->from != on || index.in_flight<StartVm>(name)) return on;
+  const Observed* vm = index.may_run(name);
+  return !vm || to_string(vm->incarnation) == drill->vm ? drill->to : on;
+}
+
 }  // namespace
 
 std::optional<HostId> current_host(const StateIndex& index, const DesiredResource& desired,
@@ -76,10 +85,8 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
       if (cluster.ensure_of(desired, instance.name) != Ensure::running &&
           !index.may_run(instance.name))
         continue;
-      // Partners leave together in a drill, so each counts on its next host already.
-      const InstanceRequest* drill = cluster.find_drill(instance.name);
       if (const auto on = current_host(index, desired, i, which))
-        put(drill && drill->from == *on ? drill->to : *on, instance);
+        put(host_after_drill(cluster, index, instance.name, *on), instance);
     }
     for (const auto& [name, surplus] : desired.surplus) {
       if (const Observed* going = index.may_run(name)) put(going->host, surplus);

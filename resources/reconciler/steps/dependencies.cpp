@@ -75,7 +75,8 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
   // A VM that has failed over must not wait for the boot of one that was lost with the same host.
   const auto is_lost = [](const HostView& host) { return host.state == HostState::lost; };
   const bool is_urgent = s.vm && role_of(*s.vm, role.name).configured_digest.empty() &&
-                         (s.instance.standby || std::ranges::any_of(ctx_.cluster.hosts, is_lost));
+                         (s.instance.standby || ctx_.cluster.find_drill(s.name) ||
+                          std::ranges::any_of(ctx_.cluster.hosts, is_lost));
   for (const RoleName& before : role.after) {
     const auto which = first_not_ready(s.resource, before, s.instance.seat, is_urgent);
     if (!which) continue;

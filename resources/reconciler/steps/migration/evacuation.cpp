@@ -110,7 +110,10 @@ bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk
 int reserve_evacuations(Context& ctx) {
   const ClusterState& cluster = ctx.cluster;
   const auto is_drained = [](const HostView& host) { return host.drain != HostDrain::no; };
-  if (!cluster.move && std::ranges::none_of(cluster.hosts, is_drained)) return 0;
+  const auto is_drill = [&](const auto& one) { return cluster.find_drill(one.first) != nullptr; };
+  if (!cluster.move && std::ranges::none_of(cluster.hosts, is_drained) &&
+      std::ranges::none_of(cluster.requests, is_drill))
+    return 0;
   int evacuating = 0;
   for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
     if (cluster.desired[resource].resource->ensure != Ensure::running) continue;

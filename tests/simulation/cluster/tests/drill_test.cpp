@@ -193,7 +193,9 @@ class DrillWithFault : public Drill, public testing::WithParamInterface<unsigned
 };
 
 TEST_P(DrillWithFault, ends_with_one_vm_and_its_data) {
-  declare(replicated + (GetParam() % 2 == 0 ? "" : with_volume + ", standby: true"));
+  const std::vector<std::string> kinds{replicated, replicated + with_volume + ", standby: true",
+                                       stateless};
+  declare(kinds[GetParam() % 3]);
   const api::DrillAnswer drill = begin();
   cluster.run_for(cluster.random.between(0ms, 100ms));
   const std::vector<Fault> faults{fault::PowerCut{node1}, fault::PowerCut{node2},
@@ -210,7 +212,7 @@ TEST_P(DrillWithFault, ends_with_one_vm_and_its_data) {
   EXPECT_TRUE(cluster.run_until([&] { return open().empty(); }, converge_limit)) << open();
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, DrillWithFault, testing::Range(0U, 10U));
+INSTANTIATE_TEST_SUITE_P(Seeds, DrillWithFault, testing::Range(0U, 15U));
 
 }  // namespace
 }  // namespace cierzo::simulation::drill_test
