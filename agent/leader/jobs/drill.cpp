@@ -2,6 +2,7 @@
 // (docs/design/RECOVERY_TIME.md, "Drills")
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
@@ -96,7 +97,8 @@ class DrillJobs final : public JobKind {
     } else if (seen_.was_intact) {
       seen_.gone_at = std::min(seen_.gone_at, cluster.now);
     }
-    if (slowest.stage != seen_.progress.stage) seen_.since = cluster.now;
+    // A VM that keeps crashing changes its stage all the time, and the job must still end.
+    if (seen_.stages.insert(slowest.stage).second) seen_.since = cluster.now;
     seen_.progress = slowest;
   }
 
@@ -125,7 +127,8 @@ class DrillJobs final : public JobKind {
   struct Seen {
     std::string job{};
     DrillProgress progress{};
-    Time since{};                // When its stage began.
+    std::set<Stage> stages{};
+    Time since{};                // When `stages` last grew.
     bool was_intact = false;     // All former VMs were still there.
     Time gone_at = Time::max();  // When the first one was gone after that.
   };

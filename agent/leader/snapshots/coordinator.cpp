@@ -89,7 +89,7 @@ void finish_snapshot_job(JobRound& round, jobs::Job job, jobs::State end, const 
 bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
   if (one.has_backup() && other.has_backup()) return false;
   if (boots_test_vms(one) && boots_test_vms(other)) return true;  // Both count on the free memory.
-  return works_on_disks(one) && works_on_disks(other) &&
+  return works_on_disks(one) && (works_on_disks(other) || other.has_drill()) &&
          (concerns(other, one.resource()) || concerns(other, one.clone().source()));
 }
 
