@@ -7,11 +7,63 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/leader/backup/assignment.hpp"
 #include "manifests/join.hpp"
+#include "monitor/recovery/timeline.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/reconciler/instances/drill.hpp"
 
 namespace cierzo::api {
 namespace {
+
+// Returns "" if the resource has no VM on a host. An unknown recovery comes before the longest one,
+// so that repeated drills measure every part.
+std::string choose_drill_host(ClusterState& cluster, const ResourceName& resource) {
+  using State = RecoveryTimeline::State;
+  std::set<std::set<HostId>> hosts;
+  for (const Observed& vm : cluster.observed) {
+    if (vm.resource == resource && vm.presence == Presence::present)
+      hosts.insert(std::set<HostId>{vm.host});
+  }
+  const std::vector<std::set<HostId>> losses(hosts.begin(), hosts.end());
+  const RecoveryPredictor predictor(cluster);
+  std::map<std::tuple<bool, bool, Duration>, HostId> ranked;
+  const auto rank = [&](const std::set<HostId>& lost, const auto& effects) {
+    const auto all = predictor.predict(lost, effects);
+    if (const RecoveryTimeline* one = find_value(all, resource))
+      ranked[{one->state != State::never, one->state == State::unknown, one->length()}] =
+          *lost.begin();
+    return true;
+  };
+  (void)assume_each_lost(cluster, losses, rank);
+  return ranked.empty() ? "" : find_by(cluster.hosts, &HostView::id, ranked.rbegin()->second)->name;
+}
+
+// The VMs stay on their new hosts, where they may take what a failover of others needs.
+std::string why_drill_lacks_capacity(ClusterState cluster, const DrillPlan& drill) {
+  const CapacityShortage before = capacity_shortage(cluster);
+  if (before.why_unplaced.code == ReasonCode::insufficient_capacity)
+    return "another VM is waiting for capacity, and could take that of a killed VM or its replica";
+  for (Observed& vm : cluster.observed) {
+    const InstanceRequest* move = find_value(drill.requests, vm.name);
+    if (!move || vm.host != move->from) continue;
+    vm.host = move->to;
+    HostCapacity& from = find_by(cluster.hosts, &HostView::id, move->from)->capacity;
+    HostCapacity& to = find_by(cluster.hosts, &HostView::id, move->to)->capacity;
+    for (const auto kib : {&HostCapacity::memory_free_kib, &HostCapacity::memory_returning_kib}) {
+      from.*kib += vm.spec.memory_kib;
+      to.*kib -= std::min(to.*kib, vm.spec.memory_kib);
+    }
+    from.cpus_free += vm.spec.vcpus;
+    to.cpus_free -= vm.spec.vcpus;
+    DiskRecord* record = find_value(cluster.disk_records, vm.name);
+    if (!record) continue;
+    record->host = move->to;
+    if (auto* replica = find_by(record->replication.replicas, &RecordedReplica::host, move->to))
+      replica->host = record->replication.replica = move->from;
+  }
+  const CapacityShortage after = capacity_shortage(std::move(cluster));
+  return after.unprotected > before.unprotected ? "it would leave " + after.why_unprotected.text
+                                                : "";
+}
 
 struct CheckedDrill {
   ClusterState cluster;
@@ -23,7 +75,7 @@ struct CheckedDrill {
   jobs::Drill details{};
 
   void compute() {
-    if (host.empty()) host = worst_recoveries(facts, cluster, resource)[resource].host();
+    if (host.empty()) host = choose_drill_host(cluster, resource);
     const HostFacts* from = find_by(facts.hosts, &HostFacts::name, host);
     if (!from) {
       problem = {"it has no running VM on a host", "see: agentctl describe " + resource.value};
@@ -31,6 +83,8 @@ struct CheckedDrill {
     }
     const DrillPlan drill = plan_drill(cluster, resource, from->id);
     problem = drill.problem;
+    if (problem.text.empty())
+      problem = {why_drill_lacks_capacity(cluster, drill), "stop a VM or add a host"};
     if (!problem.text.empty()) return;
     answer.set_host(host);
     details.set_from(from->id.value);

@@ -79,7 +79,7 @@ std::vector<Option> declare_drill(DrillOptions& options) {
   options.timeout = {};  // The job has its own limits.
   return {resource_argument(options.name),
           Option("--host HOST", &options.host,
-                 "Kill the VMs on this host (default: that of the longest recovery)"),
+                 "Kill the VMs on this host (default: an unmeasured or the slowest one)"),
           dry_run_option(options.dry_run),
           yes_option(options.yes),
           no_wait_option(options),

@@ -146,6 +146,28 @@ TEST_F(Drill, refuses_to_take_the_reserve_of_another_resource) {
   EXPECT_PRED_FORMAT2(IsSubstring, "would take the capacity that node2 keeps", post());
 }
 
+TEST_F(Drill, refuses_to_take_the_failover_capacity_of_a_stateless_vm) {
+  declare(stateless + ", vm_mem: 9G");
+  declare_wiki("node3, node2", stateless + ", vm_mem: 9G");
+  EXPECT_PRED_FORMAT2(IsSubstring, "insufficient failover capacity for the loss of node3", post());
+}
+
+TEST_F(Drill, refuses_while_another_vm_waits_for_capacity) {
+  declare(replicated + ", vm_mem: 9G");
+  declare_wiki("node1", stateless + ", vm_mem: 9G");
+  EXPECT_PRED_FORMAT2(IsSubstring, "another VM is waiting for capacity", post());
+}
+
+TEST_F(Drill, prefers_the_host_whose_recovery_is_unknown) {
+  declare(replicated,
+          "app: {ip: 10.1.0.11, image: mini.qcow2, stateful: false, "
+          "pool: [node3, node2], failover_delay: 50s}, ");
+  const auto chosen = [&] { return parse<api::DrillAnswer>(post(R"({"dry_run":true})")).host(); };
+  EXPECT_EQ(chosen(), "node1");
+  finish(begin());
+  EXPECT_EQ(chosen(), "node3");
+}
+
 TEST_F(Drill, refuses_to_apply_a_manual_update) {
   declare(replicated + ", vm_mem: 2G", "update: manual, ");
   declare(replicated + ", vm_mem: 1G", "update: manual, ");
