@@ -51,6 +51,9 @@ auto all(T& x) {
   } else if constexpr (std::is_same_v<Plain, RunScript>) {  // `repairs` is not sent.
     static_assert(n == 8);
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
+  } else if constexpr (std::is_same_v<Plain, JobMessage>) {  // Its flags are not sent.
+    static_assert(n == 3);
+    return std::tie(x.bytes);
   } else if constexpr (std::is_same_v<Plain, Instance>) {
     static_assert(n == 19);
     return std::tie(base_of<VmSettings>(x), x.name, x.resource, x.roles, x.positions, x.address,
