@@ -186,7 +186,8 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   }
   if (!bulk_) return false;
   bulk_used_ = now;
-  rate_limit_.expect(image_header_bytes);  // The next request, of which a fast copy has many.
+  // The next request arrives on every link, and a fast copy has many of them.
+  for (std::size_t i = 0; i < links_.size(); ++i) rate_limit_.expect(image_header_bytes);
   shared_.request_tick();
   if (is_writable(bulk_->socket) && try_send(bulk_->socket, bytes)) return true;
   bulk_.reset();  // The peer does not read, or refused the connection (S7). Reconnect next time.
