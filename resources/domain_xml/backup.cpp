@@ -116,6 +116,7 @@ std::string isolated_xml(const std::string& xml, const Isolation& isolation) {
   for (const pugi::xml_node device : devices.children()) {
     if (!is_harmless(device, isolation)) unwanted.push_back(device);
   }
+  domain.child("memoryBacking").remove_child("hugepages");  // A failover may need them.
   pugi::xml_node primary = devices.child("interface");
   for (const pugi::xml_node interface : devices.children("interface")) {
     if (!isolation.mac.empty() && has_value(interface.child("mac"), "address", isolation.mac))

@@ -7,7 +7,7 @@ namespace cierzo::test::backup_xml_test {
 namespace {
 
 constexpr const char* production = R"(<domain xmlns:qemu="q"><name>db</name>
-  <metadata><cierzo:instance/></metadata>
+  <metadata><cierzo:instance/></metadata><memoryBacking><hugepages/></memoryBacking>
   <devices>
     <disk type="file"><source file="/san/extra.img"/><target dev="vda"/></disk>
     <disk type="file"><source file="/snap"/><backingStore><source file="/own.raw"/></backingStore>
@@ -27,8 +27,9 @@ constexpr const char* production = R"(<domain xmlns:qemu="q"><name>db</name>
 
 TEST(IsolatedDomain, KeepsOnlyItsOwnDisksAndTheSandboxNetwork) {
   const std::string xml = isolated_xml(production, {"verify.db", {"/copy.raw"}, 4001, 4000});
-  for (const char* gone : {"cierzo:instance", "/san", "/snap", "vms/live", "br0", "eth0", "/srv",
-                           "hostdev", "vsock", "vnc", "other", "later", "netdev", ">db<"}) {
+  for (const char* gone :
+       {"cierzo:instance", "/san", "/snap", "vms/live", "br0", "eth0", "/srv", "hostdev", "vsock",
+        "vnc", "other", "later", "netdev", ">db<", "hugepages"}) {
     EXPECT_EQ(xml.find(gone), xml.npos) << gone << " in " << xml;
   }
   for (const char* kept : {"verify.db", "/copy.raw", "/seed.img", "52:54:00:00:00:01",
