@@ -226,10 +226,14 @@ class Verifier {
         if (!last.instance.value.empty() && vm->name != last.instance) continue;
         control_.begin_step("running the check command in the test VM of " + vm->name.value);
         const RoleCheck script{*role, last.command, script_input(desired_, *vm, *role)};
-        output_ = require(vm->name, "the check command",
-                          {check_script(script), reveal(script.input.environment), "final-check",
-                           final_check_limit});
-        return;
+        const GuestProgress end =
+            sandbox_.run(vm->name, {check_script(script), reveal(script.input.environment),
+                                    "final-check", final_check_limit});
+        output_ = end.last_lines;  // It may show the data, and every reader sees the error.
+        if (end.outcome.ok() && end.exit_code == 0) return;
+        refuse(
+            "the check command failed in the test VM of " + vm->name.value + ": " +
+            (end.outcome.ok() ? "exit status " + std::to_string(end.exit_code) : end.outcome.text));
       }
     }
     refuse("there is no test VM for the check command");
