@@ -305,6 +305,9 @@ void copy_disk(DiskCapture& capture, const CapturedDisk& disk, const std::string
                const std::string& step, TaskControl& control) {
   // Frequent syncs keep the writes of the guests and of the agent fast, which may share the drive.
   constexpr std::uint64_t piece_bytes = 1 << 20, unsynced_bytes_max = 32 << 20;
+  // The running copies share that limit. Each of them owns this pointer, which thus counts them.
+  static const auto all_copies = std::make_shared<char>();
+  const std::shared_ptr<char> counter = all_copies;
   const LayerMap map = capture.find_data(disk);
   require_free_space(std::filesystem::path(to).parent_path(), map.data_bytes());
   control.begin_step(step, map.data_bytes());
@@ -319,7 +322,8 @@ void copy_disk(DiskCapture& capture, const CapturedDisk& disk, const std::string
     capture.read(disk, *at, piece);
     write_unless_zeros(file, to, *at, piece);
     control.set_done(done += piece.size());
-    if (done - synced < unsynced_bytes_max) continue;
+    const auto copies = static_cast<std::uint64_t>(counter.use_count() - 1);
+    if (done - synced < unsynced_bytes_max / copies) continue;
     if (::fdatasync(file.get()) != 0) refuse_errno(to);
     synced = done;
     capture.check();
