@@ -28,9 +28,13 @@ Verdict decide_rehearsal(const std::string& body, jobs::Job job, const std::stri
   const auto name_of = [](const DesiredResource& one) { return one.resource->name.value; };
   const DesiredResource* changed = find_by(state.admitted, name_of, job.resource());
   if (changed == nullptr) return usage("the request does not declare " + job.resource());
-  const std::string obstacle = changed->resource->renamed_from.value.empty()
-                                   ? find_rehearsal_obstacle(*changed)
-                                   : "the manifest renames it";
+  const Resource& resource = *changed->resource;
+  std::string obstacle = find_rehearsal_obstacle(*changed);
+  // These two attributes may stay in a manifest after they have had their effect.
+  if (!state.catalog.entries.contains(resource_key(resource.name))) {
+    if (!resource.imported_from.empty()) obstacle = "its disks have not been imported yet";
+    if (!resource.renamed_from.value.empty()) obstacle = "the manifest renames it";
+  }
   if (!obstacle.empty()) {
     return refused(job.resource() + " cannot be rehearsed: " + obstacle, {},
                    "apply this change without a rehearsal");

@@ -9,6 +9,7 @@
 #include "resources/backup/groups.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
+#include "resources/desired/guest_needs.hpp"
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
@@ -22,29 +23,48 @@ Assignment refuse_rehearsal(std::string why) {
   return {.wait_reason = std::move(why), .permanent = true};
 }
 
+// True if the change may give the VM a root disk back that it has had before.
+bool has_former_disk(const ClusterState& cluster, const Instance& vm) {
+  return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+    return std::ranges::any_of(host.retained, [&](const RetainedDisk& disk) {
+      return disk.instance == vm.name && disk.image == vm.image && !is_predecessor(vm, disk.last);
+    });
+  });
+}
+
 // Returns a part for each stateful VM that keeps a disk in the change.
 Assignment locate_kept_disks(const ClusterState& cluster, const StateIndex& index,
                              const DesiredResource& changed) {
   Assignment all;
   const DesiredResource* stored = find_declared(cluster, changed.resource->name.value);
   for (const Instance& vm : changed.instances) {
-    const Instance* was = stored ? find_instance(*stored, vm.name.value) : nullptr;
-    if (!was || !(was->stateful || vm.stateful)) continue;
+    const std::string& name = vm.name.value;
+    const Instance* was = stored ? find_instance(*stored, name) : nullptr;
+    if (!stored || !(vm.stateful || (was && was->stateful))) continue;
     // With `update: manual`, the VM may still have the root disk of an earlier manifest.
-    const Observed* seen = index.copies(*was).right();
+    const Observed* seen = was ? index.copies(*was).right() : nullptr;
     const bool keeps_root =
-        vm.image == (seen && seen->spec.is_known() ? seen->spec.image : was->image);
+        was && vm.image == (seen && seen->spec.is_known() ? seen->spec.image : was->image);
     const auto is_kept = [&](const auto& volume) { return vm.volumes.contains(volume.first); };
-    Assignment located;
-    if (uses_pool(*was) == uses_pool(vm) &&
-        (keeps_root || std::ranges::any_of(was->volumes, is_kept)))
-      located = locate_for_copy(cluster, *stored, *was);
-    if (!located.wait_reason.empty()) return located;
-    if (located.parts.empty()) {
-      all.warnings.push_back(vm.name.value +
-                             " has no disk that the change keeps, so its test VM has no data");
+    if (!was || uses_pool(*was) != uses_pool(vm) ||
+        (!keeps_root && std::ranges::none_of(declared_volumes(was->volumes), is_kept))) {
+      if (has_former_disk(cluster, vm) ||
+          (!was && std::ranges::any_of(index.observed(vm.name), &Observed::overlay)))
+        return refuse_rehearsal(name +
+                                " would get a former disk back, which cannot be copied; "
+                                "apply this change without a rehearsal");
+      if (was)
+        all.warnings.push_back(name +
+                               " has no disk that the change keeps, so its test VM has no data");
       continue;
     }
+    const Assignment located = locate_for_copy(cluster, *stored, *was);
+    if (!located.wait_reason.empty()) return located;
+    if (located.parts.empty())
+      return refuse_rehearsal(name + " has no complete disk to copy; start it on a host first");
+    if (!keeps_root && has_former_disk(cluster, vm))
+      all.warnings.push_back(name +
+                             " may get its former root disk back, but its test VM has a new one");
     all.parts.emplace_back(located.parts.front()).set_volumes_only(!keeps_root);
   }
   return all;
@@ -71,6 +91,8 @@ Assignment add_sandbox_parts(const ClusterState& cluster, const HostView& sandbo
                              const std::set<std::string>& images, Assignment all) {
   all.parts.emplace(all.parts.begin())->set_host(sandbox.id.value);
   for (const std::string& image : images) {
+    if (const std::string text = image_difference(cluster.hosts, image); !text.empty())
+      all.warnings.push_back(text + ", and only one of them is rehearsed");
     if (sandbox.images.contains(image)) continue;
     const auto holder = std::ranges::find_if(cluster.hosts, [&](const HostView& host) {
       return StateIndex::answers(host) && host.images.contains(image);
@@ -96,6 +118,8 @@ std::string find_rehearsal_obstacle(const DesiredResource& changed) {
   for (const Instance& vm : changed.instances) {
     const std::string& name = vm.name.value;
     if (!has_host_image(*changed.resource, vm)) return name + " runs only in a cloud";
+    if (vm.access == GuestAccess::ssh && (needs_guest(changed, vm) || !has_host_check(changed, vm)))
+      return name + " has `channel: ssh`, but only the guest agent reaches an isolated VM";
     for (const ExternalDisk& disk : vm.external_disks) {
       if (disk.source != pool_source)
         return name + " has the external disk " + disk.source + ", which cannot be copied";

@@ -344,6 +344,20 @@ TEST_F(RehearsalJobs, FailsOnceTheResourceHasChanged) {
   EXPECT_EQ(outcomes_["0000000a.0"], jobs::FAILED) << "it was canceled";
 }
 
+TEST_F(RehearsalJobs, DoesNotPassWithoutTheData) {
+  observed_.clear();
+  rehearse(jobs::SUCCEEDED);
+  expect_failure("shop-db-1 has no complete disk to copy");
+}
+
+TEST_F(RehearsalJobs, RefusesAReturnToARetainedDisk) {
+  RetainedDisk& disk = hosts_[1].retained.emplace_back();
+  disk.instance = {"shop-db-1"};
+  disk.image = changed_.roles[{"db"}].slots[0].image = "former.qcow2";
+  rehearse(jobs::SUCCEEDED);
+  expect_failure("would get a former disk back");
+}
+
 TEST_F(RehearsalJobs, NamesWhatCannotBeCopiedOrIsolated) {
   DesiredResource desired = expanded();
   EXPECT_EQ(find_rehearsal_obstacle(desired), "");
