@@ -11,6 +11,7 @@
 #include "resources/common/units.hpp"
 #include "resources/desired/guest_needs.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/scheduler/platforms.hpp"
 
 namespace cierzo {
 namespace {
@@ -84,6 +85,21 @@ std::string sandbox_host_problem(const FreeCapacity& capacity, const DesiredReso
       return problem.text;
   }
   return is_in_pool ? "" : "is not in the pool";
+}
+
+// A new image may need a feature that this host has, and that the pool's common CPU lacks.
+void choose_test_cpus(const ClusterState& cluster, const HostView& sandbox,
+                      const DesiredResource& changed, jobs::Rehearsal& rehearsal) {
+  std::set<RoleName> roles;
+  for (const Instance& vm : changed.instances) {
+    if (!roles.insert(vm.roles.front()).second) continue;
+    const GuestCpu common = choose_common_cpu(vm, sandbox, cluster.hosts);
+    jobs::Rehearsal::Cpu& cpu = *rehearsal.add_common_cpus();
+    cpu.set_role(vm.roles.front().value);
+    cpu.set_model(common.model);
+    cpu.set_features(common.features);
+    cpu.set_model_features(common.model_features);
+  }
 }
 
 // Adds the first part, and one for each image that its host lacks.
@@ -181,8 +197,7 @@ std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
                                                             : "";
 }
 
-Assignment assign_rehearsal(const ClusterState& cluster, const jobs::Rehearsal& rehearsal,
-                            int unprotected) {
+Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehearsal) {
   std::string error;
   const std::optional<DesiredResource> changed = from_declaration(rehearsal.declaration(), error);
   if (!changed) return refuse_rehearsal(error);
@@ -203,11 +218,16 @@ Assignment assign_rehearsal(const ClusterState& cluster, const jobs::Rehearsal& 
                       std::ranges::count(disks.parts, id.value, &backup::Part::host),
                       std::ranges::count_if(images, has), ledger.of(id)->memory_free_kib);
   });
+  rehearsal.set_unprotected(count_unprotected(cluster));
   std::vector<std::string> problems;
   for (const HostId id : hosts) {
     std::string problem = sandbox_host_problem(*ledger.of(id), *changed);
-    if (problem.empty()) problem = spare_capacity_problem(cluster, id, rehearsal, unprotected);
-    if (problem.empty()) return add_sandbox_parts(cluster, *index.host(id), images, disks);
+    if (problem.empty())
+      problem = spare_capacity_problem(cluster, id, rehearsal, rehearsal.unprotected());
+    if (problem.empty()) {
+      choose_test_cpus(cluster, *index.host(id), *changed, rehearsal);
+      return add_sandbox_parts(cluster, *index.host(id), images, disks);
+    }
     if (problems.size() < rehearsal_hosts_named_max)
       problems.push_back(index.host_name(id) + " " + problem);
   }

@@ -24,8 +24,7 @@ namespace cierzo {
 [[nodiscard]] std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
                                                  const jobs::Rehearsal& rehearsal, int unprotected);
 
-// Returns the parts of the job.
-[[nodiscard]] Assignment assign_rehearsal(const ClusterState& cluster,
-                                          const jobs::Rehearsal& rehearsal, int unprotected);
+// Returns the parts of the job, and sets `unprotected` and `common_cpus` of `rehearsal`.
+[[nodiscard]] Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehearsal);
 
 }  // namespace cierzo

@@ -60,9 +60,10 @@ class Rehearsals final : public JobKind {
       jobs_.live(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
       return;
     }
-    const auto result = round.compute(job, [details = job.rehearsal()](const ClusterState& then) {
-      const int unprotected = count_unprotected(then);
-      return std::pair(assign_rehearsal(then, details, unprotected), unprotected);
+    const auto result = round.compute(job, [job](const ClusterState& then) {
+      jobs::Rehearsal details = job.rehearsal();
+      const Assignment parts = assign_rehearsal(then, details);
+      return std::pair(parts, details);
     });
     if (!result) return;
     const Assignment& assigned = result->first;
@@ -74,7 +75,7 @@ class Rehearsals final : public JobKind {
     job.mutable_parts()->Assign(assigned.parts.begin(), assigned.parts.end());
     for (const std::string& warning : abridge_warnings(assigned.warnings))
       job.add_warnings(warning);
-    job.mutable_rehearsal()->set_unprotected(result->second);
+    *job.mutable_rehearsal() = result->second;
     job.set_started_at(deps_.wall_seconds());
     enter(round, job, jobs::RUNNING);
   }

@@ -123,7 +123,11 @@ void boot_rehearsed_vms(RunningTask& running, const HostDrivers& drivers, std::s
   await_boot_permission(running);
   const auto sandbox = drivers.backup->make_sandbox(directory.path, running.control);
   std::set<InstanceName> booted;
-  for (const Instance& vm : desired.instances) {
+  for (Instance vm : desired.instances) {
+    for (const jobs::Rehearsal::Cpu& cpu : task.rehearsal().common_cpus()) {
+      if (cpu.role() == vm.roles.front().value)
+        vm.common_cpu = {cpu.model(), cpu.features(), cpu.model_features()};
+    }
     running.control.check();
     running.control.begin_step("booting the test VM of " + vm.name.value);
     sandbox->start(vm, images.at(vm.image), disks.at(vm.name));
