@@ -208,13 +208,24 @@ Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehear
   if (!disks.wait_reason.empty()) return disks;
   std::set<std::string> images;
   for (const Instance& vm : changed->instances) images.insert(vm.image);
+  std::map<std::string, std::uint64_t> data_bytes;  // By storage class, as far as it is reported.
+  for (const backup::Part& part : disks.parts) {
+    const Instance& vm = *find_instance(*changed, part.source());
+    for (const Observed* seen : index.observed(vm.name)) {
+      if (seen->host.value == part.host())
+        data_bytes[vm.storage_class] += seen->primary.layout.used_bytes;
+    }
+  }
   CapacityLedger ledger(cluster, index);
   std::vector<HostId> hosts = backup_hosts(cluster);
   if (hosts.empty()) return {.wait_reason = "no host is available"};
   std::ranges::stable_sort(hosts, std::greater{}, [&](HostId id) {
     const HostView& host = *index.host(id);
     const auto has = [&](const std::string& image) { return host.images.contains(image); };
-    return std::tuple(!host.degraded,
+    const auto has_space = [&](const auto& data) {
+      return disk_space_problem(*ledger.of(id), data.first, data.second).empty();
+    };
+    return std::tuple(std::ranges::all_of(data_bytes, has_space), !host.degraded,
                       std::ranges::count(disks.parts, id.value, &backup::Part::host),
                       std::ranges::count_if(images, has), ledger.of(id)->memory_free_kib);
   });
