@@ -87,6 +87,45 @@ std::string sandbox_host_problem(const FreeCapacity& capacity, const DesiredReso
   return is_in_pool ? "" : "is not in the pool";
 }
 
+// Returns CapacityShortage::unprotected. It covers one loss by default, even with two hosts.
+int count_unprotected(ClusterState cluster) {
+  cluster.failover_hosts = cluster.failover_hosts.value_or(1);
+  return capacity_shortage(std::move(cluster)).unprotected;
+}
+
+// Adds the load of the test VMs to their host. With a `sign` of -1, it removes that.
+ClusterState with_test_vms(ClusterState cluster, HostId host, const jobs::Rehearsal& rehearsal,
+                           int sign) {
+  HostCapacity& capacity = find_by(cluster.hosts, &HostView::id, host)->capacity;
+  const auto take = [sign](std::uint64_t& left, std::uint64_t kib) {
+    left = sign < 0 ? left + kib : left - std::min(left, kib);
+  };
+  take(capacity.memory_free_kib,
+       rehearsal.memory_kib() + rehearsal.vms() * capacity.vm_overhead_kib);
+  take(capacity.memory_returning_kib, rehearsal.memory_kib());
+  capacity.cpus_free -= sign * rehearsal.cpus();
+  return cluster;
+}
+
+// Returns why the host cannot spare the capacity for test VMs that have yet to boot, as a phrase
+// that follows its name. `unprotected` is the result of count_unprotected().
+std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
+                                   const jobs::Rehearsal& rehearsal, int unprotected) {
+  const StateIndex index(cluster);
+  CapacityLedger ledger(cluster, index);
+  const FreeCapacity& left = *ledger.of(host);
+  const std::uint64_t kept =
+      left.memory_for_standbys_kib + rehearsal.vms() * left.host->capacity.vm_overhead_kib;
+  const std::uint64_t spare = left.memory_free_kib - std::min(left.memory_free_kib, kept);
+  if (spare < rehearsal.memory_kib() || left.cpus_free < rehearsal.cpus()) {
+    return "can spare only " + std::to_string(spare / 1024) + " MiB and " +
+           counted(std::max(left.cpus_free, 0), "vCPU");
+  }
+  return count_unprotected(with_test_vms(cluster, host, rehearsal, 1)) > unprotected
+             ? "needs that capacity for a failover"
+             : "";
+}
+
 // A new image may need a feature that this host has, and that the pool's common CPU lacks.
 void choose_test_cpus(const ClusterState& cluster, const HostView& sandbox,
                       const DesiredResource& changed, jobs::Rehearsal& rehearsal) {
@@ -169,32 +208,20 @@ bool awaits_first_reports(const ClusterState& cluster) {
   });
 }
 
-int count_unprotected(ClusterState cluster) {
-  cluster.failover_hosts = cluster.failover_hosts.value_or(1);
-  return capacity_shortage(std::move(cluster)).unprotected;
-}
-
-std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
-                                   const jobs::Rehearsal& rehearsal, int unprotected) {
-  const StateIndex index(cluster);
-  CapacityLedger ledger(cluster, index);
-  const FreeCapacity* left = ledger.of(host);
-  if (left == nullptr || !StateIndex::answers(*left->host)) return "is not responding";
-  const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
-  const std::uint64_t overhead = rehearsal.vms() * left->host->capacity.vm_overhead_kib;
-  const std::uint64_t spare =
-      minus(left->memory_free_kib, left->memory_for_standbys_kib + overhead);
-  if (spare < rehearsal.memory_kib() || left->cpus_free < rehearsal.cpus()) {
-    return "can spare only " + std::to_string(spare / 1024) + " MiB and " +
-           counted(std::max(left->cpus_free, 0), "vCPU");
-  }
-  ClusterState loaded = cluster;
-  HostCapacity& capacity = find_by(loaded.hosts, &HostView::id, host)->capacity;
-  capacity.memory_free_kib = minus(capacity.memory_free_kib, rehearsal.memory_kib() + overhead);
-  capacity.memory_returning_kib = minus(capacity.memory_returning_kib, rehearsal.memory_kib());
-  capacity.cpus_free -= rehearsal.cpus();
-  return count_unprotected(std::move(loaded)) > unprotected ? "needs that capacity for a failover"
-                                                            : "";
+RehearsalCapacity check_rehearsal_capacity(const ClusterState& cluster, HostId host,
+                                           const jobs::Rehearsal& rehearsal) {
+  const HostView* sandbox = find_by(cluster.hosts, &HostView::id, host);
+  if (sandbox == nullptr || !StateIndex::answers(*sandbox)) return RehearsalCapacity::taken;
+  // A VM was placed there while the test VMs booted, and the host is losing its own reserve.
+  if (sandbox->capacity.memory_returning_kib < sandbox->capacity.memory_reserved_kib / 2)
+    return RehearsalCapacity::needed;
+  const int unprotected = count_unprotected(cluster);
+  if (unprotected > rehearsal.unprotected() &&
+      unprotected > count_unprotected(with_test_vms(cluster, host, rehearsal, -1)))
+    return RehearsalCapacity::needed;
+  return spare_capacity_problem(cluster, host, rehearsal, unprotected).empty()
+             ? RehearsalCapacity::spare
+             : RehearsalCapacity::taken;
 }
 
 Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehearsal) {

@@ -16,13 +16,13 @@ namespace cierzo {
 
 // The following simulate the loss of each host, and must not run on the main loop.
 
-// Returns CapacityShortage::unprotected. It covers one loss by default, even with two hosts.
-[[nodiscard]] int count_unprotected(ClusterState cluster);
-
-// Returns why the host cannot spare the capacity for test VMs that have yet to boot, as a phrase
-// that follows its name. `unprotected` is the result of count_unprotected().
-[[nodiscard]] std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
-                                                 const jobs::Rehearsal& rehearsal, int unprotected);
+enum class RehearsalCapacity {
+  spare,   // The test VMs may boot.
+  taken,   // They may not boot, but may keep running. Their host reports them as load.
+  needed,  // The job must end.
+};
+[[nodiscard]] RehearsalCapacity check_rehearsal_capacity(const ClusterState& cluster, HostId host,
+                                                         const jobs::Rehearsal& rehearsal);
 
 // Returns the parts of the job, and sets `unprotected` and `common_cpus` of `rehearsal`.
 [[nodiscard]] Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehearsal);

@@ -80,24 +80,23 @@ class Rehearsals final : public JobKind {
     enter(round, job, jobs::RUNNING);
   }
 
-  // H3: returns whether the test VMs may boot now, and cancels the job if the failover capacity
-  // has shrunk. Their host reports them as load once they run.
+  // H3: returns whether the test VMs may boot now, and cancels the job if their capacity is needed.
   bool watch_capacity(JobRound& round, const jobs::Job& job) {
     if (awaits_first_reports(round.cluster())) return false;
     const Time now = deps_.executor.now();
+    const HostId host{job.parts(0).host()};
     if (checked_.job != job.id() || now - checked_.at >= rehearsal_capacity_interval) {
-      const auto result = round.compute(job, [job](const ClusterState& then) {
-        const int unprotected = count_unprotected(then);
-        return std::pair(unprotected, spare_capacity_problem(then, {job.parts(0).host()},
-                                                             job.rehearsal(), unprotected));
+      const auto result = round.compute(job, [job, host](const ClusterState& then) {
+        return check_rehearsal_capacity(then, host, job.rehearsal());
       });
-      const bool has_shrunk = result && result->first > job.rehearsal().unprotected();
-      if (has_shrunk)
+      if (result == RehearsalCapacity::needed)
         jobs_.cancel(job, "it was canceled because the cluster lacks failover capacity");
-      if (result) checked_ = {job.id(), now, !has_shrunk && result->second.empty()};
+      if (result) checked_ = {job.id(), now, result == RehearsalCapacity::spare};
     }
+    // A VM may have been placed on the host since that check.
     return checked_.job == job.id() && checked_.may_boot &&
-           now - checked_.at < 2 * rehearsal_capacity_interval;
+           now - checked_.at < 2 * rehearsal_capacity_interval &&
+           spare_memory_kib(round.cluster(), host) >= job.rehearsal().memory_kib();
   }
 
   void follow_tasks(JobRound& round, jobs::Job& job) {

@@ -358,6 +358,14 @@ TEST_F(RehearsalJobs, RefusesAReturnToARetainedDisk) {
   expect_failure("would get a former disk back");
 }
 
+TEST_F(RehearsalJobs, YieldsWhenItsHostIsOvercommitted) {
+  rehearse(jobs::RUNNING);
+  hosts_[1].capacity.memory_reserved_kib = 512 << 10;
+  hosts_[1].capacity.memory_free_kib = 0;
+  run();
+  expect_failure("lacks failover capacity");
+}
+
 TEST_F(RehearsalJobs, NamesWhatCannotBeCopiedOrIsolated) {
   DesiredResource desired = expanded();
   EXPECT_EQ(find_rehearsal_obstacle(desired), "");
