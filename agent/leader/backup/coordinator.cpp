@@ -412,7 +412,8 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
     return finish(round, job, "repository " + job.backup().repository() + " was removed");
   std::ptrdiff_t backups = 0;
   for (const auto& [id, other] : round.jobs) {
-    if (excludes_each_other(job, other) && is_in_progress(other)) {
+    if (excludes_each_other(job, other) &&
+        (is_in_progress(other) || other.state() == jobs::DELETING)) {
       live = {"waiting for job " + id};
       return;
     }

@@ -49,6 +49,17 @@ class Rehearsals final : public JobKind {
     const DesiredResource* stored = find_declared(round.cluster(), job.resource());
     if ((stored ? stored->resource->revision : 0) != job.rehearsal().revision())
       return "the resource has changed meanwhile; see: agentctl history " + job.resource();
+    // These must not wait for a test, and they replace the data that it is about.
+    for (const auto& [id, other] : round.jobs) {
+      if ((other.kind() == jobs::RESTORE || other.kind() == jobs::SNAPSHOT_ROLLBACK) &&
+          !has_ended(other.state()) && other.resource() == job.resource())
+        return "the " + kind_name(other.kind()) + " job " + id + " replaces its data";
+    }
+    for (const HostView& host : round.cluster().hosts) {
+      if (host.drain != HostDrain::no && job.parts_size() > 0 &&
+          job.parts(0).host() == host.id.value)
+        return host.name + " " + describe_drain(host);
+    }
     return jobs_.cancel_reason(job);
   }
 

@@ -366,6 +366,16 @@ TEST_F(RehearsalJobs, YieldsWhenItsHostIsOvercommitted) {
   expect_failure("lacks failover capacity");
 }
 
+TEST_F(RehearsalJobs, DoesNotDelayARestore) {
+  rehearse(jobs::RUNNING);
+  jobs::Job restore = leader_->make_job("0000000b", jobs::RESTORE);
+  restore.set_resource("shop");
+  restore.mutable_backup();
+  commit({{job_key(restore.id()), restore.SerializeAsString()}});
+  run();
+  expect_failure("the restore job 0000000b replaces its data");
+}
+
 TEST_F(RehearsalJobs, NamesWhatCannotBeCopiedOrIsolated) {
   DesiredResource desired = expanded();
   EXPECT_EQ(find_rehearsal_obstacle(desired), "");
