@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <filesystem>
 #include <random>
+#include <thread>
 
 #include "agent/worker/backup/disks.hpp"
+#include "agent/worker/backup/file_offer.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
 #include "resources/os/files.hpp"
@@ -227,6 +229,28 @@ TEST(SavedDeclaration, AChildProcessValidatesIt) {
 TEST_F(BackupDisks, ACopyHasEveryByteUpToAnUnalignedEnd) {
   copy_disk(capture_, capture_.disks[0], root_ + "/copy.raw", "copying", control_);
   EXPECT_TRUE(file_text(root_ + "/copy.raw") == capture_.content);
+}
+
+TEST_F(BackupDisks, ASparseCopyReachesAnotherHostDespiteRepeatedSignals) {
+  copy_disk(capture_, capture_.disks[0], root_ + "/copy.raw", "copying", control_);
+  jobs::FileOffer offer;
+  add_offered_file(offer, "", root_ + "/copy.raw");
+  jobs::Task task;
+  for (const std::uint32_t part : {0U, 1U}) (*task.mutable_partners())[part].set_host(part + 1);
+  RunningTask first(task), provider(task);
+  first.send_signal = provider.send_signal = [&](HostId to, const jobs::Signal& sent) {
+    for (int i = 0; i < 2; ++i)
+      (to.value == 1 ? first : provider).add_signal({HostId{3 - to.value}, sent.text()});
+  };
+  Transfers transfers;
+  const std::jthread serving(
+      [&] { (void)guarded([&] { serve_files(provider, transfers, [&] { return offer; }); }); });
+  FileFetcher fetcher(first, root_);
+  std::string path;
+  EXPECT_NO_THROW(path = fetcher.fetch(1, fetcher.await_offer(1), "", "the disk"));
+  provider.control.cancel("the test has ended");
+  EXPECT_NE(path, root_ + "/copy.raw");
+  EXPECT_TRUE(file_text(path) == capture_.content);
 }
 
 }  // namespace
