@@ -19,7 +19,7 @@
 namespace cierzo {
 namespace {
 
-constexpr int schema_version = 10;
+constexpr int schema_version = 11;
 
 // Other users may traverse the directory, but not list it.
 constexpr mode_t directory_mode = S_IRWXU | S_IXGRP | S_IXOTH;
