@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <sstream>
+#include <utility>
 
 #include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
@@ -176,6 +178,20 @@ std::vector<std::string> details_of_new(const Resource& resource) {
   return lines;
 }
 
+// A role that the manifest defines begins with a generated `count`, which follows only from the
+// form of its addresses (schema/inline_roles.cpp).
+auto files_without_role_counts(const Type& type) {
+  auto files = type.files;
+  if (!files.contains(roles_file)) return files;
+  std::istringstream lines(std::exchange(files[roles_file], {}));
+  for (std::string line; std::getline(lines, line);) {
+    if (const std::size_t at = line.find('{'); at != line.npos)
+      line.erase(at, line.find_first_of(",}", at) - at);
+    files[roles_file] += line + "\n";
+  }
+  return files;
+}
+
 std::vector<std::string> details_of(const DesiredResource& from, const DesiredResource& to) {
   const Resource &before = *from.resource, &after = *to.resource;
   Details details;
@@ -246,7 +262,9 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   }
   details.compare_all(old_attributes, new_attributes, false);
   details.compare_all(print_attributes(before, true), print_attributes(after, true), true);
-  if (before.type_digest != after.type_digest) {
+  if (before.type_digest != after.type_digest &&
+      (details.lines.empty() ||
+       files_without_role_counts(*from.type) != files_without_role_counts(*to.type))) {
     details.lines.push_back("type or scripts: changed");
   }
   return std::move(details.lines);
