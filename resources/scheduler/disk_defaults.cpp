@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "manifests/nearest.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/expand.hpp"
@@ -58,6 +59,19 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
     }
   }
   return pool;
+}
+
+// Describes the first entry of the pool that names no host, or returns an empty string.
+std::string find_pool_typo(const Instance& instance, const ClusterState& cluster) {
+  std::vector<std::string> names;
+  for (const HostView& host : cluster.hosts) names.push_back(host.name);
+  for (const std::string& entry : instance.pool) {
+    if (std::ranges::count(names, entry) > 0 || find_by(cluster.hosts, &HostView::address, entry))
+      continue;
+    return "'" + entry + "' in its pool is not a host of this cluster; " +
+           manifests::did_you_mean(entry, names, "correct the pool");
+  }
+  return {};
 }
 
 // True when no host can list the Ceph pool, and some host has or may have Ceph.
@@ -327,9 +341,10 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
       if (why.empty()) continue;
       const bool is_changed = is_new || earlier->pool != vm->pool || earlier->image != vm->image ||
                               earlier->storage_class != vm->storage_class;
+      const std::string typo = pool.shortage.empty() ? "" : find_pool_typo(*vm, cluster);
+      why = typo.empty() ? why + ", or set disk: local" : typo;
       problems.push_back(
-          {subject + ": its disks cannot be replicated: " + why + ", or set disk: local",
-           role.declared && is_changed});
+          {subject + ": its disks cannot be replicated: " + why, role.declared && is_changed});
       break;
     }
   }

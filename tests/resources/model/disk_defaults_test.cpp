@@ -222,6 +222,14 @@ TEST_F(DiskDefaults, ReplicationNeedsASecondHost) {
             "host to the pool, or set disk: local");
 }
 
+TEST_F(DiskDefaults, ATypoInThePoolIsNoReasonToGiveUpReplication) {
+  apply("pool: [node1, nod2]", ", disk: replicated");
+  ASSERT_EQ(problems_.size(), 1U);
+  EXPECT_EQ(problems_[0].text,
+            "web.shop.database: its disks cannot be replicated: 'nod2' in its pool is not a host "
+            "of this cluster; did you mean 'node2'?");
+}
+
 TEST_F(DiskDefaults, DifferentImagesAreAnErrorOnlyIfReplicationIsDeclared) {
   for (HostView& host : cluster_.hosts) {
     host.contents["a.qcow2"].files.emplace_back().sha256 = host.name == "node3" ? "b" : "a";
