@@ -59,7 +59,10 @@ ApiResponse invalid_fields(const std::vector<FieldError>& errors, const std::str
     DiagnosticRow& row = *view.add_diagnostics();
     row.set_field(errors[i].field.substr(0, text_bytes_max));
     row.set_message(errors[i].message.substr(0, text_bytes_max));
-    view.add_errors(row.field() + (row.field().empty() ? "" : ": ") + row.message());
+    // The client fills in the revision that it has read, so the user does not know those fields.
+    const bool is_typed =
+        !row.field().empty() && row.field() != "planned" && row.field() != "revision";
+    view.add_errors((is_typed ? row.field() + ": " : "") + row.message());
   }
   return {status, to_json(view)};
 }

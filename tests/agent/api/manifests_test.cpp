@@ -420,6 +420,22 @@ TEST_F(SettingsTest, AnUntouchedFormKeepsTheStoredText) {
   EXPECT_EQ(get().manifest(), one_vm_);
 }
 
+TEST_F(SettingsTest, AFurtherInterfaceChangesNoScripts) {
+  put(one_vm_);
+  const std::string target = "/v1/plan/settings/shop";
+  const std::string plan = send_values({{"interfaces.1.ip", "10.0.0.12"}}, target).body;
+  expect_part(plan, "vm: interfaces: ");
+  EXPECT_EQ(plan.find("type or scripts"), plan.npos) << plan;
+  const std::string other = replaced(one_vm_, "start: go", "start: run") + "    vm_ncpu: 2\n";
+  expect_part(send_as(alice, "PUT", shop_path, other).body, "type or scripts: changed");
+}
+
+TEST_F(SettingsTest, AConflictNamesNoInternalField) {
+  put(one_vm_);
+  expect_part(send_values({{"vm_ncpu", "2"}}, path_ + "?planned=7").body,
+              R"("errors":["shop has changed since)");
+}
+
 TEST_F(SettingsTest, ErrorsNameTheirKeys) {
   put(one_vm_);
   EXPECT_EQ(errors(400, {{"vm_mem", "2G"}, {"vm_ncpu", "many"}}),
