@@ -117,6 +117,14 @@ class NewVmComposer {
     plan.mutable_warnings()->MergeFrom(answer.warnings());
     *answer.mutable_warnings() = plan.warnings();
     *answer.mutable_changes() = plan.changes();
+    // The VM starts where the image arrives first, and the client chooses that host.
+    for (ActionRow& action : *plan.mutable_actions()) {
+      if (answer.missing_image().empty() || action.action() != "start" ||
+          action.instance() != answer.instance())
+        continue;
+      action.clear_host();
+      action.set_text("start " + action.instance() + " after the import");
+    }
     if (request_.dry_run()) *answer.mutable_plan() = std::move(plan);
     return to_json(answer);
   }
