@@ -191,8 +191,7 @@ TEST_F(HandlerTest, AChildThatCrashesFailsOnlyItsRequest) {
 // AddressSanitizer replaces the allocator that is measured and limited.
 #ifndef __SANITIZE_ADDRESS__
 TEST_F(HandlerTest, TheMemoryOfAnExpansionIsMeasuredAndLimited) {
-  used_ = &forking_;
-  const auto apply_large = [this](std::uint32_t count, int copies = 1) {
+  const auto apply_large = [this](std::uint32_t count) {
     Declarations request = plain("large", "");
     request.resources[0].network = NetworkBy::cloud_init;
     request.resources[0].cloud_init.user_data = "#cloud-config\n#" + std::string(65'000, 'u');
@@ -200,13 +199,18 @@ TEST_F(HandlerTest, TheMemoryOfAnExpansionIsMeasuredAndLimited) {
     slots.clear();
     for (std::uint32_t i = 0; i < count; ++i)
       slots.push_back({print_ipv4(0x0a010001 + i), "a.qcow2", static_cast<int>(i + 1)});
-    for (int i = 1; i < copies; ++i)
-      request.resources.emplace_back(request.resources[0]).name.value += std::to_string(i);
     return status_of({"POST", "/v1/apply", test::json(request)});
   };
-  EXPECT_EQ(apply_large(3300, 3), 413) << body_.substr(0, 300);
+  // A child has a deadline in real time, so the large expansion runs without one.
   EXPECT_EQ(apply_large(1600), 409);
   EXPECT_NE(body_.find("of the leader's memory"), std::string::npos) << body_.substr(0, 300);
+  used_ = &forking_;
+  std::string ballast;  // Its pages are not touched, which would take seconds.
+  inject_ = [&](const WorkScope& scope) {
+    if (watched_.is_aside && scope.kind() == WorkKind::planning) ballast.reserve(1U << 30);
+  };
+  EXPECT_EQ(apply_large(10), 413) << body_.substr(0, 300);
+  inject_ = nullptr;
   EXPECT_EQ(apply_large(10), 200);
 }
 #endif

@@ -6,6 +6,13 @@
 namespace cierzo::ctl::hosts_test {
 namespace {
 
+// The seconds of progress lines are real ones, so they depend on the load of the computer.
+std::string with_zero_times(std::string text) {
+  for (auto at = text.find(" s  ", 4); at != text.npos; at = text.find(" s  ", at + 1))
+    text.replace(at - 4, 4, "   0");
+  return text;
+}
+
 // The subcommand lists the VMs that it would start and warns of the risk. Without a terminal it
 // changes nothing and suggests --yes.
 TEST_F(Ctl, ConfirmLostNeedsConfirmation) {
@@ -124,7 +131,7 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
                                   {200, api::to_json(draining({next}))},
                                   {200, api::to_json(draining({}))}});
   EXPECT_EQ(run({"host", "drain", "node2"}), exit_done) << err_;
-  EXPECT_EQ(out_,
+  EXPECT_EQ(with_zero_times(out_),
             "   0 s  web-1 is moving\n   0 s  web-2 is waiting to move: its turn\n"
             "   0 s  no leader: missing: node3; waiting\n   0 s  web-1 has left node2\n"
             "   0 s  web-2 has left node2\nnode2 runs no VMs and can be shut down\n");
@@ -138,7 +145,7 @@ TEST_F(Ctl, DrainWaitsForASyncAndNamesTheDisksWithoutRedundancy) {
   script("POST /v1/hosts/drain",
          {syncing, syncing, syncing, syncing, {200, api::to_json(draining({alone}))}});
   EXPECT_EQ(run({"host", "drain", "node2"}), exit_done) << err_;
-  EXPECT_EQ(out_,
+  EXPECT_EQ(with_zero_times(out_),
             "   0 s  db-1 is waiting for its replica: 40 %\n   0 s  db-1 is in sync\n"
             "node2 runs no VMs and can be shut down\n"
             "  db-2 is left without a replica and cannot fail over: node2 is drained\n");
@@ -190,9 +197,9 @@ TEST_F(Ctl, RebalanceFollowsItsJobThroughALeaderChange) {
          {job("message: 'web-1: it boots'"), api::no_leader("missing: node3"),
           job("state: succeeded message: 'moved 1 VM'")});
   EXPECT_EQ(run({"rebalance", "--yes"}), exit_done) << err_;
-  EXPECT_TRUE(
-      out_.starts_with("   0 s  web-1 is moving from node1 to node2\n   0 s  web-1: it boots\n"
-                       "   0 s  no leader: missing: node3\nmoved 1 VM; more moves are possible"))
+  EXPECT_TRUE(with_zero_times(out_).starts_with(
+      "   0 s  web-1 is moving from node1 to node2\n   0 s  web-1: it boots\n"
+      "   0 s  no leader: missing: node3\nmoved 1 VM; more moves are possible"))
       << out_;
 }
 
