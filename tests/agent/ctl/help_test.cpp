@@ -54,6 +54,11 @@ TEST_F(Ctl, AnUnknownNounDoesNotLeadToTheVerbAlone) {
   }
 }
 
+TEST_F(Ctl, TheNounVmLeadsToTheList) {
+  EXPECT_EQ(run({"vm", "list"}), exit_usage);
+  EXPECT_EQ(err_, "agentctl: unknown subcommand 'vm'; did you mean 'list'?\n");
+}
+
 TEST(Suggestions, TheWordsOfOtherToolsLeadToTheSameAction) {
   expect_suggestions({{"reboot", "restart"},
                       {"hosts", "host list"},
