@@ -129,7 +129,7 @@ def drain_a_host(page):
     vm = vm_on_another_host(page, "server")
     page.go(f"host/{vm['host']}")
     page.begin("drain")
-    page.shows("dialog", f"{vm['name']}: is live-migrated", "leaves these snapshots behind")
+    page.shows("dialog", f"{vm['name']}: live migration to", "leaves these snapshots behind")
     page.screenshot("drain")
     page.confirm(vm["host"])
     page.shows("#facts", "drained", seconds=SECONDS)

@@ -36,8 +36,10 @@ async function send_each(targets, send, report) {
 
 const job_of = (answer) => answer.job?.id ?? answer.id;
 
+const problem_text = (name, problem) => (problem.includes(name + ":") ? problem : `${name}: ${problem}`);
+
 const show_results = (results) => [
-  warnings(results.flatMap(({name, problem, answer}) => (problem ? [named(name, problem)] : answer.warnings ?? []))),
+  warnings(results.flatMap(({name, problem, answer}) => (problem ? [problem_text(name, problem)] : answer.warnings ?? []))),
   bullets(results.filter(({answer}) => answer).map(({name, answer}) =>
     (job_of(answer) ? [named(name, "accepted as "), make("a", {href: href("job", job_of(answer))}, "job " + job_of(answer))] :
       named(name, answer.message || "accepted"))))];
@@ -58,7 +60,7 @@ const bulk = (label, {text, fields, as_whole, interrupts, has_dry_run, send}) =>
         if (job_of(answer)) follow_job(job_of(answer));
         return answer;
       }, report);
-      const problems = results.filter(({problem}) => problem).map(({name, problem}) => `${name}: ${problem}`);
+      const problems = results.filter(({problem}) => problem).map(({name, problem}) => problem_text(name, problem));
       return {results, message: `${results.length - problems.length} of ${count(results.length, "request")} accepted`, warnings: problems.slice(0, 1)};
     },
     done: ({results}) => show_results(results),

@@ -30,7 +30,8 @@ export function show_drain({host, instances, unreported, single_copy, full_copy,
   const phrases = {blocked: "cannot be evacuated", disk_only: "only its disk is here", replica_only: "its replica stays here",
     syncing: "waits for its replica", degraded: "is left without a replica"};
   const disks = (names, text) => (names.length ? [`these disks ${text}: ${names.join(", ")}`] : []);
-  return [bullets(instances.map((row) => named(row.instance, phrases[row.state] || how_it_moves(row), row.reason))) || note("No VM has to move."),
+  return [bullets(instances.map((row) => named(row.instance,
+    phrases[row.state] || !row.reason.startsWith("live migration to ") && how_it_moves(row), row.reason))) || note("No VM has to move."),
     warnings([...disks(single_copy, `have one copy and cannot fail over while ${host} is down`),
       ...disks(full_copy, "are copied in full if another host can take them"),
       ...snapshots_left_behind, ...snapshots_weakened, ...(unreported ? ["the host has not reported, so it may have more VMs"] : [])])];

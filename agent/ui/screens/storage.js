@@ -3,7 +3,7 @@ import {action} from "../actions/table.js";
 import {get} from "../lib/api.js";
 import {make} from "../lib/dom.js";
 import {date, size} from "../lib/format.js";
-import {dotted, heading, link, section, table, toolbar, warnings} from "../lib/widgets.js";
+import {dotted, heading, link, note, section, table, toolbar, warnings} from "../lib/widgets.js";
 import {jobs} from "../live/jobs.js";
 import {seen} from "../live/store.js";
 import {backup_section, snapshot_section} from "../parts/copies.js";
@@ -38,8 +38,8 @@ export function storage_screen(view) {
   const polled = (target, build) => view.polled(view.poll(() => get(target)), build);
   return [heading("Storage"),
     section("Disk space", null, view.list(make("div", {class: "hosts"}),
-      () => seen.status.hosts.filter((host) => host.disk_total_bytes).map((host) => ({key: host.name, host})),
-      ({host}) => make("article", {class: "host"}, make("h3", {}, link("host", host.name)), disk_meter(host)))),
+      () => seen.status.hosts.filter((host) => host.disk_total_bytes || host.state !== "online").map((host) => ({key: host.name, host})),
+      ({host}) => make("article", {class: "host"}, make("h3", {}, link("host", host.name)), disk_meter(host) || note(`Unknown: the host is ${host.state}.`)))),
     backup_section(view),
     section("Backup jobs", null, view.polled(jobs, (rows) => job_table(rows.filter((job) => job.repository).slice(-jobs_shown)))),
     section("Repositories", action("add_repository"), polled("v1/backups/repositories", draw_repositories)),
