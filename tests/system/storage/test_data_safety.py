@@ -1,6 +1,6 @@
 """No default destroys data: stateful roles, disk retention, shared disks and per-host volumes.
 
-All tests use one cluster of three hosts and run in this order. They check the data from inside the
+The tests use clusters of three hosts and run in this order. They check the data from inside the
 guests, or as a visitor of the web site.
 """
 
@@ -46,7 +46,7 @@ TEMPLATE = """\
 
 @pytest.fixture(scope="module")
 def cluster():
-    """The cluster. The README's manifest uses the default of 1 GiB of memory for each VM."""
+    """The cluster of the small VMs."""
     with Cluster(hosts=3, memory="6 GiB", own={"/srv": "srv"}) as created:
         created.start_agents()
         created.wait_until_online()
@@ -119,12 +119,22 @@ class TestReadmeWebSite:
     Its disk is replicated at first, which is the default, and then local.
     """
 
+    @pytest.fixture(scope="class")
+    def cluster(self):
+        """A separate cluster, because three outages in a minute degrade a host and move its VMs.
+
+        The README's manifest uses the default of 1 GiB of memory for each VM.
+        """
+        with Cluster(hosts=3, memory="6 GiB",
+                     settings="recovery: {evacuate_degraded_hosts: false}") as created:
+            created.start_agents()
+            created.wait_until_online()
+            yield created
+
     @pytest.fixture(scope="class", autouse=True)
     def web_site(self, cluster):
         """Deploys the web site."""
         samples.apply(cluster, cluster.leader(), readme_manifest(), seconds=WEB_SECONDS)
-        yield
-        agentctl(cluster, "delete", "--yes", "--no-wait", "myweb")
 
     @pytest.fixture
     def host(self, cluster):
