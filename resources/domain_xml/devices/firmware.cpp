@@ -10,11 +10,14 @@ namespace {
 
 using pugi::xml_node;
 
-bool has_variables(xml_node os) {
+bool boots_with_uefi(xml_node os) {
   const xml_node loader = os.child("loader");
-  if (has_value(loader, "stateless", "yes")) return false;
   return os.child("nvram") || has_value(os, "firmware", "efi") ||
          (has_value(loader, "type", "pflash") && has_value(loader, "readonly", "yes"));
+}
+
+bool has_variables(xml_node os) {
+  return boots_with_uefi(os) && !has_value(os.child("loader"), "stateless", "yes");
 }
 
 xml_node find_tpm_emulator(xml_node domain) {
@@ -140,7 +143,7 @@ void set_working_files(xml_node domain, const std::string& variables_file) {
 
 void move_boot_cdroms_to_usb(xml_node domain) {
   const xml_node os = domain.child("os"), devices = domain.child("devices");
-  if (!has_variables(os)) return;
+  if (!boots_with_uefi(os)) return;
   const bool all_boot = os.find_child_by_attribute("boot", "dev", "cdrom");
   int moved = 0;
   for (const xml_node disk : devices.children("disk")) {
@@ -151,7 +154,7 @@ void move_boot_cdroms_to_usb(xml_node domain) {
         !(all_boot || disk.child("boot"))) {
       continue;
     }
-    // In the boot order, OVMF tells USB drives apart only by their controllers.
+    // libvirt does not know that the drive takes a port, so each one gets its own controller.
     const int usb = add_usb_controller(devices);
     const std::string id = "ua-cierzo-cdrom-bus" + std::to_string(moved++);
     connect_only_drive(disk, add_usb_storage(domain, id, usb));

@@ -164,6 +164,14 @@ TEST_F(FirmwareXml, uefi_boots_from_no_sata_cdrom) {
   }
 }
 
+TEST_F(FirmwareXml, stateless_uefi_boots_from_usb_too) {
+  input_.cdroms = {"/images/setup.iso"};
+  vm_.domain_template =
+      "<domain><os firmware='efi'><type machine='q35'>hvm</type><loader stateless='yes'/></os>"
+      "<devices/></domain>";
+  EXPECT_TRUE(has("cdrom-bus0"));
+}
+
 TEST_F(FirmwareXml, the_disk_boots_before_the_iso_images) {
   input_.cdroms = {"/images/setup.iso", "/images/drivers.iso"};
   use_template("<boot dev='cdrom'/>");
