@@ -403,6 +403,9 @@ void ActionRunner::begin(const ResetVm& reset) {
             [self = shared_from_this(), reset](Outcome outcome) {
               if (const auto watch = self->context_.watch(); watch && outcome.ok())
                 watch->was_reset();
+              // See Worker::unblock_reset(). The planner repeats it for a VM that lives on.
+              if (outcome.kind == FailureKind::not_found && !reset.request.empty())
+                return self->finish({});
               if (!outcome.ok() || reset.request.empty()) return self->finish(std::move(outcome));
               self->call(self->strand(Pool::vm), "recording the reset", call_deadline,
                          self->on_vm(&ComputeDriver::note_reset, reset), self->finisher());

@@ -24,6 +24,7 @@ constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Rounding avoids ne
 // A report lists all VMs, so a host with many sends fewer.
 constexpr Duration coalesce_per_vm = 500us;
 constexpr Duration link_poll_every = 20ms;
+constexpr Duration blocked_reset_check = 2s, blocked_reset_deadline = 60s;
 // How long to report that a VM with a shared disk ran here, which reserves its capacity.
 constexpr Duration shared_disk_report_time = 24h;
 
@@ -193,6 +194,7 @@ void Worker::command(const Command& command) {
       const auto stored = std::ranges::find(*queue, id, [](auto& one) { return one.command.id; });
       if (stored == queue->end()) continue;
       stored->durable = true;
+      unblock_reset(stored->command);
       return run_next(name, *queue);
     }
   });
@@ -327,6 +329,29 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   perform(
       command.action, std::move(action_context),
       [this, name, command](const ActionResult& result) { action_ended(name, command, result); });
+}
+
+// A user's reset may wait behind a command or a call that only the end of a hung QEMU frees, so it
+// is also made out of order. The driver kills only a process that still hangs then.
+void Worker::unblock_reset(const Command& command) {
+  const auto* reset = std::get_if<ResetVm>(&command.action.work);
+  if (reset == nullptr || reset->request.empty()) return;
+  const auto check = [this, command, incarnation = reset->incarnation] {
+    const InstanceName& name = command.action.instance;
+    const LocalInstance* local = find_local(name);
+    if (!unfinished_.contains(command.id) || local == nullptr || !local->vm) return;
+    const auto verdict = election::check_at_begin(header(command), context(), config_.mutations);
+    if (!local->vm->process_hangs || verdict != election::CommandVerdict::accepted)
+      return unblock_reset(command);
+    deps_.executor.offload(
+        action_strand(Pool::kill, "unblock " + name.value, command.action.resource),
+        blocked_reset_deadline,
+        [&compute = deps_.drivers.compute, name, incarnation] {
+          (void)compute.reset(name, incarnation);
+        },
+        [](CallEnd) {});
+  };
+  deps_.executor.after(blocked_reset_check, lifetime_.bind(check));
 }
 
 void Worker::action_ended(const InstanceName& name, const Command& command,
@@ -587,6 +612,9 @@ void Worker::take_vms(const HostPoll& poll) {
     local.unarrived = unarrived.contains(name);
     note_disk(name, local);
     local.note_link(now);
+    // Such a process goes on by itself, so nobody must be advised to kill it.
+    if (here && (local.disk_stalled || deps_.guard.stopped_under(name) != 0))
+      local.vm->process_hangs = false;
     if (here && deps_.guard.stopped_under(name) == 0) replicator_.follow(*local.vm);
     note_run(name, local);
     update_monitor(name, local);

@@ -173,6 +173,7 @@ class Worker final : private MigratorOwner {
   [[nodiscard]] CheckSender::Subject find_checked(const InstanceName& name) const;
   [[nodiscard]] LocalInstance* cloud_guest_of(const Action& action);
   void run_next(const InstanceName& name, std::deque<Queued>& queue);
+  void unblock_reset(const Command& command);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   void end_command(Stamp id);
   void end_commands_shown_by(unsigned poll);

@@ -96,6 +96,8 @@ When::Bits situation_of(const Subject& s) {
 // An instance that is to leave its host stays in Plan::leaving while its replica is worked on.
 Decision maintain_replica(Steps& steps, const Subject& s) {
   const Decision decision = steps.redundancy.maintain(s);
+  // No work on a replica ends while QEMU hangs, so a later step would never get its turn.
+  if (const Decision reset = reset_hung_process(steps.ctx, s)) return reset;
   if (decision && s.vm &&
       (!evacuation_reason(steps.ctx, s, *s.vm).empty() || has_lost_uplink(steps.ctx, s) ||
        vm_leaves_degraded_host(steps.ctx, s))) {

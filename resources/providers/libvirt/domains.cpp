@@ -171,7 +171,9 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
     constexpr unsigned long long reported_after_ms = 30'000;
     virDomainRef(domain);
     const Domain handle(domain);
-    row.hangs = row.metadata && monitor_hangs(handle, reported_after_ms);
+    // QEMU may clear its memory for minutes before its first answer.
+    const bool starts = row.coming && reason == VIR_DOMAIN_PAUSED_STARTING_UP;
+    row.hangs = row.metadata && !starts && monitor_hangs(handle, reported_after_ms);
     seen.insert(*known);
   }
   known_ = std::move(seen);

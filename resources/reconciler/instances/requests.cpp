@@ -107,6 +107,7 @@ RequestProblem check_instance(const Context& ctx, const Subject& s, RequestKind 
   if (kind == RequestKind::start || kind == RequestKind::stop) return {};
   if (s.ensure == Ensure::stopped)
     return {"it is stopped", "run: agentctl start " + s.name.value + " [--to HOST]"};
+  if (s.vm && s.vm->process_hangs && kind == RequestKind::reset) return {};
   if (s.vm && (s.vm->run == RunState::running || kind == RequestKind::restart)) return {};
   return {s.copies.unknown.empty() ? "it is not running" : s.copies.unknown,
           "see: agentctl describe " + s.name.value};
@@ -156,7 +157,7 @@ Decision stop_instance(Context& ctx, const Subject& s) {
   return await_unseen_stop(ctx, s);
 }
 
-// This is the only command that is sent beside another one. Both destroy the same incarnation.
+// This command is sent beside another one. Both destroy the same incarnation.
 Decision cut_shutdown_short(Context& ctx, const Subject& s) {
   const InstanceRequest* request = ctx.cluster.find_request(s.name, RequestKind::stop);
   const Action* shutdown = ctx.index.in_flight<StopVm>(s.name);
@@ -168,6 +169,19 @@ Decision cut_shutdown_short(Context& ctx, const Subject& s) {
   };
   if (std::ranges::any_of(ctx.cluster.in_flight, is_other_command)) return Decision::pass();
   return power_off(ctx, s, "powered off by " + request->user, true);
+}
+
+Decision reset_hung_process(Context& ctx, const Subject& s) {
+  if (!s.vm || !s.vm->process_hangs) return Decision::pass();
+  const InstanceRequest* request = ctx.cluster.find_request(s.name, RequestKind::reset);
+  if (!request || s.vm->last_reset == request->id) return Decision::pass();
+  const auto is_this_reset = [&](const InFlight& command) {
+    const auto* reset = std::get_if<ResetVm>(&command.action.work);
+    return reset && reset->request == request->id;
+  };
+  if (std::ranges::any_of(ctx.cluster.in_flight, is_this_reset)) return Decision::pass();
+  return ctx.emit(s.name, s.vm->host, ResetVm{s.vm->incarnation, false, request->id},
+                  "requested by " + request->user);
 }
 
 Decision follow_request(Context& ctx, LiveMigration& migrations, const Subject& s) {

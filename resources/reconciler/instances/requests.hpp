@@ -26,6 +26,9 @@ Decision stop_instance(Context& ctx, const Subject& s);
 // Ends the wait for a guest that is being shut down, if a user has asked for a forced stop.
 Decision cut_shutdown_short(Context& ctx, const Subject& s);
 
+// Sends a user's reset of a VM whose QEMU hangs, even if it is paused or has a command in flight.
+Decision reset_hung_process(Context& ctx, const Subject& s);
+
 // Takes the next step of a restart, a reset or a migration, and adds its end to Plan::requests. An
 // instance without a VM is not started until the request has changed, so its job cannot miss that.
 // A drill delays no start.

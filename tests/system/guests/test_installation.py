@@ -49,9 +49,9 @@ def test_an_installed_system_boots_migrates_and_fails_over(cluster, kind, number
     vm.agentctl("delete", kind, "--yes")
 
 
-def test_an_installer_survives_pauses_and_a_hang_of_its_qemu_is_reported(cluster):
+def test_an_installer_survives_pauses_and_a_hang_of_its_qemu_ends_with_a_reset(cluster):
     cluster.agentctl(cluster.host(1), "image", "import", disks.DIRECTORY / disks.INSTALLER)
-    vm = Vault(cluster, "setup", "10.77.3.5", image="blank", disk_size="64M", disk="local",
+    vm = Vault(cluster, "setup", "10.77.3.5", image="blank", disk_size="64M",
                cdrom=disks.INSTALLER, tpm=False, hang_timeout="off")
     samples.apply(cluster, cluster.leader(), vm.manifest(), "--no-wait")
     host = vm.primary()
@@ -62,10 +62,20 @@ def test_an_installer_survives_pauses_and_a_hang_of_its_qemu_is_reported(cluster
             host.virsh("qemu-monitor-command", vm.name, json.dumps({"execute": command}))
         return "vda wr_req 0" not in host.virsh("domblkstat", vm.name, "vda")
     cluster.wait_until(has_written_after_a_pause, 180, "the installer has booted", poll=0.2)
-    os.kill(vm.pid(), signal.SIGSTOP)
+    disks.wait_until_up(cluster, vm.address)
+    vm.wait_until_in_sync()
+    disks.write(vm.address, disks.FILE, "installed")
+    pid = vm.pid()
+    vm.agentctl("maintenance", "on", host.name)  # It keeps the VM paused until QEMU hangs.
+    host.virsh("suspend", vm.name)
+    os.kill(pid, signal.SIGSTOP)
+    vm.agentctl("maintenance", "off", host.name)
     text = "its QEMU process does not respond"
     cluster.wait_until(lambda: text in vm.agentctl("events"), 90, "the hang is an event", poll=1)
     assert any(text in problem["text"] for problem in cluster.status()["problems"])
-    os.kill(vm.pid(), signal.SIGCONT)
+    assert "paused" in host.virsh("domstate", vm.name)
+    assert "was reset" in cluster.agentctl(cluster.leader(), "reset", vm.name, seconds=90)
+    assert vm.pid() != pid
     disks.wait_until_up(cluster, vm.address)
+    assert disks.read(vm.address, disks.FILE) == "installed"
     samples.wait_for_state(cluster, "setup", "running")
