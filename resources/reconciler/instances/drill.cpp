@@ -8,6 +8,7 @@
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/start.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -42,6 +43,8 @@ DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
     return {"its disk is not in sync"};
   if (one->replica->unverified)
     return {"its replica is unverified; run: agentctl disk scrub " + s.name.value};
+  // The replica may be the damaged copy, and its resync would overwrite the other one.
+  if (!damage_warning(ctx.cluster, s.name).empty()) return {"its disk may be damaged"};
   const HostView& host = *one->host;
   std::string why =
       host.drain != HostDrain::no ? describe_drain(host) : why_cannot_start(ctx, s, host);

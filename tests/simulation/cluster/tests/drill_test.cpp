@@ -198,6 +198,11 @@ TEST_F(Drill, checks_again_before_the_kill) {
   EXPECT_EQ(plan(state).requests.at(vm).error, "crm-vm-1: its disk is not in sync");
 
   state = accepted;
+  state.scrubs[vm].disputed = 1;
+  EXPECT_EQ(kills(state), 0);
+  EXPECT_EQ(plan(state).requests.at(vm).error, "crm-vm-1: its disk may be damaged");
+
+  state = accepted;
   state.hosts.at(2).state = HostState::unreachable;
   EXPECT_EQ(kills(state), 0);
   EXPECT_EQ(plan(state).requests.at(vm).error, "wiki-vm-1 is waiting for a real failover");
