@@ -50,7 +50,8 @@ class DrillJobs final : public JobKind {
   void observe(ClusterState& cluster) const override {
     const jobs::Job* job = find_open_drill();
     if (!job) return;
-    const bool may_kill = std::abs(deps_.wall_seconds() - job->created_at()) < drill_kill_seconds;
+    const bool may_kill = jobs_.cancel_reason(*job).empty() &&
+                          std::abs(deps_.wall_seconds() - job->created_at()) < drill_kill_seconds;
     for (const jobs::Drill::Vm& vm : job->drill().vms()) {
       cluster.requests.emplace(InstanceName{vm.instance()},
                                InstanceRequest{.kind = InstanceRequest::Kind::drill,
@@ -112,6 +113,7 @@ class DrillJobs final : public JobKind {
       if (deps_.executor.now() < seen_.since + seen_.progress.limit()) return;
       if (seen_.progress.stage >= Stage::settling) return succeed(round, job);
     }
+    jobs_.live(job).canceled = why;  // No VM is killed while the failure is being stored.
     job.set_hint("see: agentctl describe " + job.resource());
     round.finish(job, jobs::FAILED, job.resource() + ": " + why);
   }
