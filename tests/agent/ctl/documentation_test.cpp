@@ -141,7 +141,9 @@ std::vector<std::string> words_at(const std::string& line, std::size_t at) {
 std::vector<std::vector<std::string>> commands(const std::string& code) {
   std::vector<std::vector<std::string>> found;
   static const std::regex continued("\\\\\n *");
-  std::istringstream lines(std::regex_replace(code, continued, ""));
+  static const std::regex wrapped_hint("(\n( *)=> .*)\n\\2 {5}");
+  std::istringstream lines(
+      std::regex_replace(std::regex_replace(code, continued, ""), wrapped_hint, "$1 "));
   for (std::string line; std::getline(lines, line);) {
     for (std::size_t at = 0; (at = line.find("agentctl ", at)) != line.npos; at += 9) {
       if (at > 0 && line[at - 1] != ' ') continue;
