@@ -138,10 +138,15 @@ void JobFollower::pause() {
       "see: agentctl job list"};
 }
 
-const api::JobRow& JobFollower::await_end() {
+bool JobFollower::await_end_unless(const std::function<bool()>& gives_up) {
   is_transferring = 0;
-  for (poll(); !is_over(job_); poll()) pause();
+  for (poll(); !is_over(job_) && !gives_up(); poll()) pause();
   waiting_.clear();
+  return is_over(job_);
+}
+
+const api::JobRow& JobFollower::await_end() {
+  (void)await_end_unless([] { return false; });
   return job_;
 }
 

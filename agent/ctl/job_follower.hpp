@@ -1,6 +1,7 @@
 // Follows a job of the cluster, and prints its steps and its output. The job does not depend on
 // this process.
 #pragma once
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -25,6 +26,8 @@ class JobFollower {
   // Returns the next piece of the files that a job of this host extracts, or none once it has
   // ended.
   [[nodiscard]] std::optional<api::FilePiece> download();
+  // Waits until the job has ended. Returns false if `gives_up` returns true before that.
+  [[nodiscard]] bool await_end_unless(const std::function<bool()>& gives_up);
   // Returns the job once it has ended.
   const api::JobRow& await_end();
   // The same, but prints the job's warnings, and throws its error.

@@ -1,9 +1,78 @@
 #include "agent/ctl/backup/rehearsals.hpp"
 
+#include <csignal>
+
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
 
 namespace cierzo::ctl {
+namespace {
+
+// Postpones Ctrl-C, a hangup and SIGTERM until its destruction.
+class PostponedSignals {
+ public:
+  PostponedSignals() {
+    sigemptyset(&held_);
+    for (const int number : {SIGINT, SIGHUP, SIGTERM}) {
+      struct sigaction action {};
+      ::sigaction(number, nullptr, &action);
+      if (action.sa_handler != SIG_IGN) sigaddset(&held_, number);  // nohup ignores one.
+    }
+    ::pthread_sigmask(SIG_BLOCK, &held_, &former_);
+  }
+  PostponedSignals(const PostponedSignals&) = delete;
+  ~PostponedSignals() {
+    if (taken_ != 0) std::raise(taken_);
+    ::pthread_sigmask(SIG_SETMASK, &former_, nullptr);
+  }
+
+  // Returns whether a signal has arrived since the last call.
+  bool take() {
+    const timespec no_wait{};
+    const int number = ::sigtimedwait(&held_, nullptr, &no_wait);
+    if (number > 0) taken_ = number;
+    return number > 0;
+  }
+
+ private:
+  sigset_t held_{}, former_{};
+  int taken_ = 0;
+};
+
+// Waits through a change of the leader, and until the copy is gone. A second signal ends the wait.
+void cancel_rehearsal(Context& context, const std::string& id, JobFollower& follower,
+                      const std::function<bool()>& is_interrupted) {
+  context.err << "\ncanceling job " << id << std::endl;
+  Waiting waiting(context, answer_deadline);
+  while (!waiting.poll<api::JobRow>("POST", job_path(id) + "/cancel")) {
+    if (!is_interrupted() && waiting.again()) continue;
+    context.err << "the job may continue; to cancel it, run: agentctl job cancel " << id << "\n";
+    return;
+  }
+  if (!follower.await_end_unless(is_interrupted)) return;
+  print_warnings(context, follower.await_end().warnings());
+  context.err << "the rehearsal was canceled, and nothing was changed\n";
+}
+
+void rehearse_resource(Context& context, const std::string& name,
+                       const api::RehearsalRequest& request) {
+  PostponedSignals signals;  // Before the request, so that no job is left behind.
+  const auto is_interrupted = [&] { return signals.take(); };
+  const auto job = api_post<api::JobRow>(context, resource_path(name) + "/rehearse", request);
+  JobFollower follower(context, job);
+  try {
+    if (!follower.await_end_unless(is_interrupted)) {
+      cancel_rehearsal(context, job.id(), follower, is_interrupted);
+      throw Declined{};
+    }
+    context.messages() << follower.await_success().message() << std::endl;
+  } catch (Refusal& refusal) {
+    refusal.message = "nothing was changed: " + refusal.message;
+    throw;
+  }
+}
+
+}  // namespace
 
 std::vector<Option> with_rehearsal_options(RehearsalOptions& options, std::vector<Option> others) {
   others.emplace_back(
@@ -28,14 +97,7 @@ void rehearse_changes(Context& context, const RehearsalOptions& options,
   rehearsal.set_check_on(options.check_on);
   for (const api::ChangeRow& row : plan.changes()) {
     if (row.change() == api::ChangeKind::unchanged && !changes_nothing(plan.changes())) continue;
-    auto job = api_post<api::JobRow>(context, resource_path(row.name()) + "/rehearse", rehearsal);
-    try {
-      job = JobFollower(context, job).await_success();
-    } catch (Refusal& refusal) {
-      refusal.message = "nothing was changed: " + refusal.message;
-      throw;
-    }
-    context.messages() << job.message() << "\n" << std::flush;
+    rehearse_resource(context, row.name(), rehearsal);
   }
 }
 

@@ -2,6 +2,8 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
+#include <csignal>
+
 #include "tests/agent/ctl/fixture.hpp"
 
 namespace cierzo::ctl::changes_test {
@@ -89,6 +91,34 @@ TEST_F(CtlChanging, OnlyARehearsedRevisionIsApplied) {
   EXPECT_EQ(requests().find("/v1/apply"), std::string::npos);
   EXPECT_EQ(apply("", false, {"--rehearse"}), exit_done);
   EXPECT_EQ(sent().planned, (std::map<std::string, std::string>{{"mine", "7"}}));
+}
+
+TEST_F(CtlChanging, ASignalCancelsARehearsalUnlessItIsIgnored) {
+  static volatile std::sig_atomic_t delivered = 0;
+  const auto in_state = [](const std::string& state) {
+    return ApiResponse{200, api::to_json(message<api::JobRow>("id: 'a' state: " + state))};
+  };
+  const auto interrupt = [&](int number, void (*handler)(int)) {
+    script("POST /v1/resources/mine/rehearse", {in_state("waiting")});
+    script("GET /v1/jobs/a", {in_state("running"), in_state("running"), in_state("succeeded")});
+    script("POST /v1/jobs/a/cancel", {ApiResponse{503, "{}"}, in_state("running")});
+    intercept_ = [number, client = ::pthread_self()](const api::ApiRequest& request) {
+      if (request.target.ends_with("/rehearse")) ::pthread_kill(client, number);
+      return std::nullopt;
+    };
+    const auto former = std::signal(number, handler);
+    const int code = apply("", false, {"--rehearse"});
+    std::signal(number, former);
+    return code;
+  };
+  for (const int number : {SIGINT, SIGHUP, SIGTERM}) {
+    EXPECT_EQ(interrupt(number, [](int which) { delivered = which; }), exit_failed);
+    EXPECT_TRUE(delivered == number) << "it would have ended the process";
+    EXPECT_NE(err_.find("the rehearsal was canceled"), err_.npos) << err_;
+  }
+  EXPECT_NE(requests().find("/cancel\nPOST /v1/jobs/a/cancel\nGET"), std::string::npos);
+  EXPECT_EQ(requests().find("/v1/apply"), std::string::npos);
+  EXPECT_EQ(interrupt(SIGHUP, SIG_IGN), exit_done) << err_;
 }
 
 TEST_F(CtlChanging, ApplyDoesNotAskWithoutATerminalOrWithoutChanges) {
