@@ -88,9 +88,11 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     shown = asks && confirm_changes(context, view);
+    RehearsedImages images;
     if (options.rehearsal.is_wanted && !changes_nothing(view.changes()))
-      rehearse_changes(context, options.rehearsal, request, view);
+      images = rehearse_changes(context, options.rehearsal, request, view);
     if (options.snapshot) snapshot_before_changes(context, view, options.yes);
+    require_same_images(context, images);
   }
   imports.copy_disks();
   auto accepted = submit_declarations(context, request);

@@ -6,6 +6,7 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/leader/leader.hpp"
+#include "agent/proto/image_rows.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/cloud_images.hpp"
 #include "resources/storage/image_format.hpp"
@@ -14,7 +15,7 @@ namespace cierzo::api {
 namespace {
 
 void describe_image(ImageRow& row, const ImageContent* content, const std::string& difference) {
-  if (content == nullptr) return row.set_reason("checksum pending");
+  if (content == nullptr) return row.set_reason(checksum_pending);
   row.set_bytes(to_number(bytes_of(*content)));
   const auto& files = content->files;
   if (!files.empty())

@@ -70,7 +70,8 @@ int run_plan(Context& context, const PlanOptions& options) {
       context, "POST", "/v1/plan",
       options.files.empty() ? "" : api::to_request_json(to_request(request))));
   for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
-  if (options.rehearsal.is_wanted) rehearse_changes(context, options.rehearsal, request, view);
+  if (options.rehearsal.is_wanted)
+    require_same_images(context, rehearse_changes(context, options.rehearsal, request, view));
   if (!options.out_file.empty()) {
     write_private(options.out_file, api::to_json(to_request(request)) + "\n");
   }

@@ -235,6 +235,13 @@ Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehear
   if (!disks.wait_reason.empty()) return disks;
   std::set<std::string> images;
   for (const Instance& vm : changed->instances) images.insert(vm.image);
+  const DesiredResource* stored = find_declared(cluster, changed->resource->name.value);
+  for (const std::string& image : images) {
+    // Disks may depend on each version of an image in use, so that one only gets a warning.
+    if (stored && find_by(stored->instances, &Instance::image, image)) continue;
+    if (const std::string text = image_difference(cluster.hosts, image); !text.empty())
+      return refuse_rehearsal(text + "; give the new version a name of its own");
+  }
   std::map<std::string, std::uint64_t> data_bytes;  // By storage class, as far as it is reported.
   for (const backup::Part& part : disks.parts) {
     const Instance& vm = *find_instance(*changed, part.source());

@@ -8,6 +8,7 @@
 #include "agent/worker/backup/tasks.hpp"
 #include "agent/worker/backup/test_vms.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
 namespace {
@@ -91,6 +92,14 @@ Image fetch_rehearsed_image(FileFetcher& fetcher, const jobs::Task& task,
   return driver.find_image(name);
 }
 
+// H2: the client cannot check an overlay or an absolute path, for which hosts report no checksum.
+std::string identify_image_files(const Image& image) {
+  const DirectKernel boot = image.kernel.value_or(DirectKernel{});
+  std::string identity = file_identity(boot.kernel) + " " + file_identity(boot.initrd);
+  for (const BackingFile& file : image.chain()) identity += " " + file_identity(file.path);
+  return identity;
+}
+
 // H3: the copying may have taken hours.
 void await_boot_permission(RunningTask& running) {
   running.control.begin_step("checking the failover capacity");
@@ -118,8 +127,11 @@ void boot_rehearsed_vms(RunningTask& running, const HostDrivers& drivers, std::s
     needs_disk[vm.image] |= !disks[vm.name].files.contains("");
   }
   std::map<std::string, Image> images;
-  for (const auto& [name, is_needed] : needs_disk)
+  std::map<std::string, std::string> identities;
+  for (const auto& [name, is_needed] : needs_disk) {
     images[name] = fetch_rehearsed_image(fetcher, task, *drivers.backup, name, is_needed);
+    identities[name] = identify_image_files(images[name]);
+  }
   await_boot_permission(running);
   const auto sandbox = drivers.backup->make_sandbox(directory.path, running.control);
   std::set<InstanceName> booted;
@@ -137,6 +149,10 @@ void boot_rehearsed_vms(RunningTask& running, const HostDrivers& drivers, std::s
   if (run_test_vms(desired, booted, *sandbox, running.control, output, last) == 0)
     running.control.warn(
         "no role has a health check, so only the boot and the start were rehearsed");
+  for (const auto& [name, image] : images) {
+    if (identify_image_files(image) != identities.at(name))
+      refuse("the image " + name + " was replaced meanwhile; repeat the rehearsal");
+  }
 }
 
 }  // namespace

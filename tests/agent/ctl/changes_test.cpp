@@ -79,7 +79,17 @@ TEST_F(CtlChanging, ApplyShowsChangesAndAsksOnATerminal) {
       << "the request names the revision that was shown";
 }
 
-TEST_F(CtlChanging, OnlyARehearsedRevisionIsApplied) {
+class CtlRehearsing : public CtlChanging {
+ protected:
+  CtlRehearsing() {
+    script("GET /v1/status",
+           message<api::StatusView>(
+               "hosts {name: 'n1' state: online} hosts {name: 'n2' state: lost}"));
+    script("GET /v1/images", api::ImagesView{});
+  }
+};
+
+TEST_F(CtlRehearsing, OnlyARehearsedRevisionIsApplied) {
   auto job = message<api::JobRow>("id: 'a' state: failed errors: 'unknown table format'");
   script("POST /v1/resources/mine/rehearse", job);
   script("GET /v1/jobs/a", job);
@@ -93,7 +103,7 @@ TEST_F(CtlChanging, OnlyARehearsedRevisionIsApplied) {
   EXPECT_EQ(sent().planned, (std::map<std::string, std::string>{{"mine", "7"}}));
 }
 
-TEST_F(CtlChanging, ASignalCancelsARehearsalUnlessItIsIgnored) {
+TEST_F(CtlRehearsing, ASignalCancelsARehearsalUnlessItIsIgnored) {
   static volatile std::sig_atomic_t delivered = 0;
   const auto in_state = [](const std::string& state) {
     return ApiResponse{200, api::to_json(message<api::JobRow>("id: 'a' state: " + state))};
@@ -119,6 +129,26 @@ TEST_F(CtlChanging, ASignalCancelsARehearsalUnlessItIsIgnored) {
   EXPECT_NE(requests().find("/cancel\nPOST /v1/jobs/a/cancel\nGET"), std::string::npos);
   EXPECT_EQ(requests().find("/v1/apply"), std::string::npos);
   EXPECT_EQ(interrupt(SIGHUP, SIG_IGN), exit_done) << err_;
+}
+
+TEST_F(CtlRehearsing, AReplacedImageIsNotApplied) {
+  const auto job = message<api::JobRow>("id: 'a' state: succeeded");
+  script("POST /v1/resources/mine/rehearse", job);
+  script("GET /v1/jobs/a", job);
+  const std::string pending = "reason: 'checksum pending'", old = "sha256: '1'",
+                    other = "sha256: '2'";
+  const auto listed = [](const std::string& first, const std::string& second) {
+    return ApiResponse{200, api::to_json(message<api::ImagesView>(
+                                "images {image: 'a.qcow2' host: 'n1' " + first +
+                                "} images {image: 'a.qcow2' host: 'n2' " + second + "}"))};
+  };
+  script("GET /v1/images", {listed(old, old), listed(pending, old), listed(other, old)});
+  EXPECT_EQ(apply("", false, {"--rehearse"}), exit_failed);
+  EXPECT_NE(err_.find("the image a.qcow2 was replaced"), err_.npos) << err_;
+  EXPECT_EQ(requests().find("/v1/apply"), std::string::npos);
+  // The lost host is not awaited, and a further copy is no change.
+  script("GET /v1/images", {listed(pending, pending), listed(old, pending), listed(old, old)});
+  EXPECT_EQ(apply("", false, {"--rehearse"}), exit_done) << err_;
 }
 
 TEST_F(CtlChanging, ApplyDoesNotAskWithoutATerminalOrWithoutChanges) {

@@ -358,6 +358,16 @@ TEST_F(RehearsalJobs, RefusesAReturnToARetainedDisk) {
   expect_failure("would get a former disk back");
 }
 
+TEST_F(RehearsalJobs, RefusesANewImageThatDiffersBetweenHosts) {
+  changed_.roles[{"db"}].slots[0].image = "b.qcow2";
+  for (HostView& host : hosts_) {
+    host.images["b.qcow2"] = host.name;
+    host.contents["b.qcow2"].files = {{ImagePart::disk, 1, host.name}};
+  }
+  rehearse(jobs::SUCCEEDED);
+  expect_failure("b.qcow2 on node2 differs from the one on node1");
+}
+
 TEST_F(RehearsalJobs, YieldsWhenItsHostIsOvercommitted) {
   rehearse(jobs::RUNNING);
   hosts_[1].capacity.memory_reserved_kib = 512 << 10;
