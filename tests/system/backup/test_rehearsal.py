@@ -1,11 +1,15 @@
 """A new image is rehearsed on the data of a running resource.
 
-Its two stateful VMs are on different hosts, and only the third host has the new images. The tests
-share that cluster, and run in this order.
+Its two stateful VMs are on different hosts, and only the third host has the new images. The
+database has the default disk, which is replicated. The tests share
+that cluster, and run in this order.
 """
 
+import contextlib
 import json
+import os
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -24,14 +28,32 @@ grep -qx $format /store/format || { echo "cannot read format $(cat /store/format
 
 def manifest(cluster, database_image):
     """Writes the manifest, and returns its path."""
-    common = {"stateful": True, "disk": "local",
-              "volumes": {"store": {"size": "32M", "mount": "/store"}},
+    common = {"stateful": True, "volumes": {"store": {"size": "32M", "mount": "/store"}},
               "health_check": {"run": "test -d /store", "interval": "500ms"}}
     return samples.write(cluster, "shop.yaml", json.dumps({"generic": {"shop": {
         "ensure": "running", "vm_mem": "128 MiB",
-        "db": {**common, "ip": DATABASE, "image": database_image, "pool": ["node1"],
+        "db": {**common, "ip": DATABASE, "image": database_image, "pool": ["node1", "node2"],
                "start": START},
-        "app": {**common, "ip": APPLICATION, "image": "mini.qcow2", "pool": ["node2"]}}}}))
+        "app": {**common, "ip": APPLICATION, "image": "mini.qcow2", "pool": ["node2"],
+                "disk": "local"}}}}))
+
+
+@contextlib.contextmanager
+def rehearsal(cluster, verb, database_image, check):
+    """Yields the process of agentctl and the host of the test VMs, once one of these runs."""
+    command = cluster.agentctl_command(cluster.hosts[2], verb, "--rehearse", "--check", check,
+                                       manifest(cluster, database_image))
+    # A shell makes its background jobs ignore SIGINT.
+    with subprocess.Popen(["env", "--default-signal=INT", *command], stdin=subprocess.DEVNULL,
+                          stderr=subprocess.PIPE, text=True, start_new_session=True) as client:
+        def find_host():
+            assert client.poll() is None, client.stderr.read()
+            return next((one for one in cluster.hosts if "verify." in one.virsh("list")), None)
+        try:
+            yield client, cluster.wait_until(find_host, backups.SECONDS, "a test VM runs")
+        finally:
+            if client.poll() is None:
+                os.killpg(client.pid, signal.SIGKILL)
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -41,13 +63,14 @@ def cluster_fixture():
         for host in created.hosts:
             shutil.copytree(created.images, samples.images_of(host), dirs_exist_ok=True)
         directory = samples.images_of(created.hosts[2])
-        for name, number in (("good", "1"), ("bad", "2")):
+        for name, number in (("good", "1"), ("bad", "2"), ("replaced", "1")):
             image.add_to_mini(directory, directory / f"{name}.qcow2", {"/etc/format": number})
             sidecar = directory / f"{name}.qcow2.yaml"
             sidecar.write_text(sidecar.read_text("utf-8").replace(f"{directory}/", ""), "utf-8")
         created.start_agents()
         created.wait_until_online()
         agentctl(created, "apply", manifest(created, writers.RECORDER_IMAGE))
+        assert Instance(created, "shop-db-1").wait_until_in_sync().host is created.hosts[1]
         yield created
 
 
@@ -62,8 +85,35 @@ def test_an_image_that_cannot_read_the_data_is_refused_and_no_client_notices(clu
     assert "the start script of db failed" in refusal.errors
     assert "cannot read format 1" in refusal.errors
     assert sorted(client.acknowledged) == list(range(1, len(client.acknowledged) + 1))
+    print(f"{len(client.acknowledged)} writes; longest stall: {client.longest_stall(0):.2f} s")
+    assert database.disk()["state"] == "in_sync"
     assert database.pid() == process and "bad.qcow2" not in agentctl(cluster, "get", "shop")
     assert not backups.leftovers(cluster)
+
+
+def test_ctrl_c_cancels_the_job_and_removes_the_copy(cluster):
+    with rehearsal(cluster, "apply", "good.qcow2", "sleep 200") as (client, _):
+        os.killpg(client.pid, signal.SIGINT)
+        assert "the rehearsal was canceled" in client.communicate(timeout=60)[1]
+    assert not backups.leftovers(cluster)
+    assert "it was canceled by" in agentctl(cluster, "--output", "json", "job", "list")
+    assert "good.qcow2" not in agentctl(cluster, "get", "shop")
+
+
+def test_an_image_that_is_replaced_meanwhile_is_not_applied(cluster):
+    directory = samples.images_of(cluster.hosts[2])
+    with rehearsal(cluster, "apply", "replaced.qcow2", "true") as (client, _):
+        shutil.copy(directory / "bad.cpio", directory / "replaced.cpio")
+        assert "replaced.qcow2 was replaced" in client.communicate(timeout=backups.SECONDS)[1]
+    assert "replaced.qcow2" not in agentctl(cluster, "get", "shop")
+
+
+def test_an_image_without_a_checksum_is_watched_as_well(cluster):
+    path = cluster.images / writers.RECORDER_IMAGE
+    with rehearsal(cluster, "apply", str(path), "true") as (client, _):
+        os.replace(shutil.copy(path, f"{path}.new"), path)
+        assert f"{path} was replaced" in client.communicate(timeout=backups.SECONDS)[1]
+    assert str(path) not in agentctl(cluster, "get", "shop")
 
 
 def test_a_good_image_is_applied_after_a_check_in_the_isolated_copy(cluster):
@@ -82,13 +132,7 @@ def test_a_good_image_is_applied_after_a_check_in_the_isolated_copy(cluster):
 
 
 def test_the_loss_of_its_host_ends_a_rehearsal_and_leaves_no_copy(cluster):
-    command = cluster.agentctl_command(cluster.hosts[2], "plan", "--rehearse", "--check",
-                                       "sleep 200", manifest(cluster, "good.qcow2"))
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-                          stderr=subprocess.PIPE, text=True) as client:
-        host = cluster.wait_until(
-            lambda: next((one for one in cluster.hosts if "verify." in one.virsh("list")), None),
-            backups.SECONDS, "a test VM runs")
+    with rehearsal(cluster, "plan", "good.qcow2", "sleep 200") as (client, host):
         host.power_cut()
         assert f"{host.name} was lost" in client.communicate(timeout=backups.SECONDS)[1]
     assert not backups.leftovers(cluster)
