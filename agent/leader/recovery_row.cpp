@@ -92,12 +92,16 @@ api::RecoveryRow recovery_row(const DesiredResource& desired, const std::string&
     row.set_text("unknown: " + recovery.reason +
                  (recovery.steps.empty() ? "" : "; the known parts take " + text));
     if (!recovery.drill_host.empty()) {
-      row.set_hint("to measure it with a short outage, run: agentctl drill " + resource.name.value +
-                   " --host " + recovery.drill_host);
+      row.set_hint("to measure the time with a short outage, run: agentctl drill " +
+                   resource.name.value + " --host " + recovery.drill_host);
     }
   }
-  if (row.misses_goal())
-    row.set_hint(advise_shortening(desired, *largest) + ", or raise recover_within");
+  if (!row.misses_goal()) return row;
+  // No other remedy can meet a goal that the lease alone exceeds.
+  const RecoveryStep* lease = find_by(recovery.steps, &RecoveryStep::part, RecoveryPart::lease);
+  const bool is_lease_too_long = lease && lease->length > resource.recover_within;
+  row.set_hint(advise_shortening(desired, is_lease_too_long ? *lease : *largest) +
+               ", or raise recover_within" + (row.hint().empty() ? "" : "; " + row.hint()));
   return row;
 }
 

@@ -117,6 +117,13 @@ TEST_F(RecoveryTime, a_missed_goal_is_a_problem_that_a_standby_resolves) {
   EXPECT_NEAR(row.seconds(), cut_power(HostId{2}), 1);
 }
 
+TEST_F(RecoveryTime, a_goal_below_the_lease_names_the_lease_and_still_offers_the_drill) {
+  declare(", disk: replicated", "1s");
+  EXPECT_EQ(worst().hint(),
+            "shorten the host lease with agentctl cluster timing, or raise recover_within; to "
+            "measure the time with a short outage, run: agentctl drill crm --host node1");
+}
+
 TEST_F(RecoveryTime, a_single_copy_of_a_disk_misses_every_goal) {
   declare(", disk: local");
   ASSERT_EQ(status().problems_size(), 1);
