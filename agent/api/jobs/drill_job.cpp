@@ -65,6 +65,14 @@ std::string why_drill_lacks_capacity(ClusterState cluster, const DrillPlan& dril
                                                 : "";
 }
 
+// Returns the hint for a name that no resource has.
+std::string suggest_drill(const ClusterState& cluster, const std::string& name) {
+  const Observed* vm = find_by(cluster.observed, &Observed::name, InstanceName{name});
+  return vm ? "a drill takes the resource of that instance; see: agentctl drill " +
+                  vm->resource.value + " --dry-run"
+            : "see: agentctl list";
+}
+
 struct CheckedDrill {
   ClusterState cluster;
   FailoverFacts facts;
@@ -161,7 +169,8 @@ void drill_resource(const Call& call, Leader& leader, const DrillRequest& body) 
   if (const std::string why = why_unusable(checked->cluster.unreadable, name); !why.empty())
     return call.answer(refused(why, {}, "see: agentctl status"));
   if (!find_declared(checked->cluster, name))
-    return call.answer(not_found("there is no resource " + name, "see: agentctl list"));
+    return call.answer(
+        not_found("there is no resource " + name, suggest_drill(checked->cluster, name)));
   if (!body.host().empty() && !find_by(checked->facts.hosts, &HostFacts::name, body.host())) {
     return call.answer(not_found("there is no host " + body.host(),
                                  suggest_host(body.host(), checked->facts.hosts)));

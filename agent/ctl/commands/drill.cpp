@@ -21,7 +21,8 @@ std::string show_drill_plan(const api::DrillAnswer& drill) {
   text += drill.losses().empty() ? "No disk is replaced.\n"
                                  : "These disks are replaced, and the VMs lose their content:\n";
   for (const std::string& loss : drill.losses()) text += "  " + loss + "\n";
-  return text + "A replicated disk lacks a copy until its resync.\nPredicted recovery time: " +
+  return text +
+         "If a disk is replicated, it lacks a copy until its resync.\nPredicted recovery time: " +
          drill.predicted().text() + "\n";
 }
 
