@@ -22,7 +22,8 @@ std::string show_drill_plan(const api::DrillAnswer& drill) {
                                  : "These disks are replaced, and the VMs lose their content:\n";
   for (const std::string& loss : drill.losses()) text += "  " + loss + "\n";
   return text +
-         "If a disk is replicated, it lacks a copy until its resync.\nPredicted recovery time: " +
+         "If a disk is replicated, it lacks a copy until its resync. A loss of its new host "
+         "can then keep the VM down.\nPredicted recovery time: " +
          drill.predicted().text() + "\n";
 }
 
