@@ -105,6 +105,9 @@ class RandomRunner {
         return remove(change.resource);
       case Change::What::restore:
         return operator_.restore_a_disk(replicated_instances_of(change.resource));
+      case Change::What::drill:
+        if (known != wanted_.end() && known->second.second) drill(known->second.first);
+        return;
       case Change::What::confirm:
         return operator_.confirm_lost();
       case Change::What::vote:
@@ -127,6 +130,19 @@ class RandomRunner {
       case Change::What::timing:
         return operator_.set_timing(change.setting);
     }
+  }
+
+  // Additional faults strike between the request and the start of the new VMs.
+  void drill(const Declared& resource) {
+    want(resource, true);
+    const std::set<InstanceName> names =
+        resource.shared ? instances_of(resource) : replicated_instances_of(resource);
+    if (!operator_.drill(name_of(resource), *names.begin())) return;
+    const ClusterOptions& options = random_run_.cluster;
+    const Duration period = 6 * (options.hypervisor_call.max + options.sync.max);
+    for (const auto& fault : draw_replication_faults(cluster_.random, options.hosts, names, period))
+      cluster_.plan_fault(fault);
+    cluster_.run_for(period);
   }
 
   // Records the desired state, and allows one more start of each instance.
@@ -453,6 +469,18 @@ void draw_standbys(Random& random, RandomRun& random_run) {
   }
 }
 
+// One drill comes first, because a cluster with faults refuses most of them.
+void draw_drills(Random& random, RandomRun& random_run) {
+  for (Change& change : random_run.changes) {
+    if (change.what == Change::What::note) change.what = Change::What::drill;
+  }
+  // All roles of the last resource are stateful, and a drill refuses their local disks.
+  const bool may_be_last = random_run.resources.back().replicated != Declared::Replicated::one;
+  const Declared& resource = may_be_last && random.chance(0.5) ? random_run.resources.back()
+                                                               : random_run.resources.front();
+  random_run.changes.insert(random_run.changes.begin(), {Change::What::drill, resource, {}});
+}
+
 // Gives the hosts redundant links, which fail.
 void draw_links(Random& random, RandomRun& random_run) {
   ClusterOptions& cluster = random_run.cluster;
@@ -484,6 +512,7 @@ RandomRun cluster_of(std::uint64_t seed) {
   if (can_replicate && settings.chance(0.3)) draw_links(settings, random_run);
   if (random_run.cluster.replicates && settings.chance(0.5)) draw_standbys(settings, random_run);
   if (random_run.cluster.replicates && settings.chance(0.3)) random_run.zones = 2;
+  if (random_run.cluster.replicates && settings.chance(0.5)) draw_drills(settings, random_run);
   return random_run;
 }
 
@@ -513,9 +542,9 @@ std::string to_string(const RandomRun& random_run) {
   for (const PlannedFault& planned : faults) {
     text += "\n  " + ms(planned.after) + "  " + to_string(planned.fault);
   }
-  constexpr const char* names[] = {"note",    "resize",  "stop",    "start", "remove",  "restore",
-                                   "confirm", "promote", "demote",  "add",   "replace", "scrap",
-                                   "drain",   "undrain", "witness", "timing"};
+  constexpr const char* names[] = {"note",  "resize",  "stop",    "start",   "remove", "restore",
+                                   "drill", "confirm", "promote", "demote",  "add",    "replace",
+                                   "scrap", "drain",   "undrain", "witness", "timing"};
   for (const Change& change : random_run.changes) {
     text += "\n  then after " + ms(change.before) + ": " +
             names[static_cast<std::size_t>(change.what)] + " ";

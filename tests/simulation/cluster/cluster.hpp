@@ -18,9 +18,9 @@ namespace cierzo::simulation {
 
 // An administrator's request. Requests are made in order, and each is retried until it is stored.
 struct Change {
-  // note, resize, stop, start, remove and restore apply to `resource`. confirm applies to all hosts
-  // that are down, and timing to the cluster. The others apply to `host`; replace and scrap destroy
-  // its machine.
+  // note, resize, stop, start, remove, restore and drill apply to `resource`. confirm applies to
+  // all hosts that are down, and timing to the cluster. The others apply to `host`; replace and
+  // scrap destroy its machine.
   enum class What {
     note,
     resize,
@@ -28,6 +28,7 @@ struct Change {
     start,
     remove,
     restore,
+    drill,
     confirm,
     vote,
     no_vote,

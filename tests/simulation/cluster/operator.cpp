@@ -195,6 +195,27 @@ void Operator::restore_a_disk(const std::set<InstanceName>& names) {
   }
 }
 
+bool Operator::drill(const std::string& resource, const InstanceName& vm) {
+  api::DrillRequest request;
+  if (const auto host = cluster_.host_of_vm(vm)) request.set_host(node_name(*host));
+  for (const bool dry_run : {true, false}) {
+    request.set_dry_run(dry_run);
+    const auto reply =
+        cluster_.request(cluster_.leader().value_or(HostId{1}), "POST",
+                         "/v1/resources/" + resource + "/drill", api::to_json(request));
+    // Short steps let the caller strike before the kill.
+    for (const Time end = cluster_.now() + answer_limit; !*reply && cluster_.now() < end;)
+      cluster_.run_for(1ms);
+    if (!*reply || (**reply).status >= 300) {
+      refusal_ = *reply ? (**reply).body : "no answer";
+      return false;
+    }
+    *request.mutable_accepted_losses() =
+        std::get<api::DrillAnswer>(api::from_json<api::DrillAnswer>((**reply).body)).losses();
+  }
+  return true;
+}
+
 void Operator::abandon_destroyed_disks() {
   const auto leads = cluster_.leader();
   const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;

@@ -43,6 +43,8 @@ class Operator {
   void scrap(HostId host);
   // Restores a retained disk of one of these instances, if there is any.
   void restore_a_disk(const std::set<InstanceName>& names);
+  // Begins a drill on the host of that VM, and accepts its losses. A refusal is not retried.
+  bool drill(const std::string& resource, const InstanceName& vm);
   // After healing: abandons the disks that instances wait for in vain, because they are destroyed
   // or on removed hosts. It may promote an outdated replica instead. Other waiting instances are
   // left alone.

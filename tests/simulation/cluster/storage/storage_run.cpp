@@ -14,6 +14,7 @@
 #include "resources/os/task_control.hpp"
 #include "resources/storage/rbd/rbd_storage.hpp"
 #include "tests/simulation/cluster/applied.hpp"
+#include "tests/simulation/cluster/operator.hpp"
 #include "tests/simulation/cluster/storage/volume_checker.hpp"
 
 namespace cierzo::simulation {
@@ -180,7 +181,7 @@ class StorageWorld {
       wanted_.storage_class = wanted_.storage_class.empty() ? "hdd" : "";
       return apply();
     }
-    switch (random_.below(10)) {
+    switch (random_.below(12)) {
       case 0:
         wanted_.second_image = !wanted_.second_image;
         return apply();
@@ -196,6 +197,9 @@ class StorageWorld {
         return back_up_and_restore();
       case 5:
         return use_lab();
+      case 6:
+      case 7:
+        return drill();
       default:
         scale(1 + static_cast<int>(random_.below(slots - 1)));
         if (random_.chance(0.2)) {
@@ -286,6 +290,18 @@ class StorageWorld {
     const bool may_be_given_up = faulty_ || writes_until_freeze_ > 0;
     pass(random_.between(1s, 12s));
     settle(may_be_given_up);
+  }
+
+  // Kills a VM, with a fault in the meantime. The next operation may meet the drill too.
+  void drill() {
+    settle();
+    if (!good()) return;
+    Operator administrator(cluster_);
+    const bool has_begun = administrator.drill("db", db_instance(1));
+    if (has_begun != (schedule_.disk == cierzo::Disk::rbd))
+      fail(has_begun ? "a local disk is drilled" : "no drill: " + administrator.refusal());
+    cluster_.run_for(random_.between(0ms, 3 * schedule_.cluster.hypervisor_call.max));
+    inject_fault();
   }
 
   // Creates a lab, or else resets a seat, which must lose what was written to its disk.

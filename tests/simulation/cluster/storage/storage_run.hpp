@@ -1,7 +1,7 @@
 // A random run in which an administrator changes stateful VMs while hosts fail: other images,
-// larger and additional volumes, scaling, deletion, backups, restores and the seats of a lab. The
-// disks are local or in a Ceph pool in memory. The disk rules and the RBD driver are those of
-// production. A backup is a copy of a volume that the storage driver adopts; restic is not
+// larger and additional volumes, scaling, deletion, backups, restores, drills and the seats of a
+// lab. The disks are local or in a Ceph pool in memory. The disk rules and the RBD driver are those
+// of production. A backup is a copy of a volume that the storage driver adopts; restic is not
 // involved.
 #pragma once
 #include <cstdint>
