@@ -80,6 +80,13 @@ std::map<InstanceName, MeasuredStart> StartStopwatch::update(
       watch->counts = !awaits_others && row.reason.code != ReasonCode::concurrency_limit;
       if (is_up && (awaits_others || row.state == InstanceState::running))
         watch->part = RecoveryPart::start;
+      // The guest may never show that it has booted, so what precedes the boot is returned now.
+      if (!is_up && row.serves && watch->start.is_failover && watch->part == RecoveryPart::boot &&
+          watch->start.ended == Time{}) {
+        watch->start.ended = cluster.now;
+        ended[row.name] = watch->start;
+        ended[row.name].parts.erase(RecoveryPart::boot);
+      }
       if (is_up && row.serves) {
         watch->start.ended = cluster.now;
         watch->start.parts.try_emplace(RecoveryPart::start);

@@ -90,13 +90,13 @@ class RecoveryPredictor::Schedule {
     }));
   }
 
-  // A drill measures neither a fence agent nor a guest that never shows that it has booted.
+  // A drill measures neither a fence agent nor the boot of a guest that never answers.
   [[nodiscard]] RecoveryTimeline describe_unmeasured(const RecoveryStep& step) const {
     RecoveryTimeline unknown{RecoveryTimeline::State::unknown,
                              to_string(step) + " has not been measured"};
     const Observed* vm = predictor_.index_.may_run(step.instance);
     if (!vm || step.part == RecoveryPart::fencing) return unknown;
-    if (vm->is_up()) {
+    if (vm->is_up() || step.part == RecoveryPart::promotion) {
       unknown.drill_host = predictor_.index_.host_name(vm->host);
     } else {
       unknown.reason += ", which needs an answer from a guest agent or a health check";
@@ -250,6 +250,8 @@ RecoveryTimeline RecoveryPredictor::measure(const std::set<InstanceName>& instan
     const MeasuredStart* start = history ? find_value(history->last_starts, name) : nullptr;
     if (start && start->ended >= gone_at) {
       outage.parts.insert(start->parts.begin(), start->parts.end());
+      // The VM runs, but nothing has shown the end of its boot.
+      if (!start->parts.contains(RecoveryPart::start)) outage.parts.try_emplace(RecoveryPart::boot);
       outage.queued = start->began - gone_at;
     } else {
       outage.timeline =

@@ -98,6 +98,39 @@ TEST_F(RecoveryTimelineTest, AReplacementIsAFailoverOnlySoonAfterALoss) {
   EXPECT_TRUE(time_boot({InstanceState::absent, InstanceState::running}) && !was_failover_);
 }
 
+TEST_F(RecoveryTimelineTest, ASilentGuestIsMeasuredUpToItsBoot) {
+  start_.replaces = true;
+  cluster_.hosts[0].state = HostState::unreachable;
+  Observed& vm = cluster_.observed.emplace_back();
+  vm.name = {"a"};
+  vm.presence = Presence::present;
+  vm.readiness = Readiness::booting;
+  vm.incarnation.sequence = 1;
+  StartStopwatch stopwatch;
+  const auto pass = [&](InstanceState state) {
+    cluster_.now += 1s;
+    Plan planned;
+    if (state == InstanceState::absent) planned.actions.push_back({vm.name, {}, start_, {}});
+    ResourceStatus resource;
+    resource.instances.push_back({vm.name, {}, {}, {}, state, {}, vm.incarnation});
+    resource.instances[0].serves = state == InstanceState::running;
+    return stopwatch.update(cluster_, planned, {resource});
+  };
+  const Time gone_at = cluster_.now;
+  pass(InstanceState::absent);
+  history_->add(*resource_, cluster_.desired[0].instances[0],
+                pass(InstanceState::running).at(vm.name));
+  EXPECT_TRUE(pass(InstanceState::running).empty());
+  vm.readiness = Readiness::up;  // A late answer still yields the whole boot.
+  EXPECT_EQ(pass(InstanceState::running).at(vm.name).parts.at(Part::boot), 3s);
+
+  cluster_.observed.clear();
+  const RecoveryTimeline measured =
+      RecoveryPredictor(cluster_).measure({InstanceName{"a"}}, gone_at);
+  EXPECT_EQ(measured.reason, "the boot of a has not been measured");
+  EXPECT_EQ(measured.length(), 8s);
+}
+
 TEST_F(RecoveryTimelineTest, ANewImageIsUnknown) {
   record(10s, true);
   EXPECT_EQ(predict().state, RecoveryTimeline::State::known);

@@ -1,4 +1,5 @@
 // The status of the cluster and of its hosts.
+#include <set>
 #include <utility>
 
 #include "agent/api/access/scope.hpp"
@@ -8,6 +9,7 @@
 #include "agent/api/views/backups_view.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/problems/problems.hpp"
 #include "agent/runtime/clock.hpp"
 #include "monitor/status/failover_capacity.hpp"
@@ -95,6 +97,28 @@ void add_instance_sizes(const ClusterState& cluster, StatusView& view) {
   }
 }
 
+// Names an open drill in the reason of each of its VMs, and a rehearsal in that of the first VM.
+void add_drills_and_rehearsals(const JobRecords& records, StatusView& view) {
+  for (const auto& [id, job] : records) {
+    if (has_ended(job.state()) || !(job.has_drill() || job.has_rehearsal())) continue;
+    const std::string note = kind_name(job.kind()) + " job " + id + " by " + job.user() +
+                             (job.state() == jobs::WAITING ? " is waiting"
+                              : job.has_drill()            ? " is testing its failover"
+                                                : " is testing a copy of " + job.resource());
+    std::set<std::string> drilled;
+    for (const jobs::Drill::Vm& vm : job.drill().vms()) drilled.insert(vm.instance());
+    for (ResourceRow& resource : *view.mutable_resources()) {
+      // A deletion counts as unfinished while an instance has a reason.
+      if (resource.name() != job.resource() || resource.ensure() == DesiredState::absent) continue;
+      for (InstanceRow& row : *resource.mutable_instances()) {
+        if (job.has_drill() && !drilled.contains(row.name())) continue;
+        row.set_reason(row.reason().empty() ? note : note + "; " + row.reason());
+        if (job.has_rehearsal()) break;
+      }
+    }
+  }
+}
+
 // The reason why there is no leader matters most, so it is shown even if the rest fails.
 void reply_with_local_status(const Call& call) {
   StatusView hosts_only = status_without_resources(call, nullptr);
@@ -152,6 +176,8 @@ void collect_status(const Call& call, Leader& leader, LossForecasts forecasts,
   };
   compute_aside(call, leader, Lane::status, give_up, add_plan, [=](Leader& still) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
+    if (forecasts != LossForecasts::for_problems)
+      add_drills_and_rehearsals(still.jobs().records(), *view);
     add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
     compute_aside(
         call, still, Lane::status, give_up,

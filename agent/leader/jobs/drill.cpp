@@ -28,15 +28,15 @@ struct DrillProgress {
   }
 };
 
-// Judges an instance whose former VM is gone. `vm` is the new one, or null.
-DrillProgress judge_drilled_start(const Instance& instance, const InstanceStatus& row,
-                                  const Observed* vm, const std::string& host, HostId from) {
+// Judges an instance whose former VM is gone. `vm` is the new one, or null. `will_answer` says
+// that its guest is expected to show the end of its boot.
+DrillProgress judge_drilled_start(bool will_answer, const InstanceStatus& row, const Observed* vm,
+                                  const std::string& host, HostId from) {
   using Stage = DrillProgress::Stage;
   if (row.is_faulty && !row.serves) return {Stage::faulty, "is not healthy: " + row.reason.text};
   if (!vm || !row.serves) return {Stage::starting, "is starting"};
   if (vm->host == from) return {Stage::failed, "has not failed over, and runs on " + host};
-  if (!vm->is_up() && instance.access != GuestAccess::none)
-    return {Stage::settling, "is booting on " + host};
+  if (!vm->is_up() && will_answer) return {Stage::settling, "is booting on " + host};
   if (row.redundancy && row.redundancy->state != ReplicationState::in_sync)
     return {Stage::settling, "runs on " + host + ", and its disk is not in sync yet"};
   return {};
@@ -87,8 +87,11 @@ class DrillJobs final : public JobKind {
         one = {Stage::failed, "was not killed: " + refused->error};
       } else if (vm && to_string(vm->incarnation) == drilled.incarnation()) {
         ++alive;
+        if (vm->is_up()) seen_.answered.insert(name);
       } else {
-        one = judge_drilled_start(*instance, *row, vm, vm ? index.host_name(vm->host) : "",
+        const bool will_answer =
+            instance->access != GuestAccess::none || seen_.answered.contains(name);
+        one = judge_drilled_start(will_answer, *row, vm, vm ? index.host_name(vm->host) : "",
                                   {job->drill().from()});
       }
       if (one.stage < slowest.stage) slowest = {one.stage, name.value + " " + one.text};
@@ -130,9 +133,10 @@ class DrillJobs final : public JobKind {
     std::string job{};
     DrillProgress progress{};
     std::set<Stage> stages{};
-    Time since{};                // When `stages` last grew.
-    bool was_intact = false;     // All former VMs were still there.
-    Time gone_at = Time::max();  // When the first one was gone after that.
+    Time since{};                       // When `stages` last grew.
+    bool was_intact = false;            // All former VMs were still there.
+    Time gone_at = Time::max();         // When the first one was gone after that.
+    std::set<InstanceName> answered{};  // Their former VMs had shown that they had booted.
   };
 
   // The API admits only one at a time.

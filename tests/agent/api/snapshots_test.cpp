@@ -179,6 +179,7 @@ TEST_F(SnapshotRequests, ARehearsalPassesTheAdmissionAndStoresOnlyItsJob) {
   EXPECT_EQ(rehearse("10.0.0.11", "app"), 200);
   ASSERT_EQ(leader_->jobs().records().size(), 1U);
   EXPECT_EQ(leader_->jobs().records().begin()->second.rehearsal().check_instance(), "shop-app-1");
+  EXPECT_NE(request("GET", "/v1/status", "").body.find("rehearsal job "), std::string::npos);
   EXPECT_TRUE(*leader_->desired().find({"shop"})->resource == before);
 }
 

@@ -105,6 +105,29 @@ TEST_F(Drill, replaces_disks_only_with_consent) {
   EXPECT_EQ(cluster.host_of_vm(vm), node2);
 }
 
+TEST_F(Drill, is_in_the_status_until_it_ends) {
+  declare(replicated);
+  const api::DrillAnswer drill = begin();
+  const std::string note = "drill job " + drill.job().id();
+  EXPECT_PRED_FORMAT2(IsSubstring, note, ask("/v1/status"));
+  finish(drill);
+  EXPECT_PRED_FORMAT2(testing::IsNotSubstring, note, ask("/v1/status"));
+}
+
+TEST_F(Drill, measures_an_appliance_with_a_health_check) {
+  apply("crm",
+        "pool: [node1, node2], failover_delay: 5s, channel: none, "
+        "vm: {ip: 10.1.0.10, image: mini.qcow2, disk: replicated, health_check: {tcp: 443}}");
+  EXPECT_EQ(measured_parts(finish(begin())), "lease delay promotion boot start");
+}
+
+TEST_F(Drill, waits_for_the_guest_agent_of_an_appliance) {
+  apply("crm",
+        "pool: [node1, node2], failover_delay: 5s, channel: none, "
+        "vm: {ip: 10.1.0.10, image: mini.qcow2, stateful: false}");
+  EXPECT_EQ(measured_parts(finish(begin())), "lease delay boot start");
+}
+
 TEST_F(Drill, uses_the_standby) {
   declare(replicated + with_volume + ", standby: true");
   EXPECT_PRED_FORMAT2(IsSubstring, "give up the root disk of crm-vm-1", post());
