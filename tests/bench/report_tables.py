@@ -1,5 +1,7 @@
 """Formats the JSON result of each benchmark as lines of Markdown, for `report`."""
 
+import statistics
+
 
 def table(head, rows):
     """Returns the lines of a table. None is shown as a dash."""
@@ -13,6 +15,21 @@ def unit(value, name, digits=None):
     if value is None:
         return None
     return f"{value:,.{digits}f} {name}" if digits is not None else f"{value:,} {name}"
+
+
+def spread(seconds):
+    """The median of some times with their range, or None."""
+    if not seconds:
+        return None
+    median = unit(statistics.median(seconds), "s", 1)
+    return f"{median} ({min(seconds):.1f} to {max(seconds):.1f})" if seconds[1:] else median
+
+
+def at_most(value, goal):
+    """The cells of a ratio and of its upper limit."""
+    if value is None:
+        return [None, f"at most {goal}"]
+    return [f"{value:.2f}", f"at most {goal}" + (": missed" if value > goal else "")]
 
 
 def peers(result):
@@ -47,7 +64,7 @@ def peers(result):
 def standby(result):
     """Formats the outages with and without a standby, and the speed of a live migration."""
     def seconds(section):
-        return unit(result.get(section, {}).get("seconds"), "s", 1)
+        return spread(result.get(section, {}).get("each_s"))
 
     def speed(side):
         return unit(result.get("migration", {}).get(side, {}).get("mib_per_second"), "MiB/s", 0)
@@ -55,17 +72,31 @@ def standby(result):
     def ratio(name):
         return result[name] and f"{result[name]:.2f}"
     rows = [["`web` example, against a failover without a standby", seconds("web"),
-             seconds("web_cold"), ratio("standby_ratio"), "at most 0.45"],
+             seconds("web_cold"), *at_most(result["standby_ratio"], 0.45)],
             ["Debian with PostgreSQL, against a failover without a standby", seconds("debian"),
-             seconds("debian_cold"), ratio("debian_ratio"), "at most 0.2"],
+             seconds("debian_cold"), *at_most(result["debian_ratio"], 0.2)],
             ["`web` example, against unfenced Pacemaker's order to restart", seconds("web"),
-             seconds("pacemaker"), ratio("pacemaker_ratio"), "at most 0.4"],
+             seconds("pacemaker"), *at_most(result["pacemaker_ratio"], 0.4)],
             ["the same with the `fast` profile", seconds("web_fast"),
-             seconds("pacemaker"), ratio("fast_pacemaker_ratio"), "at most 0.25"],
+             seconds("pacemaker"), *at_most(result["fast_pacemaker_ratio"], 0.25)],
             ["live migration, against plain libvirt with TLS", speed("cierzo"),
              speed("libvirt_tls"), ratio("migration_ratio"), "at least 0.8"],
             ["acknowledged writes that were lost", result["lost_writes"], None, None, 0]]
     return table(["", "Cierzo", "baseline", "ratio", "goal"], rows)
+
+
+def recovery(result):
+    """Formats the predicted and the measured outages."""
+    def cells(section):
+        cuts = section.get("cuts", ())
+        return [*(spread([cut[key] for cut in cuts]) for key in ("predicted_s", "outage_s")),
+                max((f"{cut['error']:.2f}" for cut in cuts), key=float, default=None),
+                *at_most(section.get("prediction_error"), 0.25)]
+    titles = {"web": "`web` example", "web_cold": "the same without standbys",
+              "debian": "Debian with PostgreSQL, without a standby"}
+    rows = [[title, *cells(result.get(name, {}))] for name, title in titles.items()]
+    return table(["", "predicted", "outage", "largest error", "median error", "goal"],
+                 [*rows, ["all power cuts", *cells(result)]])
 
 
 def harm(result):
