@@ -151,7 +151,7 @@ constexpr Gate gate_table[] = {
     {"agent/proto/api\\.pb\\.h",
      "agent/.*\\.cpp|agent/(api/(handlers|views)|ctl|images|problems)/.*|agent/api/"
      "route_table\\.hpp|"
-     "agent/leader/drain_view\\.hpp|tests/.*"},
+     "agent/leader/(drain_view|recovery_row)\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet/.*"},
