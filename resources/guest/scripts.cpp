@@ -298,13 +298,6 @@ if [ -e /run/cloud-init/status.json ]; then
 fi
 )sh";
 
-// Lets the image fill the guest's caches. A failure costs only speed. It precedes the search for
-// users of the mount points, which therefore also finds a service that the program has left.
-constexpr std::string_view warm_up_part = R"sh(if [ -x /etc/cierzo/warm-up ]; then
-  CIERZO_RUN= timeout -s KILL 30 /etc/cierzo/warm-up || echo "/etc/cierzo/warm-up has failed"
-fi
-)sh";
-
 // The takeover then finds its programs in the guest's page cache.
 constexpr std::string_view standby_done_part = R"sh(mkdir -p -m 700 /run/cierzo/outputs
 for program in busctl ip mount od sleep; do $program --help; done >/dev/null 2>&1
@@ -361,8 +354,7 @@ std::string configure_script(const Configure& configure,
 std::string standby_script(const GuestDisks& disks) {
   std::string text = first_line("standby", "", "");
   text.append(prelude).append("lock=/run/cierzo/standby.setup fact=\n").append(lock_part);
-  text.append(takeover_part).append(standby_boot_part).append(warm_up_part);
-  text += expect_volumes_part(disks);
+  text.append(takeover_part).append(standby_boot_part).append(expect_volumes_part(disks));
   return text.append(hold_services_part()).append(standby_done_part);
 }
 

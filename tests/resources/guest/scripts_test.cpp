@@ -416,18 +416,6 @@ TEST_P(Sandbox, a_standby_covers_its_mount_points_once_in_a_boot) {
   EXPECT_EQ(run(script), 0) << printed_;
 }
 
-TEST_P(Sandbox, a_standby_warms_up_once_and_is_ready_even_if_that_fails) {
-  fs::create_directories(directory_ / "etc/cierzo");
-  write("etc/cierzo/warm-up", "#!/bin/sh\necho warm >>/run/warm\nexit 1\n");
-  fs::permissions(directory_ / "etc/cierzo/warm-up", fs::perms::owner_all);
-  const std::string script = "sync() { :; }\n" + standby_script({});
-  EXPECT_EQ(run(script), 0);
-  EXPECT_EQ(printed_, "/etc/cierzo/warm-up has failed\n");
-  EXPECT_TRUE(probe().was_standby);
-  EXPECT_EQ(run(script), 0) << printed_;
-  EXPECT_EQ(read("run/warm"), "warm\n");
-}
-
 TEST_P(Sandbox, the_services_of_a_standby_wait_until_all_roles_have_started) {
   const std::string fakes =
       "sync() { :; }; systemctl() { [ $1 != start ] || echo $3 >>/run/started; }\n";

@@ -78,15 +78,6 @@ def test_a_page_involves_all_three_tiers_and_counts_visits(guests):
     assert visit(second) == visit(first) + 1
 
 
-def test_the_warm_up_of_a_standby_leaves_no_process_and_no_data(cluster):
-    spare = WebGuest(cluster, cluster.host(1), "spare", "10.77.1.12")
-    assert spare.shell("/etc/cierzo/warm-up", 60) == (0, "")
-    assert spare.shell("pidof nginx redis-server; find /data -type f") == (0, "")
-    for name in ("database-start", "balancer-start"):
-        assert spare.script(name) == (0, "")
-    assert spare.shell("redis-cli dbsize") == (0, "0\n")
-
-
 def test_redis_syncs_every_write_before_it_acknowledges_it(guests):
     _, back = guests
     assert back.shell("redis-cli config get appendfsync") == (0, "appendfsync\nalways\n")
