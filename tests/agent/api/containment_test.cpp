@@ -201,10 +201,9 @@ TEST_F(HandlerTest, TheMemoryOfAnExpansionIsMeasuredAndLimited) {
       slots.push_back({print_ipv4(0x0a010001 + i), "a.qcow2", static_cast<int>(i + 1)});
     return status_of({"POST", "/v1/apply", test::json(request)});
   };
-  // A child has a deadline in real time, so the large expansion runs without one.
+  used_ = &forking_;
   EXPECT_EQ(apply_large(1600), 409);
   EXPECT_NE(body_.find("of the leader's memory"), std::string::npos) << body_.substr(0, 300);
-  used_ = &forking_;
   std::string ballast;  // Its pages are not touched, which would take seconds.
   inject_ = [&](const WorkScope& scope) {
     if (watched_.is_aside && scope.kind() == WorkKind::planning) ballast.reserve(1U << 30);
