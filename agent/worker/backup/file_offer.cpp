@@ -14,7 +14,7 @@
 namespace cierzo {
 namespace {
 
-// Only one piece is under way at a time, so it cannot fill the queue of a switch for long.
+// Only one piece is in flight at a time, so it cannot fill the queue of a switch for long.
 constexpr std::size_t offered_piece_bytes = 256 * 1024;
 // Frequent syncs keep the writes of the guests and of the agent fast, which may share the drive.
 constexpr std::uint64_t offered_pieces_per_sync = 128;
