@@ -502,7 +502,7 @@ class Command : public Sandbox {
  protected:
   int run_command(const std::string& script, const std::string& log, int limit,
                   const std::string& before_all = "") {
-    const std::string request = exec_request({"", {}, log, std::chrono::seconds(limit)}, "t-1");
+    const std::string request = exec_request({"", {}, log, std::chrono::seconds(limit)}, token_);
     const std::string before = R"("arg":["-c",")";
     std::string wrapper;  // With the JSON escapes decoded.
     for (auto at = request.find(before) + before.size(); request[at] != '"'; ++at) {
@@ -510,9 +510,9 @@ class Command : public Sandbox {
       wrapper += request[at - 1] == '\\' && request[at] == 'n' ? '\n' : request[at];
     }
     write("body", script);
-    return run(before_all + "export CIERZO_LOG=" + log +
-               " CIERZO_TOKEN=t-1 CIERZO_LIMIT=" + std::to_string(limit) +
-               " CIERZO_SCRIPT_0=\"$(cat " + (directory_ / "body").string() + ")\"\n" + wrapper);
+    return run(before_all + "export CIERZO_LOG=" + log + " CIERZO_TOKEN=" + token_ +
+               " CIERZO_LIMIT=" + std::to_string(limit) + " CIERZO_SCRIPT_0=\"$(cat " +
+               (directory_ / "body").string() + ")\"\n" + wrapper);
   }
   // Waits until no process matches the name. The sandbox shares this host's PID namespace.
   bool ends_soon(const std::string& name) {
@@ -524,19 +524,22 @@ class Command : public Sandbox {
     }
     return false;
   }
+
+  // A timeout kills every process with this token, so tests that run at once need their own.
+  const std::string token_ = "t-" + std::to_string(getpid()) + "-1";
 };
 
 TEST_P(Command, prints_its_token_and_the_end_of_its_output) {
   EXPECT_EQ(run_command("echo one; echo two >&2; exit 3", "log", 5), 3);
-  EXPECT_EQ(printed_, "t-1\none\ntwo\n");
+  EXPECT_EQ(printed_, token_ + "\none\ntwo\n");
   EXPECT_EQ(read("run/cierzo/log/log"), "one\ntwo\n");
   EXPECT_EQ(run_command("head -c 1000000 /dev/zero | tr '\\\\0' x", "log", 5), 0);
-  EXPECT_EQ(printed_.size(), 4 + 8192U) << "a megabyte without a newline";
+  EXPECT_EQ(printed_.size(), token_.size() + 1 + 8192) << "a megabyte without a newline";
 }
 
 TEST_P(Command, without_a_log_writes_nothing) {
   EXPECT_EQ(run_command("echo one; exit 4", "", 5), 4);
-  EXPECT_EQ(printed_, "t-1\none\n");
+  EXPECT_EQ(printed_, token_ + "\none\n");
   EXPECT_FALSE(fs::exists(directory_ / "run/cierzo"));
 }
 
@@ -546,7 +549,7 @@ TEST_P(Command, is_killed_with_its_children_after_the_timeout) {
   EXPECT_EQ(
       run_command("trap '' TERM; echo begun; setsid sleep " + name + " & sleep " + name, "log", 1),
       137);
-  EXPECT_EQ(printed_, "t-1\nbegun\n");
+  EXPECT_EQ(printed_, token_ + "\nbegun\n");
   EXPECT_TRUE(ends_soon("sleep " + name));
 }
 
@@ -554,7 +557,7 @@ TEST_P(Command, is_killed_with_its_children_after_the_timeout) {
 TEST_P(Command, leaves_its_daemons_running) {
   const std::string name = "4322.5" + std::to_string(getpid());
   EXPECT_EQ(run_command("sleep " + name + " & echo done", "log", 5), 0);
-  EXPECT_EQ(printed_, "t-1\ndone\n");
+  EXPECT_EQ(printed_, token_ + "\ndone\n");
   EXPECT_TRUE(run_program({"pkill", "-f", "sleep " + name}, std::chrono::seconds(5)).ok);
 }
 
