@@ -25,6 +25,7 @@
 #include "resources/model/state_index.hpp"
 #include "resources/providers/clouds/providers.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/instances/protection_changes.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
@@ -647,6 +648,9 @@ Declared declared(const Declarations& request, const Desired& desired,
       const std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
       if (!original.empty())
         made.errors.push_back(setting_place(places, "imported_from") + original);
+      std::ranges::move(find_unsafe_protection_changes(*was, made.resources.back(), cluster,
+                                                       request.new_disks, places),
+                        std::back_inserter(made.errors));
       std::ranges::move(find_unsafe_volume_changes(*was, made.resources.back(), cluster,
                                                    request.new_disks, places),
                         std::back_inserter(made.errors));

@@ -108,5 +108,11 @@ TEST_F(RefusalPlaces, ANameThatAForeignVmHasOnEveryHost) {
   EXPECT_EQ(refused_at("db", "db"), "db.yaml:12:13");
 }
 
+TEST_F(RefusalPlaces, OnIsolationOfARunningVm) {
+  store_and_run();
+  EXPECT_TRUE(
+      refused_at("disk: local", "disk: local\n    on_isolation: ignore").starts_with("db.yaml:5:"));
+}
+
 }  // namespace
 }  // namespace cierzo::refusal_places_test

@@ -5,6 +5,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/instances/protection_changes.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::disk_defaults_test {
@@ -260,6 +261,61 @@ TEST_F(DiskDefaults, TheReplicaNeedsSpaceOnASecondHost) {
   EXPECT_TRUE(problems_[0].is_error);
   EXPECT_NE(problems_[0].text.find("on a second host, but node1 has 5"), std::string::npos)
       << problems_[0].text;
+}
+
+class ProtectionChanges : public DiskDefaults {
+ protected:
+  // Returns the first error of the last change.
+  [[nodiscard]] std::string refusal(bool new_disks = false) const {
+    const auto errors =
+        find_unsafe_protection_changes(*before_, *stored_, cluster_, new_disks, Places{});
+    return errors.empty() ? "" : errors.front();
+  }
+  Observed& run_database() {
+    Observed& vm = cluster_.observed.emplace_back();
+    vm.name = InstanceName{"shop-database-1"};
+    vm.host = HostId{1};
+    vm.presence = Presence::present;
+    return vm;
+  }
+  void lose_unreported_host() {
+    cluster_.hosts.at(2).state = HostState::lost;
+    cluster_.hosts.at(2).inventory_known = false;
+  }
+};
+
+TEST_F(ProtectionChanges, OnIsolationChangesOnlyWhileNoVmCanHaveTheOldValue) {
+  apply("disk: local", ", on_isolation: ignore");
+  apply("disk: local");
+  EXPECT_EQ(refusal(), "");
+  lose_unreported_host();
+  EXPECT_TRUE(refusal(true).ends_with("agentctl host confirm-lost node3")) << refusal(true);
+  cluster_.hosts.at(2).fencing_status = FencingStatus::proven;
+  EXPECT_EQ(refusal(), "");
+  run_database().on_isolation = OnIsolation::ignore;
+  EXPECT_EQ(refusal(),
+            "shop-database-1: `on_isolation` cannot change while the VM runs. Stop it first: "
+            "agentctl stop shop");
+}
+
+TEST_F(ProtectionChanges, OnlyAVmWithExternalDisksMustStopToBecomeLocal) {
+  apply();
+  apply("disk: local");
+  run_database().disk = Disk::replicated;
+  EXPECT_EQ(refusal(), "");
+  for (Instance& vm : stored_->instances.edit()) vm.external_disks.push_back({"/dev/sdb", false});
+  EXPECT_TRUE(refusal().starts_with("shop-database-1: `disk` cannot change")) << refusal();
+}
+
+TEST_F(ProtectionChanges, ARoleBecomesStatefulOnlyWhileItsDisksAreKnown) {
+  apply("", ", stateful: false");
+  apply("", ", stateful: true");
+  EXPECT_EQ(refusal(), "");
+  lose_unreported_host();
+  EXPECT_NE(refusal().find("its disk may be on node3"), std::string::npos) << refusal();
+  EXPECT_EQ(refusal(true), "");
+  run_database();
+  EXPECT_EQ(refusal(), "");
 }
 
 }  // namespace
