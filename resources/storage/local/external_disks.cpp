@@ -31,6 +31,9 @@ void require_usable_external_disks(const Instance& instance, const Image& image)
     std::error_code error;
     const auto status = std::filesystem::status(path, error);
     if (!is_regular_file(status) && !is_block_file(status)) continue;
+    // QEMU's lock protects such a file only while its own VM runs.
+    if (is_managed_disk(path))
+      refuse(path + " is a disk that Cierzo manages for a VM; use a copy of it");
     const UniqueFd file(::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC | O_NONBLOCK));
     // The other sources include files that QEMU only maps, such as that of an NVDIMM.
     if (!file && errno == EINVAL && path == image.path)

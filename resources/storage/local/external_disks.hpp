@@ -17,7 +17,8 @@ namespace cierzo {
 
 // Refuses with `locked` if another QEMU process writes to one of the instance's external disks, and
 // with `other` if its shared disk lacks direct I/O. QEMU would refuse too, but libvirt passes on
-// only a text. A mount that hangs also stops this call, before it can block libvirtd.
+// only a text. It also refuses the root disk or a volume of any instance. A mount that hangs stops
+// this call, before it can block libvirtd.
 void require_usable_external_disks(const Instance& instance, const Image& image);
 
 // False also if the file does not exist or is inaccessible.

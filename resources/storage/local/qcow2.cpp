@@ -355,6 +355,14 @@ void Disks::update_note(const InstanceName& name) const {
   classes_.note(name, use_of(name));
 }
 
+bool is_managed_disk(const std::string& path) {
+  std::error_code error;
+  std::filesystem::path real = std::filesystem::canonical(path, error);
+  if (error || !real.string().ends_with(overlay_suffix)) return false;
+  if (real.parent_path().extension() == ".volumes") real = real.parent_path();
+  return std::filesystem::exists(real.replace_extension(std::string(owner_suffix)), error);
+}
+
 std::string Disks::owner_path(const InstanceName& name) const {
   return directory_of(name) + "/" + name.value + std::string(owner_suffix);
 }

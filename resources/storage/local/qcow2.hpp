@@ -195,4 +195,8 @@ class Disks {
 // start of the first partition, where the file system records its last write.
 [[nodiscard]] std::string sample_of(const std::string& path);
 
+// True when the path leads to the root disk or a volume of an instance. It looks only beside the
+// file, so a storage class that hangs elsewhere does not block it.
+[[nodiscard]] bool is_managed_disk(const std::string& path);
+
 }  // namespace cierzo

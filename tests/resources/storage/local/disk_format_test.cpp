@@ -64,6 +64,20 @@ TEST_F(DiskFormatTest, ADiskWithAWriterIsLockedUnlessItIsShareable) {
   EXPECT_EQ(check(true), FailureKind::none);
 }
 
+TEST_F(DiskFormatTest, TheDiskOfAnotherVmIsNoExternalDisk) {
+  shell(
+      "mkdir db.volumes; touch db.qcow2 db.owner db.volumes/data.qcow2 copy.qcow2; ln -s db.qcow2 "
+      "alias");
+  const auto is_usable = [&](const std::string& file) {
+    instance_.external_disks = {{directory_ + "/" + file, false}};
+    return guarded([&] { require_usable_external_disks(instance_, start()); }).ok();
+  };
+  EXPECT_TRUE(is_usable("copy.qcow2"));
+  EXPECT_FALSE(is_usable("db.qcow2"));
+  EXPECT_FALSE(is_usable("db.volumes/data.qcow2"));
+  EXPECT_FALSE(is_usable("alias"));
+}
+
 TEST_F(DiskFormatTest, TheManifestDecidesForADiskThatWasForgedEarlier) {
   forge_disk("-b $PWD/secret -F raw");
   instance_.disk_format = "raw";
