@@ -321,6 +321,7 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   if (resource.ensure == Ensure::absent) return problems;
   std::map<std::string, std::map<HostId, std::uint64_t>> free;  // By storage class.
   for (const RoleDisk& role : disks) {
+    bool has_warned = false;
     for (const Instance* vm : vms_of_role(resource, role.role, after.instances)) {
       const Instance* earlier =
           before ? find_by(before->instances, &Instance::name, vm->name) : nullptr;
@@ -334,6 +335,15 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
         break;
       }
       if (!needs_replica_host(*vm)) continue;
+      const auto& external = vm->external_disks;
+      if (!has_warned && !external.empty() && (is_new || earlier->external_disks != external)) {
+        has_warned = true;
+        problems.push_back({subject + ": the additional disks of its template, such as " +
+                                external.front().source +
+                                ", are not replicated, so it fails over only if they are on shared "
+                                "storage. Otherwise, move their data to volumes",
+                            false});
+      }
       std::string why = pool.shortage.empty() ? find_image_mismatch(*vm, pool)
                                               : pool.shortage + ". Add a host to the pool";
       if (why.empty() && is_new)

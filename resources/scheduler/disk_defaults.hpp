@@ -37,7 +37,7 @@ struct ReplicationProblem {
 };
 
 // Finds the replicated roles that cannot get replicas: their pool has one host, its hosts have
-// different images, or only one of them has the space.
+// different images, or only one of them has the space. Warns of new disks that get no replica.
 [[nodiscard]] std::vector<ReplicationProblem> find_replication_problems(
     const std::vector<RoleDisk>& disks, const DesiredResource* before, const DesiredResource& after,
     const ClusterState& cluster);

@@ -263,6 +263,17 @@ TEST_F(DiskDefaults, TheReplicaNeedsSpaceOnASecondHost) {
       << problems_[0].text;
 }
 
+TEST_F(DiskDefaults, ANewDiskOfTheTemplateIsReportedAsNotReplicated) {
+  apply();
+  DesiredResource after = *stored_;
+  for (Instance& vm : after.instances.edit()) vm.external_disks.push_back({"/dev/sdb", false});
+  problems_ = find_replication_problems(disks_, &*stored_, after, cluster_);
+  ASSERT_EQ(problems_.size(), 1U);
+  EXPECT_FALSE(problems_[0].is_error);
+  EXPECT_NE(problems_[0].text.find("/dev/sdb, are not replicated"), std::string::npos);
+  EXPECT_TRUE(find_replication_problems(disks_, &after, after, cluster_).empty());
+}
+
 class ProtectionChanges : public DiskDefaults {
  protected:
   // Returns the first error of the last change.
