@@ -447,9 +447,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
           how,
       on_standby);
   add("VMs that are down while their disks are copied to another storage class", moved);
-  add("VMs whose replicas are rebuilt in full, without snapshots and without a check for damage "
-      "(first run: agentctl disk scrub)",
-      resynced);
+  add("VMs that cannot fail over until their replicas are in that class too", resynced);
   add("Volumes to detach and retain", volumes_gone);
   add("VMs that keep their UEFI variables, so Secure Boot stays off until they enroll keys",
       without_keys);
