@@ -105,6 +105,7 @@ LibvirtConfig provider_config(const Config& config, const HostNetworks& networks
   made.ceph = config.ceph;
   made.trusted_vms = config.trusted_vms;
   made.shared_addresses = config.shared_addresses;
+  made.saved_rules_file = std::filesystem::path(config.socket).replace_extension("nft").string();
   made.keeper_program = std::filesystem::read_symlink("/proc/self/exe");
   return made;
 }

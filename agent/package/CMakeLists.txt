@@ -27,6 +27,7 @@ set(doc /usr/share/doc/cierzo)
 install(TARGETS agentd agentctl cierzo-front cierzo-guard DESTINATION /usr/bin)
 install(FILES agentd.service cierzo-guard.service cierzo-shutdown.service
   DESTINATION /usr/lib/systemd/system)
+install(FILES cierzo.nftables DESTINATION /usr/lib/systemd/system/nftables.service.d RENAME cierzo.conf)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)
 install(FILES cierzo.pam DESTINATION /etc/pam.d RENAME cierzo)
 install(FILES cierzo.tmpfiles DESTINATION /usr/lib/tmpfiles.d RENAME cierzo.conf)

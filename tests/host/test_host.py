@@ -206,6 +206,15 @@ def test_the_package_raises_the_limit_on_native_aio(host):
     assert host.type("cat /proc/sys/fs/aio-max-nr") == "1048576"
 
 
+def test_the_packet_filter_outlasts_each_flush_by_the_nftables_service(host):
+    host.type("iptables-save >/root/libvirt-rules; systemctl stop agentd")
+    try:
+        for action in ("start", "reload", "stop"):
+            host.type(f"systemctl {action} nftables && nft list chain bridge cierzo from_vm")
+    finally:
+        host.type("iptables-restore /root/libvirt-rules; systemctl start agentd")
+
+
 def test_the_replica_survives_a_restart_of_both_agents(host):
     before = host.type(QEMU_PID), host.type(SERVER_PID)
     host.type("systemctl restart agentd2 && systemctl restart agentd")

@@ -72,3 +72,17 @@ def test_restarted_agent_rebuilds_the_rules_and_a_later_lab_is_blocked(cluster):
     samples.wait_for_state(cluster, "pairs", "running")
     assert reached_by(cluster, "pairs-db-ana") == {"pairs-desk-ana", *OPEN}
     assert reached_by(cluster, "later-vm-student1") == OPEN
+
+
+def test_an_agent_that_cannot_list_its_vms_restores_their_rules(cluster):
+    host = cluster.host(1)
+    host.stop("agentd", signal.SIGKILL)
+    host.daemons["libvirtd"].signal(signal.SIGSTOP)
+    try:
+        host.run("nft", "flush", "ruleset")
+        cluster.start_agent(host)
+        cluster.wait_until(lambda: "from_czs" in host.run("nft", "list", "ruleset"), 30,
+                           "the rules of the seats are back")
+    finally:
+        host.daemons["libvirtd"].signal(signal.SIGCONT)
+    samples.wait_for_state(cluster, "pairs", "running")

@@ -45,6 +45,7 @@ Firewall::Firewall(const LibvirtConfig& config)
     : file_(config.state_directory + "/packet-filter"),
       shared_addresses_(config.shared_addresses),
       networks_(config.networks),
+      saved_(config.saved_rules_file),
       stored_(file_text(file_)) {
   read_filter_state(stored_, input_);
   for (const std::string& name : config.trusted_vms) input_.trusted.insert({name});
@@ -125,6 +126,7 @@ std::string Firewall::load() {
   if (!result.ok)
     return "nft failed: " + (result.timed_out ? "it timed out" : brief(result.output));
   if (!intact) counters_.clear();
+  saved_.save(input);
   loaded_ = std::move(input);
   // If another program has made a change meanwhile, the next call sees another generation.
   generation_ = before ? std::optional(*before + 1) : netfilter_.generation();
@@ -178,6 +180,7 @@ Firewall::State Firewall::maintain(const Vms& running) {
     }
   }
   const std::lock_guard lock(nft_mutex_);
+  saved_.record_poll();
   State state;
   if (loaded_ && !loaded_->vms.empty() &&
       (Clock::now() - counters_read_ >= read_counters_every ||

@@ -1,0 +1,54 @@
+// Tests the maintenance of the packet filter with the real nft, in a network namespace.
+#include "resources/providers/libvirt/network/firewall.hpp"
+
+#include <gtest/gtest.h>
+#include <sched.h>
+#include <unistd.h>
+
+#include <thread>
+
+#include "resources/os/subprocess.hpp"
+#include "tests/support/scratch_directory.hpp"
+
+namespace cierzo::test::firewall_test {
+namespace {
+
+class FirewallTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
+    config_.state_directory = directory_.path;
+  }
+
+  static ProgramResult nft(const std::string& first, const std::string& second) {
+    return run_program({"nft", first, second}, std::chrono::seconds(30), {},
+                       {.output_max = 1 << 20});
+  }
+  static bool rules_contain(const std::string& text) {
+    return nft("list", "ruleset").output.find(text) != std::string::npos;
+  }
+
+  ScratchDirectory directory_;
+  LibvirtConfig config_;
+};
+
+TEST_F(FirewallTest, TheRulesOfAnEarlierRunReplaceOnlyAMissingTable) {
+  config_.saved_rules_file = directory_.path + "/rules.nft";
+  std::thread([&] {  // Only this thread enters the namespace.
+    ASSERT_EQ(unshare(CLONE_NEWNET), 0);
+    const InstanceName name{"web"};
+    {
+      libvirt::Firewall firewall(config_);
+      firewall.admit(name, libvirt::Firewall::Vm{});
+    }
+    EXPECT_FALSE(nft("-f", config_.saved_rules_file).ok);
+    ASSERT_TRUE(nft("flush", "ruleset").ok);
+    libvirt::SavedRules saved(config_.saved_rules_file);
+    saved.load_if_missing();
+    EXPECT_TRUE(rules_contain(drop_counter_name(name)));
+  })
+      .join();
+}
+
+}  // namespace
+}  // namespace cierzo::test::firewall_test
