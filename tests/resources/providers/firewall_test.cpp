@@ -50,5 +50,27 @@ TEST_F(FirewallTest, TheRulesOfAnEarlierRunReplaceOnlyAMissingTable) {
       .join();
 }
 
+TEST_F(FirewallTest, TheRuleOfAReplicaEndsWithItsServer) {
+  std::thread([&] {
+    ASSERT_EQ(unshare(CLONE_NEWNET), 0);
+    libvirt::Firewall firewall(config_);
+    ProtectedHosts hosts;
+    hosts.hosts[HostId{1}].configured.push_back("node1");
+    hosts.hosts[HostId{1}].reported.push_back("10.0.0.11");
+    firewall.set_hosts(hosts);
+    firewall.admit_replica(7700, "node1");
+    const auto is_filtered_after_poll = [&](bool serves) {
+      std::set<std::uint16_t> ports;
+      if (serves) ports.insert(std::uint16_t{7700});
+      firewall.keep_replicas(ports, std::chrono::steady_clock::now());
+      EXPECT_EQ(firewall.maintain({}).error, "");
+      return rules_contain("tcp dport 7700 drop");
+    };
+    EXPECT_TRUE(is_filtered_after_poll(false)) << "the server is starting";
+    EXPECT_TRUE(is_filtered_after_poll(true));
+    EXPECT_FALSE(is_filtered_after_poll(false));
+  }).join();
+}
+
 }  // namespace
 }  // namespace cierzo::test::firewall_test

@@ -67,10 +67,12 @@ void Firewall::set_leases(Leases leases) {
   input_.leases = std::move(leases);
 }
 
-void Firewall::keep_replicas(const std::set<std::uint16_t>& ports) {
+void Firewall::keep_replicas(const std::set<std::uint16_t>& ports, Clock::time_point listed_after) {
   const std::lock_guard lock(input_mutex_);
   std::erase_if(admitted_ports_, [&](const auto& entry) {
-    return entry.second + admission_lifetime < Clock::now();
+    // The rule of a listed server ends with it, because a live migration may take the port next.
+    const bool is_listed = ports.contains(entry.first) && entry.second < listed_after;
+    return is_listed || entry.second + admission_lifetime < Clock::now();
   });
   std::erase_if(input_.replicas, [&](const auto& entry) {
     return !ports.contains(entry.first) && !admitted_ports_.contains(entry.first);

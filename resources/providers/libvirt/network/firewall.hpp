@@ -37,7 +37,9 @@ class Firewall {
   // These do not block, and take effect with the next call that does.
   void set_hosts(ProtectedHosts cluster);
   void set_leases(Leases leases);
-  void keep_replicas(const std::set<std::uint16_t>& ports);
+  // `ports` are those of the servers in a listing that was made after `listed_after`.
+  void keep_replicas(const std::set<std::uint16_t>& ports,
+                     std::chrono::steady_clock::time_point listed_after);
 
   struct State {
     std::string error{};                   // Why the rules are not in force; empty if they are.

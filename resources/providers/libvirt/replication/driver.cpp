@@ -610,7 +610,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
   poll.host.replicas = replicas_.list(poll.disks.classes);
   std::set<std::uint16_t> ports;
   for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
-  firewall_.keep_replicas(ports);
+  firewall_.keep_replicas(ports, began);
   (void)guarded([&] {
     for (const auto& [name, directory] : disks_.classes().available())
       expire_saved_blocks(directory, std::filesystem::file_time_type::clock::now());
