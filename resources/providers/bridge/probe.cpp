@@ -7,6 +7,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/filter/ruleset.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/vlans.hpp"
@@ -47,6 +48,19 @@ bool forwards(const std::string& port) {
          read_interface_number(port, "brport/state") == BR_STATE_FORWARDING;
 }
 
+// Returns the ports on which the bridge has seen each of these MAC addresses.
+std::multimap<std::uint64_t, long> find_port_numbers(const std::set<std::uint64_t>& macs,
+                                                     const std::string& bridge) {
+  std::multimap<std::uint64_t, long> numbers;
+  std::ifstream table("/sys/class/net/" + bridge + "/brforward", std::ios::binary);
+  for (__fdb_entry entry{}; table.read(reinterpret_cast<char*>(&entry), sizeof entry);) {
+    std::uint64_t mac = 0;
+    for (const std::uint8_t byte : entry.mac_addr) mac = mac << 8 | byte;
+    if (macs.contains(mac)) numbers.emplace(mac, entry.port_hi << 8 | entry.port_no);
+  }
+  return numbers;
+}
+
 // Returns the first MAC address that the bridge has seen on a port that is not the VM's. A guest
 // with a bridge or a bond of its own answers with other addresses than those of its interfaces.
 std::optional<std::uint64_t> find_foreign_mac(std::set<std::uint64_t> macs, const ProbeTarget& vm,
@@ -59,13 +73,23 @@ std::optional<std::uint64_t> find_foreign_mac(std::set<std::uint64_t> macs, cons
       own_ports.insert(read_interface_number(port.interface, "brport/port_no"));
   }
   if (own_ports.contains(-1)) return std::nullopt;  // The VM has just ended.
-  std::ifstream table("/sys/class/net/" + bridge + "/brforward", std::ios::binary);
-  for (__fdb_entry entry{}; table.read(reinterpret_cast<char*>(&entry), sizeof entry);) {
-    std::uint64_t mac = 0;
-    for (const std::uint8_t byte : entry.mac_addr) mac = mac << 8 | byte;
-    if (macs.contains(mac) && !own_ports.contains(entry.port_hi << 8 | entry.port_no)) return mac;
+  for (const auto& [mac, number] : find_port_numbers(macs, bridge)) {
+    if (!own_ports.contains(number)) return mac;
   }
   return std::nullopt;
+}
+
+// True when one of the MAC addresses is that of a VM on this host. libvirt names the ports of VMs
+// that Cierzo does not manage "vnet".
+bool is_behind_vm_port(const std::set<std::uint64_t>& macs, const std::string& bridge) {
+  std::set<long> numbers;
+  for (const auto& [mac, number] : find_port_numbers(macs, bridge)) numbers.insert(number);
+  for (const auto& entry : try_list_directory("/sys/class/net/" + bridge + "/brif")) {
+    const std::string port = entry.filename();
+    if (!is_filtered_tap(port) && !port.starts_with("vnet")) continue;
+    if (numbers.contains(read_interface_number(port, "brport/port_no"))) return true;
+  }
+  return false;
 }
 
 // A booting guest would take a probe of its address for a conflict, and give the address up. So
@@ -159,7 +183,11 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
     if (!replies.contains(target)) continue;
     NetworkFindings::Network& found = result.networks[cidr];
     const bool answers = !replies.at(target).empty();
-    if (!answers || found.uplink_fault.empty()) {
+    if (answers && found.uplink_fault.empty() &&
+        is_behind_vm_port(replies.at(target), target.bridge)) {
+      // It answers even if the switch port is dead, so this host has no gateway to judge by.
+      found.gateway.clear();
+    } else if (!answers || found.uplink_fault.empty()) {
       found.gateway_answers = answers;
     } else if (last_uplinks_[target.bridge].empty()) {
       // The real uplink may be a port that looks like a VM's, such as the tap of a VPN. The gateway

@@ -69,6 +69,18 @@ TEST_F(BridgeProbeTest, AGatewayThatAnswersWithoutAnUplinkIsNoEvidenceAgainstOth
   EXPECT_FALSE(found.gateway_answers.has_value());
 }
 
+TEST_F(BridgeProbeTest, AGatewayThatIsAVmOfThisHostIsNoEvidenceAgainstOtherHosts) {
+  const auto answers_behind = [](const std::string& port) {
+    const std::string script =
+        "ip link set cz1-1 down; ip link set cz1-1 name " + port + " up\n" +
+        "while [ $(bridge link | grep -c forwarding) != 2 ]; do sleep 0.05; done";
+    return probe_after("vxlan id 1 dstport 4789", script).gateway_answers;
+  };
+  EXPECT_EQ(answers_behind("switch0"), true);
+  EXPECT_FALSE(answers_behind("czv012345678900").has_value());
+  EXPECT_FALSE(answers_behind("vnet0").has_value());
+}
+
 TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddress) {
   std::thread([] {
     ASSERT_EQ(unshare(CLONE_NEWNET | CLONE_NEWNS), 0);
