@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <fstream>
+#include <set>
 
 #include "manifests/join.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/filter/ruleset.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
@@ -119,16 +121,19 @@ std::string BridgeProbe::check_uplinks(const std::string& bridge) {
   const long flags = read_interface_number(bridge, "flags");
   if (flags >= 0 && (flags & 1) == 0) return "the bridge " + bridge + " is down";  // IFF_UP
   const std::set<std::string> uplinks = find_uplinks(bridge);
-  std::set<std::string>& last = last_uplinks_[bridge];
+  const std::string names = manifests::join(uplinks, " and ");
+  const std::string file = state_directory_.empty() ? "" : state_directory_ + "/uplinks-" + bridge;
+  if (!last_uplinks_.contains(bridge)) last_uplinks_[bridge] = file_text(file);
+  std::string& last = last_uplinks_[bridge];
   if (std::ranges::any_of(uplinks, is_physical)) {
-    last = uplinks;
+    if (last != names && !file.empty()) (void)guarded([&] { write_whole_file(file, names); });
+    last = names;
   } else if (!last.empty() && uplinks.empty()) {
-    return "the uplink " + manifests::join(last, " and ") + " has left the bridge " + bridge +
-           " (if that is intended, restart agentd)";
+    return "the uplink " + last + " has left the bridge " + bridge +
+           " (if that is intended, delete " + file + " and restart agentd)";
   }
   if (uplinks.empty() || std::ranges::any_of(uplinks, forwards)) return {};
-  return "the uplink " + manifests::join(uplinks, " and ") + " of the bridge " + bridge +
-         " is down";
+  return "the uplink " + names + " of the bridge " + bridge + " is down";
 }
 
 NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
@@ -189,7 +194,7 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
       found.gateway.clear();
     } else if (!answers || found.uplink_fault.empty()) {
       found.gateway_answers = answers;
-    } else if (last_uplinks_[target.bridge].empty()) {
+    } else if (value_or(last_uplinks_, target.bridge).empty()) {
       // The real uplink may be a port that looks like a VM's, such as the tap of a VPN. The gateway
       // may also be a VM of this host, so its answer is no evidence against other hosts.
       found.uplink_fault.clear();

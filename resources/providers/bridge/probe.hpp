@@ -1,7 +1,6 @@
 // Checks guest networks on Linux bridges. Of an Open vSwitch bridge it checks only that it is up.
 #pragma once
 #include <map>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,7 +13,9 @@ namespace cierzo::bridge {
 
 class BridgeProbe final : public NetworkProbe {
  public:
-  explicit BridgeProbe(HostNetworks networks) : networks_(std::move(networks)) {}
+  // With a `state_directory`, it also misses an uplink that an earlier run of the agent has seen.
+  explicit BridgeProbe(HostNetworks networks, std::string state_directory = {})
+      : networks_(std::move(networks)), state_directory_(std::move(state_directory)) {}
 
   NetworkFindings probe(const NetworkQuery& request) override;
 
@@ -22,8 +23,9 @@ class BridgeProbe final : public NetworkProbe {
   [[nodiscard]] std::string check_uplinks(const std::string& bridge);
 
   const HostNetworks networks_;
+  const std::string state_directory_;
   // The physical uplinks that each bridge last had. A bridge that has never had one is routed.
-  std::map<std::string, std::set<std::string>> last_uplinks_;
+  std::map<std::string, std::string> last_uplinks_;
   NeighborProbe neighbors_;
   NeighborReplies last_replies_;
 };

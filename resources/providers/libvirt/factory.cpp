@@ -56,7 +56,7 @@ struct Host {
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
   LibvirtBackup backup{config, hypervisor, storage, disks.classes(), guests};
   LibvirtSnapshots snapshots{hypervisor, disks, ceph, replication, backup.capturer()};
-  bridge::BridgeProbe network{config.networks};
+  bridge::BridgeProbe network{config.networks, config.state_directory};
   LibvirtScrub scrub{config, hypervisor, replication};
   LibvirtUsage usage{hypervisor};
   LinuxDiskWatch disk_watch{config, disks.classes()};

@@ -9,6 +9,7 @@
 #include "resources/os/vlans.hpp"
 #include "resources/providers/bridge/packet_socket.hpp"
 #include "resources/providers/bridge/probe.hpp"
+#include "tests/support/scratch_directory.hpp"
 
 namespace cierzo::test::bridge_probe_test {
 namespace {
@@ -79,6 +80,26 @@ TEST_F(BridgeProbeTest, AGatewayThatIsAVmOfThisHostIsNoEvidenceAgainstOtherHosts
   EXPECT_EQ(answers_behind("switch0"), true);
   EXPECT_FALSE(answers_behind("czv012345678900").has_value());
   EXPECT_FALSE(answers_behind("vnet0").has_value());
+}
+
+TEST_F(BridgeProbeTest, AnUplinkIsStillMissedAfterARestart) {
+  const ScratchDirectory state;
+  const auto fault_in_new_run = [&] {
+    bridge::BridgeProbe probe(
+        HostNetworks(std::vector{NetworkConfig{"front", "10.0.0.0/24", "br0", {}, {}}}),
+        state.path);
+    return probe.probe({}).networks.at("10.0.0.0/24").uplink_fault;
+  };
+  std::thread([&] {
+    ASSERT_EQ(unshare(CLONE_NEWNET | CLONE_NEWNS), 0);
+    run(bridge_with_router +
+        "ip link add up0 type vxlan id 1 dstport 4789; ip link set up0 master br0 up");
+    EXPECT_EQ(fault_in_new_run(), "");
+    run("ip link delete up0");
+    EXPECT_TRUE(fault_in_new_run().starts_with("the uplink up0 has left the bridge br0"));
+    run("rm " + state.path + "/uplinks-br0");
+    EXPECT_EQ(fault_in_new_run(), "");
+  }).join();
 }
 
 TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddress) {
