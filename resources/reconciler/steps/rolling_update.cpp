@@ -90,11 +90,19 @@ bool awaits_launch(const Context& ctx, const Subject& s) {
   return count < total_max(clouds) && (count > 0 || !fails);
 }
 
+// True for a seat that only a lost host has. The update has not caused its outage, and no other
+// seat serves in its place.
+bool is_seat_of_lost_host(const Subject& s) {
+  return !s.instance.seat.empty() && (s.copies.lost || s.copies.released_on) &&
+         s.copies.tried.empty();
+}
+
 // Returns why the update waits for this instance; empty when it does not. It requeues for the time
 // at which the instance has been healthy for long enough.
 std::string await_health(Context& ctx, const Subject& s) {
   const InFlight* command = ctx.index.in_flight(s.name);
   if (!s.vm) {
+    if (!command && is_seat_of_lost_host(s)) return {};
     if (!s.copies.unknown.empty()) return s.copies.unknown;
     if (find_launch(ctx.cluster, s.name)) return "being terminated";
     // A new instance has never served, and may be waiting for the capacity that the update frees.
