@@ -216,6 +216,11 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
   const auto warn = [&](const std::string& text) {
     verified.text += (verified.text.empty() ? "" : "\n") + text;
   };
+  if (!credential(cloud, session_token).empty()) {
+    warn(
+        "these credentials are temporary, and are not renewed. When they expire, no instance can "
+        "be launched or terminated; use the access key of an IAM user");
+  }
   if (!launched.reply.ok() && launched.code != "DryRunOperation") {
     warn("EC2 does not check the permission to launch without an image (" + launched.code +
          "), so only the first launch will show it");

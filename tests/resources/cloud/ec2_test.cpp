@@ -54,6 +54,24 @@ class Ec2Driver : public testing::Test {
   }};
 };
 
+TEST_F(Ec2Driver, TemporaryCredentialsGetAWarning) {
+  cloud.placements.push_back("subnet-a");
+  const auto warnings = [&] {
+    responses = {page(""),
+                 Response{200, "<DescribeSubnetsResponse/>"},
+                 Response{200, "<DescribeSecurityGroupsResponse/>"},
+                 error(412, "DryRunOperation"),
+                 error(412, "DryRunOperation"),
+                 Response{200, "<DescribeSpotInstanceRequestsResponse/>"}};
+    return driver.verify(cloud, "owner").text;
+  };
+  EXPECT_EQ(warnings(), "");
+  cloud.credentials = {{"access_key_id", "ASIAKEY"},
+                       {"secret_access_key", "the-secret"},
+                       {"session_token", "the-token"}};
+  EXPECT_TRUE(warnings().starts_with("these credentials are temporary"));
+}
+
 TEST_F(Ec2Driver, OnlyACertainRefusalSaysThatNothingWasLaunched) {
   EXPECT_EQ(launch({0, {}, "connection refused", false}).error, CloudError::refused);
   EXPECT_EQ(launch(error(400, "InvalidParameterValue")).error, CloudError::refused);
