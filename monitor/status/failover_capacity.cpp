@@ -11,6 +11,7 @@
 #include "resources/reconciler/cloud/overflow.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/scheduler/optional_instances.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "resources/scheduler/reservations.hpp"
 #include "resources/storage/promotion.hpp"
@@ -159,7 +160,11 @@ Placement LossSimulation::find(const Placed& placed, bool is_new) {
   evaluations_ += cluster_.hosts.size();
   Placement placement = place(request, ledger_);
   if (!placement.host && can_fetch_image(instance)) placement.host = place_copy(request, ledger_);
-  return placement;
+  const auto per_host = [&](const RoleName& role) -> const OnHosts& {
+    return siblings_[placed.resource][role];
+  };
+  return yield_to_dependent_roles(placement, request, cluster_, cluster_.desired[placed.resource],
+                                  per_host, ledger_);
 }
 
 // Counts the instance against the `max` of its cloud, or else of the first one that is not full.
@@ -348,6 +353,7 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
     mark_as_lost(*host);
     const auto& here = placed_[host->id];
     moving.insert(moving.end(), here.begin(), here.end());
+    for (const Placed& placed : here) put(placed, host->id, -1);
   }
   ledger_.update_reserves();
   const auto priority = [&](const Placed& placed) {
@@ -384,7 +390,10 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
   const Reason lack = unplaced.empty() ? Reason{} : describe_shortage(loss, unplaced, reason);
   if (lack.code == ReasonCode::insufficient_capacity) shortage_.why_unprotected = lack;
   undo_moves();
-  for (HostView* host : hosts) restore_state(*host, HostState::online);
+  for (HostView* host : hosts) {
+    restore_state(*host, HostState::online);
+    for (const Placed& placed : placed_[host->id]) put(placed, host->id, 1);
+  }
   return lack;
 }
 

@@ -11,6 +11,7 @@
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
+#include "resources/scheduler/optional_instances.hpp"
 #include "resources/scheduler/platforms.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -107,6 +108,12 @@ std::optional<HostId> find_home_to_reserve(Context& ctx, const Subject& s) {
   return can_return_to(*ctx.ledger().of(*home), s.instance) ? home : std::nullopt;
 }
 
+InstancesPerHost instances_per_host(Context& ctx, std::size_t resource) {
+  return [&ctx, resource](const RoleName& role) -> const std::map<HostId, int>& {
+    return ctx.reservations.siblings(resource, role);
+  };
+}
+
 // Reserves capacity for an instance that could not start. Its dependent roles would only wait for
 // it, so they must not take what it needs. Only its most likely host is claimed, so that they can
 // still start elsewhere.
@@ -127,8 +134,12 @@ void reserve_for_later(Context& ctx, const Subject& s) {
     host = place_later(request, ctx.ledger());
     if (!host) return;
   }
+  const bool holds_dependents =
+      !disks.empty() ||
+      !is_optional_instance(s.desired, s.instance, instances_per_host(ctx, s.resource));
   ctx.reservations.claim(
-      {host->id, &s.instance, host->id == home_of(s.copies), is_displaced(ctx, s)}, true);
+      {host->id, &s.instance, host->id == home_of(s.copies), is_displaced(ctx, s)},
+      holds_dependents);
 }
 
 // A stateful instance never falls back by itself, not even after the promotion of its replica.
@@ -284,6 +295,10 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
           s.name, ReasonCode::capacity_reserved,
           "the free capacity is reserved for " + claimant->name.value + ", which must start first");
     }
+  }
+  if (s.copies.disks.empty()) {
+    placement = yield_to_dependent_roles(placement, request, ctx.cluster, s.desired,
+                                         instances_per_host(ctx, s.resource), ctx.ledger());
   }
   if (!placement.host) {
     Reason& why = placement.reason;

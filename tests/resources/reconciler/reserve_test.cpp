@@ -136,6 +136,30 @@ TEST_F(Reserve, lets_a_full_cluster_drain_a_host_without_a_restart) {
   EXPECT_EQ(starts, 0);
 }
 
+TEST_F(Reserve, a_balancer_comes_before_a_second_server_at_first_and_in_a_failover) {
+  const Read read = read_manifest(R"(
+generic:
+  shop:
+    ensure: running
+    server: {image: vm.qcow2, ips: 10.0.0.1-2, stateful: false, start: go, allow_partial: true}
+    balancer: {image: vm.qcow2, ip: 10.0.0.9, stateful: false, start: go, after: [server]}
+)",
+                                  "r.yaml");
+  ASSERT_TRUE(read.resource) << testing::PrintToString(read.messages);
+  add_hosts("-", 2);
+  fake.declare(std::make_shared<Resource>(*read.resource), std::make_shared<Type>(*read.own_type));
+  ASSERT_EQ(converge(), Counts{2});
+  ASSERT_NE(fake.find("shop-balancer-1", HostId{1}), nullptr);
+
+  add_hosts("--", 1);
+  ASSERT_EQ(converge(), (Counts{2, 1, 0}));
+  EXPECT_NE(warning().find("(shop-server-1)"), std::string::npos) << warning();
+  EXPECT_EQ(assume_lost(fake.cluster(), {HostId{1}}).at(0).to, "node3") << "the balancer";
+  fake.host("node1").state = HostState::lost;
+  EXPECT_EQ(converge(), (Counts{0, 1, 1}));
+  EXPECT_NE(fake.find("shop-balancer-1", HostId{3}), nullptr);
+}
+
 TEST_F(Reserve, yields_to_a_vm_that_is_down) {
   add_hosts("---", 1);
   declare(1, replicated, "node1, node2");
