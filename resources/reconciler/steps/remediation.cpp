@@ -1,6 +1,7 @@
 #include "resources/reconciler/steps/remediation.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "resources/desired/desired.hpp"
@@ -28,7 +29,11 @@ Decision reset_until_healthy(Context& ctx, const Subject& s, std::size_t i,
 
 // No repair helps a service whose dependency is paused, and that pause ends by itself.
 Decision await_migrating_dependency(Context& ctx, const Subject& s, const RoleType& role) {
-  const auto is_dependency = [&](const RoleName& name) { return role.after.contains(name); };
+  std::set<RoleName> needed;
+  for (const RoleType& other : s.desired.type->roles) {
+    if (s.desired.type->starts_after({role.name}, {other.name})) needed.insert(other.name);
+  }
+  const auto is_dependency = [&](const RoleName& name) { return needed.contains(name); };
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
     const Instance& instance = s.desired.instances[which];
     if (instance.seat != s.instance.seat || std::ranges::none_of(instance.roles, is_dependency))
