@@ -244,7 +244,8 @@ void Agent::publish_health() {
       self != nullptr && deps_.logins && deps_.logins->fingerprint && !config_.http.is_loopback();
   reports_.set_health({deps_.logins ? deps_.logins->certificate_problem : "", safe_mode,
                        is_crash_settled_ ? "" : crashes.last.subject, crashes.is_repeated,
-                       has_console ? login::console_url(config_.http, self->address) : ""});
+                       has_console ? login::console_url(config_.http, self->address) : "",
+                       deps_.logins ? deps_.logins->http_problem : ""});
 }
 
 // ---- Messages

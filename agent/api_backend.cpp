@@ -80,11 +80,14 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add_reason(row, code, text);
       if (!text.empty() && code != api::HostReason::image_copy) row.set_healthy(false);
     };
-    const std::string certificate_problem =
-        report != nullptr && facts.state == HostState::online ? report->certificate_problem : "";
+    const auto add_http_problems = [&] {
+      if (report == nullptr || facts.state != HostState::online) return;
+      add(api::HostReason::certificate, report->certificate_problem);
+      add(api::HostReason::http_unavailable, report->http_problem);
+    };
     if (row.witness() && facts.state == HostState::online) {
       clear_reason(row);  // A witness needs no hypervisor.
-      add(api::HostReason::certificate, certificate_problem);
+      add_http_problems();
       continue;
     }
     if (leader) {
@@ -130,7 +133,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add(api::HostReason::rival_cluster, rival_cluster(facts.name));
     if (leader && facts.id == config_.self)
       add(api::HostReason::sole_voter, sole_voter_warning(node_.members(), node_.committed()));
-    add(api::HostReason::certificate, certificate_problem);
+    add_http_problems();
     if (leader == nullptr && facts.id == config_.self) {
       const Report own = parts_.worker.report();
       clear_reason(row);

@@ -44,6 +44,7 @@ Report ReportPublisher::current_report() const {
   report.crashed_for = health_.crashed_for;
   report.crashed_again = health_.crashed_again;
   report.console_url = health_.console_url;
+  report.http_problem = health_.http_problem;
   report.digest = report_digest(report);
   return report;
 }

@@ -34,7 +34,7 @@ class ReportPublisher {
   struct AgentHealth {
     std::string certificate_problem, safe_mode, crashed_for;
     bool crashed_again = false;
-    std::string console_url{};
+    std::string console_url{}, http_problem{};
     bool operator==(const AgentHealth&) const = default;
   };
   // Publishes a change.

@@ -411,6 +411,7 @@ void describe(Table<Report>& table) {
   table.add("software", &Report::software);
   table.add("failovers", &Report::failovers);
   table.add("console_url", &Report::console_url);
+  table.add("http_problem", &Report::http_problem);
   table.add("certificate_problem", &Report::certificate_problem);
   table.add("shared_digest", &Report::shared_digest, short_text);
   table.add("number", &Report::number, not_in_digest);

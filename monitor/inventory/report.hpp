@@ -56,6 +56,7 @@ struct Report : HostInventory {
   std::string crashed_for{};
   bool crashed_again = false;  // It has ended the run before that too.
   std::string console_url{};   // Empty unless other computers can open its web console.
+  std::string http_problem{};  // Why its HTTP port is closed, with advice; usually empty.
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };

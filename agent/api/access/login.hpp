@@ -21,6 +21,7 @@ struct Logins {
   std::optional<std::string> fingerprint{};
   std::int64_t certificate_expires = 0;  // In seconds since 1970, or 0 without a certificate.
   std::string certificate_problem{};     // See Report::certificate_problem.
+  std::string http_problem{};            // See Report::http_problem.
   login::AttemptLimiter attempts{};
   std::size_t pending_checks = 0;
 };

@@ -163,7 +163,8 @@ struct TcpListener::State {
 
   void receive(api::Frame frame) {
     if (!std::exchange(has_answered, true)) {
-      last_error.clear();
+      http_problem.clear();
+      publish();
       log::info("serving the web page and metrics at " +
                 std::string(access.has_tls ? "https://" : "http://") + config.address + ":" +
                 std::to_string(config.port));
@@ -183,10 +184,10 @@ struct TcpListener::State {
 
   void close_port(const std::string& error) {
     port = UniqueFd();
+    const std::string problem = "the web page and metrics are unavailable: " + error +
+                                "; retrying every 2 s. Check the http section of agentd.yaml";
+    if (std::exchange(http_problem, problem) != problem) log::warning(problem);
     publish();
-    if (std::exchange(last_error, error) == error) return;
-    log::warning("the web page and metrics are unavailable: " + error +
-                 "; retrying every 2 s. Check the http section of agentd.yaml");
   }
 
   // ---- The certificate
@@ -209,10 +210,11 @@ struct TcpListener::State {
 
   void publish() {
     asio::post(main_loop, [&shown = logins, has_port = bool(port), facts = certificate.facts(),
-                           problem = certificate_problem] {
+                           problem = certificate_problem, why_closed = http_problem] {
       shown.fingerprint = has_port ? std::optional(facts.fingerprint) : std::nullopt;
       shown.certificate_expires = facts.expires;
       shown.certificate_problem = problem;
+      shown.http_problem = why_closed;
     });
   }
 
@@ -233,7 +235,7 @@ struct TcpListener::State {
   std::optional<api::FrontProcess> front;
   std::optional<api::Gateway> gateway;  // That of this run of the front.
   bool has_answered = false;            // This run has sent a frame, so its start has succeeded.
-  std::string last_error;               // The last error that was logged.
+  std::string http_problem;             // It lasts until a front has answered.
   std::thread thread;
 };
 

@@ -68,6 +68,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) { r.software = "2"; },
       [](Report& r) { r.console_url = "https://node1:7480"; },
       [](Report& r) { r.certificate_problem = "expired"; },
+      [](Report& r) { r.http_problem = "in use"; },
       [](Report& r) { r.instances[0].guest_error = "x"; },
       [](Report& r) { r.instances[0].presence = Presence::unknown; },
       [](Report& r) { r.instances[0].run = RunState::paused; },

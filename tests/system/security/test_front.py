@@ -141,6 +141,30 @@ def test_a_certificate_is_reloaded_and_its_problems_are_shown(cluster):
         assert served_certificate(host) == renewed
 
 
+def test_a_port_that_is_taken_is_shown_until_it_is_free(cluster):
+    leader = cluster.leader()
+    host = next(other for other in cluster.hosts if other is not leader)
+
+    def is_shown():
+        return any(row["name"] == host.name and "http_unavailable" in row["reason_codes"]
+                   for row in cluster.status(leader)["hosts"])
+
+    def is_port_taken():
+        with socket.socket() as probe:
+            return probe.connect_ex((host.address, PORT)) == 0
+    host.stop("agentd")
+    cluster.wait_until(lambda: not is_port_taken(), 5, "the port is free")
+    host.start("squatter", "python3", "-c",
+               f"import signal, socket; kept = socket.create_server(('', {PORT})); signal.pause()")
+    cluster.wait_until(is_port_taken, 10, "another program has the port")
+    cluster.start_agent(host)
+    cluster.wait_until(is_shown, 30, "the status shows the problem")
+    host.stop("squatter")
+    cluster.wait_until(lambda: not is_shown(), 10, "the problem ends")
+    with connect(host) as connection:
+        assert get(connection) == 200
+
+
 def test_a_hung_front_ends_with_its_agent(cluster):
     host = cluster.host(1)
     os.kill(int(front_of(host).name), signal.SIGSTOP)
