@@ -102,9 +102,11 @@ class Crowd:
             {"id": host.number, "name": host.name, "voter": host in self.voters,
              "address": f"127.0.0.1:{host.port}", "key": host.key}) for host in self.hosts)
         for host in self.hosts:
+            http = "127.0.0.1" if host.number == 1 else "off"  # The hosts share their ports.
             (host.directory / "agentd.yaml").write_text(f"""\
 host: {{id: {host.number}, name: {host.name}}}
 listen: 127.0.0.1:{host.port}
+http: {{listen: "{http}"}}
 hosts:{members}
 secret_key_file: {host.directory}/key
 hypervisor: test:///default
