@@ -174,7 +174,7 @@ void DiskMover::advance(const InstanceName& name, const MoveDisk& move, Duration
   // This marks the old files for their removal after a crash. A full class must do without it.
   (void)guarded([&] { make_staging(from / "moving" / name.value); });
   {
-    const std::lock_guard lock(disks_.owner_mutex(name));
+    const NamedLock lock = disks_.lock_owner(name);
     DiskUse use = disks_.use_of(name).value();
     use.storage_class = move.storage_class;
     disks_.classes().note(name, use);  // The commit point.

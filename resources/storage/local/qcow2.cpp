@@ -14,7 +14,6 @@
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
-#include "resources/os/named_mutex.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/disk_lineage.hpp"
 #include "resources/storage/image_format.hpp"
@@ -345,13 +344,13 @@ std::optional<DiskUse> Disks::use_of(const InstanceName& name) const {
   return DiskUse{owner.unused ? Incarnation{} : owner.last, owner.unused, classes_.locate(name)};
 }
 
-std::mutex& Disks::owner_mutex(const InstanceName& name) const {
-  return named_mutex(state_directory_ + "/owners/" + name.value);
+NamedLock Disks::lock_owner(const InstanceName& name) const {
+  return NamedLock(state_directory_ + "/owners/" + name.value);
 }
 
 void Disks::update_note(const InstanceName& name) const {
   if (!classes_.keeps_notes()) return;
-  const std::lock_guard lock(owner_mutex(name));
+  const NamedLock lock = lock_owner(name);
   classes_.note(name, use_of(name));
 }
 
@@ -413,7 +412,7 @@ std::string Disks::seed_path(const InstanceName& name) const {
 
 void Disks::change_owner(const InstanceName& name,
                          const std::function<void(DiskOwner&)>& change) const {
-  const std::lock_guard lock(owner_mutex(name));
+  const NamedLock lock = lock_owner(name);
   const DiskOwner before = owner_of(name);
   DiskOwner owner = before;
   change(owner);

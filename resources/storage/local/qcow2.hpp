@@ -11,6 +11,7 @@
 #include "resources/model/action.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/image.hpp"
+#include "resources/os/named_lock.hpp"
 #include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/retention_area.hpp"
 
@@ -161,7 +162,7 @@ class Disks {
                                const std::string& sample) const;
   void clear_unfinished() const;
   // Serializes the changes of the instance's owner file and note, which a poll also makes.
-  [[nodiscard]] std::mutex& owner_mutex(const InstanceName& name) const;
+  [[nodiscard]] NamedLock lock_owner(const InstanceName& name) const;
 
   std::string state_directory_;
   std::string images_directory_, console_directory_, seeds_directory_, nvram_directory_;

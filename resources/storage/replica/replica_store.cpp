@@ -13,7 +13,7 @@
 #include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
-#include "resources/os/named_mutex.hpp"
+#include "resources/os/named_lock.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/disk_format.hpp"
@@ -81,16 +81,16 @@ SpaceUse space_use_of(const ReplicaDirectory& replica, const ReplicaMarker& mark
 }
 
 // With it, nothing is noted in a replica after its server has ended. The generations share it.
-std::mutex& progress_mutex_of(const ReplicaDirectory& replica) {
-  return named_mutex(fs::path(replica.path).replace_extension());
+std::string progress_lock_name(const ReplicaDirectory& replica) {
+  return fs::path(replica.path).replace_extension().string();
 }
 
 // Another thread writes, so that a class that hangs does not hold up the poll. (rule 37.7)
 void note_progress_until(const ReplicaDirectory& replica,
                          std::chrono::steady_clock::time_point until) {
-  if (!std::unique_lock(progress_mutex_of(replica), std::try_to_lock)) return;
+  if (!NamedLock(progress_lock_name(replica), std::chrono::milliseconds(0)).is_held()) return;
   std::packaged_task<void()> note([replica] {
-    const std::lock_guard no_close(progress_mutex_of(replica));
+    const NamedLock no_close(progress_lock_name(replica));
     if (is_nbd_server_running(replica.path)) replica.note_progress();
   });
   const std::future<void> noted = note.get_future();
@@ -482,7 +482,7 @@ void ReplicaStore::end_digest(const ReplicaDirectory& replica) {
 
 // The lock makes close() wait, so the marker cannot reappear in a replica that is being removed.
 void ReplicaStore::mark_verified(const InstanceName& name, std::uint64_t generation) {
-  const std::lock_guard no_close(progress_mutex_of(directory_of(name, generation)));
+  const NamedLock no_close(progress_lock_name(directory_of(name, generation)));
   const ReplicaDirectory replica = require_in_sync(name, generation);
   ReplicaMarker marker = require_marker(replica);
   marker.unverified = false;
@@ -505,7 +505,9 @@ void ReplicaStore::close(const InstanceName& name, std::uint64_t generation) {
   if (lock) lock.unlock();
   const ReplicaDirectory closed = directory_of(name, generation);
   stop_nbd_server(closed.path);
-  const std::scoped_lock unused(progress_mutex_of(closed), listing_mutex_);
+  // Wait for the calls that have still seen the server.
+  NamedLock(progress_lock_name(closed)).unlock();
+  const std::lock_guard unused(listing_mutex_);
 }
 
 void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {

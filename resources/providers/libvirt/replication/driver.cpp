@@ -116,14 +116,10 @@ void LibvirtReplication::note_start(const DomainFound& domain) const {
   });
 }
 
-std::timed_mutex& LibvirtReplication::step_mutex(const InstanceName& name) {
-  const std::lock_guard lock(mutex_);
-  return step_mutexes_[name];
-}
-
-std::unique_lock<std::timed_mutex> LibvirtReplication::exclude_steps(const InstanceName& name) {
-  std::unique_lock lock(step_mutex(name), step_wait_limit);
-  if (!lock) refuse(FailureKind::timeout, "a replica of " + name.value + " is changing; try again");
+NamedLock LibvirtReplication::exclude_steps(const InstanceName& name) {
+  NamedLock lock(links_directory(name), step_wait_limit);
+  if (!lock.is_held())
+    refuse(FailureKind::timeout, "a replica of " + name.value + " is changing; try again");
   return lock;
 }
 
@@ -169,7 +165,7 @@ void LibvirtReplication::resize_files(const DomainFound& domain,
 }
 
 Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& step) {
-  const std::lock_guard no_snapshot(step_mutex(name));
+  const NamedLock no_snapshot(links_directory(name));
   return guarded([&] {
     switch (step.step) {
       case Replicate::Step::hash:
@@ -465,7 +461,7 @@ void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
 }
 
 void LibvirtReplication::refresh(const InstanceName& name) {
-  const std::lock_guard no_snapshot(step_mutex(name));
+  const NamedLock no_snapshot(links_directory(name));
   (void)guarded([&] {
     const auto domain = hypervisor_.find(name);
     if (!domain || !domain->metadata || is_occupied(domain->handle)) return;

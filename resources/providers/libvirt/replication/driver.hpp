@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include "resources/os/named_lock.hpp"
 #include "resources/providers/compute.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/network/firewall.hpp"
@@ -46,7 +47,7 @@ class LibvirtReplication : public Replication {
 
   // These two are for snapshots and scrubs, and throw Refused. No step of the instance runs while
   // the lock is held. A guest may be frozen, so it does not wait long for one that is running.
-  [[nodiscard]] std::unique_lock<std::timed_mutex> exclude_steps(const InstanceName& name);
+  [[nodiscard]] NamedLock exclude_steps(const InstanceName& name);
   // Calls `work` with the nodes of a VM's local disks while no quorum uses them. A VM with replicas
   // is paused meanwhile. Refuses unless it has these, and all that it has are attached.
   void without_quorums(const DomainFound& domain, const std::set<std::uint64_t>& replicas,
@@ -90,7 +91,6 @@ class LibvirtReplication : public Replication {
   void copy(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
   void attach(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
   void detach(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
-  std::timed_mutex& step_mutex(const InstanceName& name);
   // The next two need `mutex_`. They add the entry if it is missing.
   Known& known_of(const DomainFound& domain);
   Peer& peer_of(const DomainFound& domain, std::uint64_t generation);
@@ -110,7 +110,6 @@ class LibvirtReplication : public Replication {
   ReplicaStore replicas_;
   std::mutex mutex_;
   std::map<InstanceName, Known> known_;
-  std::map<InstanceName, std::timed_mutex> step_mutexes_;
 };
 
 }  // namespace cierzo::libvirt

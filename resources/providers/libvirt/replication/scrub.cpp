@@ -240,7 +240,7 @@ class LibvirtScrub::LiveCopies final : public DiskCopies {
   void with_vm_paused(const std::function<void(BlockGraph&)>& work) {
     pace_.await_turn(0);
     flush_in_advance();
-    std::unique_lock<std::timed_mutex> lock;
+    NamedLock lock;
     while (!guarded([&] { lock = driver_.replication_.exclude_steps(order_.instance); }).ok())
       control_.pause(scrub_yield_interval);
     control_.check();
