@@ -26,6 +26,7 @@ using std::chrono::steady_clock;
 
 constexpr auto progress_interval = 1s;
 constexpr auto end_limit = 5s;
+constexpr auto migration_result_kept_for = 24h;
 constexpr unsigned long sockets_since = 6'008'000;   // The first to migrate over Unix sockets.
 constexpr unsigned long long monitor_wait_ms = 300;  // A longer wait holds up the guest's devices.
 constexpr const char* too_busy_text =
@@ -150,7 +151,7 @@ struct Migrations::Run {
   std::condition_variable changed;
   MigrationProgress progress;
   Convergence convergence;
-  steady_clock::time_point asked{};
+  steady_clock::time_point asked{}, ended{};
   bool over = false;
   bool is_live = true;  // Otherwise the VM is paused, at the latest when its disks are copied.
 };
@@ -210,6 +211,11 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
   }
   set_downtime(migrating.handle.get(), run->convergence);
 
+  std::erase_if(runs_, [](const auto& entry) {
+    Run& earlier = *entry.second;
+    const std::lock_guard run_lock(earlier.mutex);
+    return earlier.over && steady_clock::now() - earlier.ended > migration_result_kept_for;
+  });
   runs_[name] = run;
   const std::string socket = disk.departure ? disk.departure->socket : sockets.hypervisor;
   // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
@@ -224,6 +230,7 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     const bool gone = left && is_gone(handle.get());
     const std::lock_guard run_lock(run->mutex);
     run->over = true;
+    run->ended = steady_clock::now();
     run->progress.finished = gone;
     if (gone && departure) run->progress.departed = departure->result();
     if (!left) {

@@ -495,8 +495,9 @@ void ReplicaStore::close(const InstanceName& name, std::uint64_t generation) {
   end_digest(directory_of(name, generation));
   std::unique_lock lock(mutex_);
   const auto found = preparations_.find(name);
+  // A failed preparation stays, for refuse_after_failure().
   if (found != preparations_.end() && found->second.generation == generation &&
-      !found->second.task->outcome()) {
+      found->second.task->outcome().value_or(Outcome{}).ok()) {
     const std::shared_ptr<BackgroundTask> task = found->second.task;
     preparations_.erase(found);
     lock.unlock();
