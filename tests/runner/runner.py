@@ -23,7 +23,7 @@ RESULTS = pathlib.Path("tests/results")
 # The modules that are not pytest files, and their arguments for tests/run.
 TIERS = {
     **{name: [name] for name in ("unit", "elections", "clusters", "sanitizers", "fuzz", "includes",
-                                 "tidy", "kvm", "debian13")},
+                                 "tidy", "kvm", "debian13", "year")},
     "asan-agents": ["agents", "asan"],
     "tsan-agents": ["agents", "tsan"],
     "bench": ["bench", "--short"],

@@ -13,6 +13,7 @@
 #include "tests/simulation/cluster/recovery.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
 #include "tests/simulation/cluster/storage/storage_run.hpp"
+#include "tests/simulation/cluster/year.hpp"
 #include "tests/simulation/election/seeds.hpp"
 
 namespace {
@@ -35,6 +36,7 @@ constexpr const char* usage =
     "  --storage 1        Run small clusters whose local and RBD disks are changed\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
     "  --full 1           Fill clusters, and lose each host or zone in turn\n"
+    "  --year 1           Run a year of backups, updates and failovers; nothing may grow\n"
     "  --crowd INSTANCES  Run a scale test with this many instances, ten per host\n";
 
 constexpr const char* mass_failure_rule = "19";
@@ -125,18 +127,19 @@ int run_scale_test(const Arguments& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const Arguments arguments = parse_arguments(argc, argv, usage, 500,
-                                              {"--clouds", "--crowd", "--full", "--hit-leaders",
-                                               "--recoveries", "--storage", "--mutations"},
-                                              [](const std::string& rule) {
-                                                return rule == mass_failure_rule ||
-                                                       rule == arrival_rule ||
-                                                       guard::mutation_named(rule).has_value();
-                                              });
+  const Arguments arguments =
+      parse_arguments(argc, argv, usage, 500,
+                      {"--clouds", "--crowd", "--full", "--hit-leaders", "--recoveries",
+                       "--storage", "--mutations", "--year"},
+                      [](const std::string& rule) {
+                        return rule == mass_failure_rule || rule == arrival_rule ||
+                               guard::mutation_named(rule).has_value();
+                      });
   log::start(log::Level::error);  // The trace has the agents' events, with virtual times.
   if (arguments.numbers.contains("--crowd")) return run_scale_test(arguments);
-  if (arguments.numbers.contains("--full")) {
-    const auto failures = run_full_clusters(arguments.first, arguments.single);
+  if (arguments.numbers.contains("--full") || arguments.numbers.contains("--year")) {
+    const auto simulate = arguments.numbers.contains("--full") ? run_full_clusters : run_year;
+    const auto failures = simulate(arguments.first, arguments.single);
     for (const std::string& failure : failures) std::printf("FAILED %s\n", failure.c_str());
     return failures.empty() ? 0 : 2;
   }
