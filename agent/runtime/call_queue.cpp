@@ -39,7 +39,7 @@ PoolRow row_of(Pool pool) {
     case Pool::detach:       return {{10, 8}, recovery, urgent};
     case Pool::promote:      return {{10, 8}, none,     urgent};
     case Pool::fence:        return {{2, 2},  none};
-    case Pool::poll:         return {{1, 1},  none};
+    case Pool::poll:         return {{8, 8},  none};  // Each class that hangs keeps one.
     case Pool::start:        return {{10, 8}, start,    urgent};
     case Pool::vm:           return {{8, 6},  routine};
     case Pool::disk:         return {{10, 8}, none};

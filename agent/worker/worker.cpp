@@ -491,8 +491,11 @@ void Worker::poll() {
   poll_wanted_ = false;
   poll_running_ = true;
   const unsigned number = ++polls_;
+  // An earlier poll may still wait for a class that has been suspended since. (rule 37.7)
+  std::string strand = poll_strand;
+  for (const std::string& name : disk_.suspended_classes()) strand += " without " + name;
   offload<HostPoll>(
-      deps_.executor, {Pool::poll, poll_strand}, poll_deadline,
+      deps_.executor, {Pool::poll, strand}, poll_deadline,
       [drivers = deps_.drivers, &guard = deps_.guard, originals = originals_asked_] {
         const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();

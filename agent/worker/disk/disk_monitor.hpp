@@ -37,6 +37,7 @@ class DiskMonitor {
   [[nodiscard]] bool is_suspended(const std::optional<DiskUse>& disk) const {
     return disk && suspended_.contains(disk->storage_class);
   }
+  [[nodiscard]] const std::set<std::string>& suspended_classes() const { return suspended_; }
   // Performs FenceVm. `vm` is none if the instance's VM is known to have ended.
   void fence(const InstanceName& name, const std::optional<PolledVm>& vm,
              const std::function<void(Outcome)>& done);

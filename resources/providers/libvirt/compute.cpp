@@ -125,13 +125,23 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
 // ---- Poll
 
 HostPoll LibvirtCompute::poll() {
+  std::unique_lock turn(polling_);
+  const unsigned number = ++polls_begun_;
   const auto began = steady_clock::now();
   HostPoll poll;
   poll.has_processes = !test_driver_;
   std::map<InstanceName, std::string> unsaved;
   if (!test_driver_) unsaved = keepers_.maintain();
-  const auto ask_storage = [&poll](const auto& call) {
+  // A class may hang for hours. The poll must not act on its old list of VMs after that.
+  const auto try_storage = [&](const std::function<void()>& call) {
+    turn.unlock();
     const Outcome outcome = guarded(call);
+    turn.lock();
+    if (number != polls_begun_) refuse(FailureKind::timeout, "a later poll has begun");
+    return outcome;
+  };
+  const auto ask_storage = [&](const std::function<void()>& call) {
+    const Outcome outcome = try_storage(call);
     poll.disks_unreadable = !outcome.ok();
     if (!outcome.ok()) throw Refused{outcome};
   };
@@ -174,7 +184,7 @@ HostPoll LibvirtCompute::poll() {
                             row.plugs});
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
         if (!row.hangs || has_blocked_thread(poll.vms.back().process.pid, 0)) continue;
-        (void)guarded([&] {
+        (void)try_storage([&] {
           poll.vms.back().process_hangs =
               !is_changing_snapshots(storage_.of(Disk::local).copied_path(row.metadata->instance));
         });
@@ -198,27 +208,32 @@ HostPoll LibvirtCompute::poll() {
       const VmMetadata& vm = domain.metadata;
       if (unsaved.contains(vm.instance))
         pause_unsaved(vm, unsaved.at(vm.instance), connection, poll);
-      (void)guarded([&] {
+      (void)try_storage([&] {
         storage_.of(domain.metadata.disk)
             .note_use(domain.metadata.instance, domain.metadata.incarnation);
       });
     }
     if (!test_driver_) poll.host.unsaved_variables = keepers_.list_unsaved_variables(poll.vms);
     ask_storage([&] { poll.disks = storage_.list(); });
-    ask_storage([&] { replication_.fill(poll, began); });
+    LibvirtReplication::PolledFiles files;
+    ask_storage([&] { files = replication_.read_files(poll); });
+    replication_.fill(poll, files, began);
     ask_storage([&] { standbys_.fill(poll, rows); });
     poll.disks_known = true;
     poll.images = images_.list();
     add_blank_image(poll.images);
-    memory_.fill(poll, hypervisor_.link, connection, rows, disk_caches_kib(poll, replication_));
+    std::uint64_t caches_kib = 0;
+    ask_storage([&] { caches_kib = disk_caches_kib(poll, replication_); });
+    memory_.fill(poll, hypervisor_.link, connection, rows, caches_kib);
     if (!qemu_probe_) return;
     (void)guarded([&] { qemu_probe_->refresh(hypervisor_.link, poll.repairs); });
     poll.host.platform = qemu_probe_->platform();
     poll.host.vm_platforms = group_by_platform(rows);
   });
-  if (poll.outcome.ok()) return poll;
+  if (poll.outcome.ok() || number != polls_begun_) return poll;
   firewall_.restore();  // The VMs run on without libvirtd.
   hypervisor_.domains.drop_handles();
+  turn.unlock();
   poll.disks_known = guarded([&] { poll.disks = storage_.list(); }).ok();
   return poll;
 }

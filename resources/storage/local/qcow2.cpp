@@ -219,8 +219,9 @@ Disks::Disks(std::string images_directory, std::string state_directory,
 // Cleans up after an agent that was killed. An owner file without an overlay remains when the agent
 // dies before it has created the overlay, or after it has removed or retained it.
 void Disks::clear_unfinished() const {
+  const ClassDirectories available = classes_.available();  // It may hang, so it takes no lock.
   const std::lock_guard lock(clearing_);
-  for (const auto& [storage_class, directory] : classes_.available()) {
+  for (const auto& [storage_class, directory] : available) {
     if (cleared_.contains(storage_class)) continue;
     std::error_code error;
     (void)guarded(std::bind_front(set_qemu_directory_mode, directory));

@@ -85,6 +85,11 @@ std::string progress_lock_name(const ReplicaDirectory& replica) {
   return fs::path(replica.path).replace_extension().string();
 }
 
+// With it, the files of a replica that list() has found served stay until it has read them.
+std::string listing_lock_name(const ReplicaDirectory& replica) {
+  return progress_lock_name(replica) + " listing";
+}
+
 // Another thread writes, so that a class that hangs does not hold up the poll. (rule 37.7)
 void note_progress_until(const ReplicaDirectory& replica,
                          std::chrono::steady_clock::time_point until) {
@@ -173,17 +178,16 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
       replica.digested_for = outcome && !outcome->ok() ? 0 : found->second.generation;
       replica.digesting = !outcome;
     }
-    if (const auto taken = samples_.find(path);
-        taken != samples_.end() && taken->second.first == directory.identity()) {
-      replica.samples = taken->second.second;
-    }
+    std::pair<std::string, DiskSamples> taken;
+    if (const auto found = samples_.find(path); found != samples_.end()) taken = found->second;
     lock.unlock();
+    if (!taken.first.empty() && taken.first == directory.identity()) replica.samples = taken.second;
     // The leader repeats `confirm` or `revert` until the log is gone, which is their last change.
     const bool has_undo_log = UndoLog{directory}.exists();
     const auto marker = directory.marker();
     if (!marker || replica.generation == 0) continue;
     frozen_.check(path, FrozenServers::Clock::now());
-    const std::lock_guard no_close(listing_mutex_);
+    const NamedLock no_close(listing_lock_name(directory));
     const bool serves = marker->port != 0 && is_nbd_server_running(path);
     if (serves && marker->complete) (void)guarded([&] { note_progress_until(directory, until); });
     replica.resource = {marker->resource};
@@ -508,7 +512,7 @@ void ReplicaStore::close(const InstanceName& name, std::uint64_t generation) {
   stop_nbd_server(closed.path);
   // Wait for the calls that have still seen the server.
   NamedLock(progress_lock_name(closed)).unlock();
-  const std::lock_guard unused(listing_mutex_);
+  const NamedLock unused(listing_lock_name(closed));
 }
 
 void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {
@@ -563,8 +567,11 @@ void ReplicaStore::inspect(const InstanceName& name, std::uint64_t generation) {
   for (const auto& [volume, path] : replica.files()) {
     samples[volume] = is_quick ? sample_disk(path) : DiskSample{};
   }
+  const Paths existing = disks_.classes().list("replicas");
   const std::lock_guard lock(mutex_);
-  std::erase_if(samples_, [](const auto& entry) { return !path_exists(entry.first); });
+  std::erase_if(samples_, [&](const auto& entry) {
+    return std::ranges::count(existing, fs::path(entry.first)) == 0;
+  });
   samples_[replica.path] = {identity, std::move(samples)};
 }
 

@@ -106,8 +106,6 @@ class ReplicaStore {
   const std::uint64_t hash_rate_;
   NbdServers servers_;
   mutable FrozenServers frozen_;
-  // The files of a replica that list() has found served stay until it has read them.
-  mutable std::mutex listing_mutex_;
   mutable std::mutex mutex_;  // For the members below.
   // By directory, with the identity of the files that they describe. They are not stored, because a
   // file can be damaged while the agent is not running.

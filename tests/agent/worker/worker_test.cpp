@@ -458,5 +458,30 @@ TEST_F(WorkerTest, AdmitsAMigrationOnceAndOnlyIfAnnounced) {
   worker_.reset();
 }
 
+struct OneHungClass final : DiskWatch {
+  ClassReadings take_readings() override {
+    ClassReadings all;
+    all[""].emplace_back();
+    all["hdd"].emplace_back().pending = 5s;
+    return all;
+  }
+  Outcome fence(const PolledVm&) override { return {}; }
+};
+
+TEST_F(WorkerTest, APollThatHangsWithOneClassIsOvertaken) {
+  static OneHungClass watch;  // It outlives the worker.
+  HostDrivers drivers = provider_.drivers();
+  drivers.disk_watch = &watch;
+  WorkerConfig config;
+  config.hung_disk_timeout = 30s;
+  executor_.hanging.insert(poll_strand);
+  worker_ = std::make_unique<Worker>(dependencies(drivers, guard_), std::move(config));
+  worker_->start();
+  executor_.run_for(25s);
+  EXPECT_FALSE(worker_->report().polled);
+  executor_.run_for(25s);
+  EXPECT_TRUE(worker_->report().polled);
+}
+
 }  // namespace
 }  // namespace cierzo::worker_test

@@ -14,6 +14,7 @@
 #include <fstream>
 #include <map>
 #include <thread>
+#include <tuple>
 
 #include "resources/model/storage/disk_health.hpp"
 #include "resources/os/files.hpp"
@@ -61,6 +62,13 @@ int write_block(const std::string& path) {
   return ::write(file.get(), block.data(), sizeof block) < 0 ? errno : 0;
 }
 
+// A drive's cache can go on taking this one write while all reads hang.
+void read_block_back(const std::string& path) {
+  alignas(4096) static std::array<char, 4096> block{};
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_DIRECT | O_NOATIME | O_NOFOLLOW));
+  if (file) std::ignore = ::read(file.get(), block.data(), block.size());
+}
+
 [[noreturn]] void keep_writing(const std::string& directory, Writer& writer) {
   for (;;) {
     const Duration waited = time_without_cpu();
@@ -71,6 +79,7 @@ int write_block(const std::string& path) {
     writer.failed = error == EIO || error == EROFS;
     const Duration took = read_clock() - began - (time_without_cpu() - waited);
     writer.latency = is_full ? Duration{} : took;
+    if (error == 0) read_block_back(directory + "/.probe");
     writer.began = Time{};
     std::this_thread::sleep_for(took < slow_write ? disk_probe_interval : slow_write);  // The pace.
   }

@@ -539,20 +539,19 @@ std::set<InstanceName> LibvirtReplication::probe_own_disks(const HostPoll& poll)
   return unwritable;
 }
 
-void LibvirtReplication::check_links(const PolledVm& vm, Known& known, bool is_unwritable) {
+void LibvirtReplication::check_links(const PolledVm& vm, Known& known, const PolledFiles& files) {
   const InstanceName& name = vm.metadata.instance;
   const OwnDiskErrors& errors = hypervisor_.link.own_disk_errors();
   const PrimaryState& graph = known.graph.primary;
   const std::set<std::uint64_t>& in_quorum = known.graph.in_quorum;
   std::string own = in_quorum.empty() ? "" : errors.problem(name.value, Clock::now());
   const bool is_paused = vm.disk_fails && !in_quorum.empty();
-  if (own.empty() && (is_paused || known.own_disk_fails) && is_unwritable)
+  if (own.empty() && (is_paused || known.own_disk_fails) && files.unwritable.contains(name))
     own = "the host cannot write to the disk; check its free space";
   known.own_disk_fails = !own.empty();
   // A failed write of the firmware keeper does not pause the VM.
   const bool has_keeper = vm.metadata.volumes.contains(firmware_volume);
-  std::uint64_t length = 0;  // An unavailable storage class must not fail the poll.
-  (void)guarded([&] { length = total_length(paths_of(vm.metadata)); });
+  const std::uint64_t length = value_or(files.lengths, name);
   bool is_explained = false;
   for (const ReplicaLink& link : graph.links) {
     Peer& peer = known.peers.at(link.generation);
@@ -602,18 +601,30 @@ PrimaryState LibvirtReplication::describe(const Known& known) {
   return state;
 }
 
-void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
+LibvirtReplication::PolledFiles LibvirtReplication::read_files(HostPoll& poll) {
   poll.host.replicas = replicas_.list(poll.disks.classes);
-  std::set<std::uint16_t> ports;
-  for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
-  firewall_.keep_replicas(ports, began);
   (void)guarded([&] {
     for (const auto& [name, directory] : disks_.classes().available())
       expire_saved_blocks(directory, std::filesystem::file_time_type::clock::now());
   });
+  PolledFiles files{probe_own_disks(poll), {}};
+  for (PolledVm& vm : poll.vms) {
+    if (!storage_traits(vm.metadata.disk).copied_on_migration) continue;
+    (void)guarded([&] {  // A VM keeps its open files when its storage class is unmounted.
+      const VolumePaths paths = paths_of(vm.metadata);
+      measure_files(paths, vm.primary.layout);
+      files.lengths[vm.metadata.instance] = total_length(paths);
+    });
+  }
+  return files;
+}
+
+void LibvirtReplication::fill(HostPoll& poll, const PolledFiles& files, Clock::time_point began) {
+  std::set<std::uint16_t> ports;
+  for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
+  firewall_.keep_replicas(ports, began);
   poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
-  const std::set<InstanceName> unwritable = probe_own_disks(poll);
   const std::lock_guard lock(mutex_);
   // A VM that has started since the poll began is only asked about again.
   std::erase_if(known_, [&](const auto& entry) {
@@ -627,11 +638,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
     return true;
   });
   for (PolledVm& vm : poll.vms) {
-    const StorageTraits storage = storage_traits(vm.metadata.disk);
-    // A VM keeps its open files when its storage class is unmounted.
-    if (storage.copied_on_migration)
-      (void)guarded([&] { measure_files(paths_of(vm.metadata), vm.primary.layout); });
-    if (!storage.replicated || !poll.has_processes) continue;
+    if (!storage_traits(vm.metadata.disk).replicated || !poll.has_processes) continue;
     Known* known = find_value(known_, vm.metadata.instance);
     vm.primary.unknown = true;
     if (!known || known->process != vm.process || known->graph.primary.unknown) continue;
@@ -642,7 +649,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
     }
     known->graph.primary.layout.used_bytes = vm.primary.layout.used_bytes;
     known->graph.primary.layout.allocated = vm.primary.layout.allocated;
-    check_links(vm, *known, unwritable.contains(vm.metadata.instance));
+    check_links(vm, *known, files);
     vm.primary = describe(*known);
   }
 }

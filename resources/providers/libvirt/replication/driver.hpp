@@ -57,9 +57,16 @@ class LibvirtReplication : public Replication {
   // replica, because neither a quorum nor an NBD export can change its size.
   void resize_files(const DomainFound& domain, const std::function<void()>& work);
 
-  // Adds the replicas and the links to a poll that began at that time, and fails the links that are
-  // broken or have stalled. It never calls the hypervisor. Throws Refused.
-  void fill(HostPoll& poll, Clock::time_point began);
+  struct PolledFiles {
+    std::set<InstanceName> unwritable;
+    std::map<InstanceName, std::uint64_t> lengths;  // Of all files of each VM, in bytes.
+  };
+  // Adds the replicas and the sizes of the disks to a poll. While it waits for a storage class, it
+  // holds no lock that another class needs. Throws Refused.
+  [[nodiscard]] PolledFiles read_files(HostPoll& poll);
+  // Then adds the links to the poll, which began at that time, and fails those that are broken or
+  // have stalled. It uses neither the hypervisor nor a storage class.
+  void fill(HostPoll& poll, const PolledFiles& files, Clock::time_point began);
 
  private:
   // What the agent knows of a link beyond the block graph.
@@ -99,7 +106,7 @@ class LibvirtReplication : public Replication {
   // Counts the progress of the link's copy, and returns the rate that it may take now.
   std::uint64_t account(const DomainFound& domain, const ReplicaLink& link);
   void remember(const DomainFound& domain, GraphState graph);
-  void check_links(const PolledVm& vm, Known& known, bool is_unwritable);
+  void check_links(const PolledVm& vm, Known& known, const PolledFiles& files);
   [[nodiscard]] std::set<InstanceName> probe_own_disks(const HostPoll& poll);
   [[nodiscard]] static PrimaryState describe(const Known& known);
 
