@@ -33,6 +33,16 @@ using BackupTargets = std::map<std::string, BackupTarget>;  // By volume; "" is 
   return "/scratch-" + target.device + ".qcow2";
 }
 
+// True when the text, such as QEMU's name of a file, contains such a suffix.
+[[nodiscard]] inline bool names_scratch_file(const std::string& text) {
+  const std::string prefix = "/scratch-";
+  for (auto at = text.find(prefix); at != text.npos; at = text.find(prefix, at + 1)) {
+    const auto end = text.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at + prefix.size());
+    if (end != text.npos && text.substr(end).starts_with(".qcow2")) return true;
+  }
+  return false;
+}
+
 struct Isolation {
   std::string name;             // Of the test VM's domain.
   std::set<std::string> disks;  // The files of its own writable disks.

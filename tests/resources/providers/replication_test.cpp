@@ -9,6 +9,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "resources/domain_xml/backup.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
@@ -147,6 +148,13 @@ TEST(ReplicaSync, hashes_no_disk_whose_flush_may_have_failed) {
   EXPECT_EQ(bitmaps, 1);
   fake_monitor = {};
   std::filesystem::remove_all(config.state_directory);
+}
+
+TEST(ScratchFiles, are_told_from_external_snapshots) {
+  BackupTarget target;
+  target.device = "vdb";
+  EXPECT_TRUE(names_scratch_file("/mnt/scratch-ssd/work" + scratch_file_suffix(target)));
+  EXPECT_FALSE(names_scratch_file("/mnt/scratch-ssd/scratch-db-1.qcow2"));
 }
 
 }  // namespace

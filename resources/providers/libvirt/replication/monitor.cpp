@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "resources/domain_xml/backup.hpp"
 #include "resources/os/error.hpp"
 
 namespace cierzo::libvirt {
@@ -15,11 +16,14 @@ bool names_file(const std::string& name, const std::string& path) {
   return name == path || name.find(Json(path).dump()) != std::string::npos;
 }
 
-// Returns the qcow2 node of the file, followed by those of the external snapshots on it.
+// Returns the qcow2 node of the file, followed by those of the external snapshots on it. The
+// scratch file of a backup has the same backing file, but gets none of the guest's writes.
 std::vector<Json> chain_of(const Json& nodes, std::string path) {
   std::vector<Json> chain;
   for (const char* key = "file"; chain.size() < nodes.size(); key = "backing_file") {
     const auto next = std::find_if(nodes.begin(), nodes.end(), [&](const Json& node) {
+      // The name of a node may include that of its backing file.
+      if (names_scratch_file(node.value("file", "")) && !names_scratch_file(path)) return false;
       return node.at("drv") == "qcow2" && names_file(node.value(key, ""), path);
     });
     if (next == nodes.end()) break;
