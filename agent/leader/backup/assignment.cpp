@@ -70,6 +70,15 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
   return assignment;
 }
 
+// Beside an attached replica, a sync works on the quorum, and a backup on the disk below it. Only
+// the steps that change the block graph would cancel the backup.
+bool sync_allows_backup(const StateIndex& index, const Observed& vm) {
+  using State = ReplicaLink::State;
+  const PrimaryState& disk = vm.primary;
+  return !disk.unknown && disk.has_link(State::attached) && !disk.has_link(State::copied) &&
+         !disk.has_link(State::failed) && !index.replicating(vm.name, vm.host);
+}
+
 Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
                          const DesiredResource& desired, const jobs::Job& job) {
   std::vector<backup::Part> parts;
@@ -83,7 +92,7 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
     if (!is_included(instance)) continue;
     if (!job.only_instance().empty() && index.copies(instance).launch)
       return give_up(instance.name.value + " runs in a cloud");
-    Assignment located = locate_disks(cluster, index, desired, instance);
+    Assignment located = locate_disks(cluster, index, desired, instance, /*is_backup=*/true);
     if (!located.wait_reason.empty()) return located;
     backup::Part& part = parts.emplace_back(located.parts.front());
     part.set_instance(instance.name.value);
@@ -261,7 +270,7 @@ const DesiredResource* find_declared(const ClusterState& cluster, const std::str
 }
 
 Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
-                        const DesiredResource& desired, const Instance& instance) {
+                        const DesiredResource& desired, const Instance& instance, bool is_backup) {
   const std::string& name = instance.name.value;
   const Copies copies = index.copies(instance);
   const DiskRecords records(cluster, index);
@@ -276,7 +285,8 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
                        cluster.now - vm->since < usual_boot_time;
     if (vm->run != RunState::running) return wait_for(name + " is not running");
     if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
-    if (syncing_replica(record.replication) || !vm->primary.is_settled()) {
+    const bool syncs = syncing_replica(record.replication) || !vm->primary.is_settled();
+    if (syncs && !(is_backup && sync_allows_backup(index, *vm))) {
       return wait_for("the replica of " + name + " is being synchronized");
     }
     backup::Part part = part_on(vm->host);

@@ -26,9 +26,11 @@ struct Assignment {
 // Returns the hosts that can run a task, in the order of preference.
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
 
-// Finds the host from which the instance's current disks can be read.
+// Finds the host from which the instance's current disks can be read. It waits for the sync of a
+// replica, unless the reader is a backup and another replica is attached.
 [[nodiscard]] Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
-                                      const DesiredResource& desired, const Instance& instance);
+                                      const DesiredResource& desired, const Instance& instance,
+                                      bool is_backup = false);
 
 // A restore has its parts already, and gets their hosts and images.
 [[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job);

@@ -60,6 +60,16 @@ bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& repl
                   replica_leaves_degraded_host(ctx, s, *host));
 }
 
+// The next step of a sync would cancel the backup. A move that only improves the placement waits.
+bool sync_awaits_backup(const Context& ctx, const Subject& s) {
+  if (!ctx.cluster.backing_up.contains(s.instance.resource)) return false;
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const auto moves = [&](const RecordedReplica& one) { return must_move(ctx, s, one); };
+  return !s.vm->primary.has_link(Link::hashing) && !s.vm->primary.has_link(Link::copying) &&
+         !lacks_current_copies(record, s.instance) && !is_leaving(ctx, s) &&
+         std::ranges::none_of(record.replicas, moves);
+}
+
 // True when a disk that lacks a copy is better off with a full sync to another host. A large disk
 // would lack the copy for too long, so it catches up on a degraded host first, and moves later.
 bool is_poor_sync_target(const Subject& s, const HostView& host) {
@@ -501,7 +511,11 @@ Decision Redundancy::maintain(const Subject& s) {
     if (must_detach(record, *s.vm)) return detach(s);
     const ReplicaLink* outdated = find_unrecorded_link(record, *s.vm);
     if (syncing_replica(record) && !outdated && ctx_.index.host(syncing_replica(record)->host)) {
-      if (const Decision decision = sync_.advance(s)) return decision;
+      if (sync_awaits_backup(ctx_, s)) {
+        current_.pending = {ReasonCode::replica_sync, "the move of its replica waits for a backup"};
+      } else if (const Decision decision = sync_.advance(s)) {
+        return decision;
+      }
     }
   }
   // The guest is paused until its arrival is resumed, so nothing else comes first.

@@ -424,6 +424,22 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 1U);
 }
 
+TEST_F(BackupJobs, ABackupRunsDuringTheMoveOfAReplica) {
+  using State = ReplicaLink::State;
+  const jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
+  const auto begins = [&](State sync, bool has_replica) {
+    ClusterState state = cluster();
+    std::vector<ReplicaLink>& links = state.observed.at(0).primary.links;
+    if (has_replica) links.push_back(ReplicaLink{State::attached, 1});
+    links.push_back(ReplicaLink{sync, 2});
+    return assign_job(state, job).wait_reason.empty();
+  };
+  EXPECT_TRUE(begins(State::hashing, true));
+  EXPECT_TRUE(begins(State::copying, true));
+  EXPECT_FALSE(begins(State::copied, true)) << "the attachment is due";
+  EXPECT_FALSE(begins(State::copying, false)) << "a mirror job may have the disk";
+}
+
 TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
   ClusterState state = cluster();
   state.desired[0].instances.edit()[0].external_disks.push_back({"/data.qcow2", false});
