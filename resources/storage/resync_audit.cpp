@@ -14,6 +14,7 @@ constexpr std::size_t rotten_run_bytes_max = 256;
 // Each takes 128 KiB. The blocks of each verdict leave room for those of a graver one.
 std::size_t saved_blocks_max(SavedBlock::Verdict verdict) {
   using enum SavedBlock::Verdict;
+  if (verdict == ambiguous) return 384;
   return verdict == suspect ? 512 : verdict == suspect_if_agreed ? 256 : 64;
 }
 
@@ -91,9 +92,8 @@ SavedBlock::Verdict judge_block(LostWrites lost, std::string_view own, std::stri
   const std::size_t garbled = pages.count(PageChange::garbled);
   if (rotten + written + blotted + garbled == 0) return explained;
   const bool looks_damaged = garbled > 0 || (written == 0 && rotten <= 1 && blotted <= 2);
-  const bool is_no_write =
-      lost == LostWrites::none || (lost == LostWrites::in_flight && looks_damaged);
-  return is_no_write ? suspect : suspect_if_agreed;
+  if (lost == LostWrites::unflushed) return suspect_if_agreed;
+  return lost == LostWrites::none || looks_damaged ? suspect : ambiguous;
 }
 
 // True when `data` has the bytes of `version` wherever the two versions of the block differ.

@@ -24,7 +24,8 @@ enum class LostWrites {
 
 struct SavedBlock {
   // Later values are graver. `outdated` is like `suspect_if_agreed`, but is never restored.
-  enum class Verdict { outvoted, explained, outdated, suspect_if_agreed, suspect };
+  // `ambiguous` is damage or a write in flight. It counts as suspect, but displaces no such block.
+  enum class Verdict { outvoted, explained, outdated, suspect_if_agreed, ambiguous, suspect };
   DiskBlock block{};
   std::string own{}, other{};  // The disk's content, and that of the references.
   Verdict verdict = Verdict::explained;
@@ -35,7 +36,7 @@ struct SavedBlock {
     return block.offset == place.offset && block.volume == place.volume;
   }
   [[nodiscard]] bool is_suspect() const {
-    return verdict == Verdict::suspect || (verdict >= Verdict::outdated && is_agreed);
+    return verdict >= Verdict::ambiguous || (verdict >= Verdict::outdated && is_agreed);
   }
 };
 

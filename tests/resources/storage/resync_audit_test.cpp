@@ -51,9 +51,10 @@ TEST(ResyncAudit, ACrashedCopyNeedsASecondOneAndVotesOnce) {
   EXPECT_EQ(made.findings(7), agreed);
 }
 
-TEST(ResyncAudit, WhatLooksLikeAnInterruptedWriteNeedsTwoCopies) {
+TEST(ResyncAudit, WhatLooksLikeAnInterruptedWriteIsSuspectToo) {
   const auto expect_doubt = [](const std::string& own, const std::string& other) {
-    EXPECT_EQ(audit(in_flight, own, {other}).findings(7), only_saved);
+    EXPECT_EQ(audit(in_flight, own, {other}).findings(7), suspected);
+    EXPECT_EQ(audit(in_flight, own, {other}).blocks.at(0).verdict, SavedBlock::Verdict::ambiguous);
     EXPECT_EQ(audit(in_flight, own, {other, other}).findings(7), agreed);
   };
   const std::string padded = changed(good, 4, std::string(4, '\0'));
@@ -65,6 +66,7 @@ TEST(ResyncAudit, WhatLooksLikeAnInterruptedWriteNeedsTwoCopies) {
 }
 
 TEST(ResyncAudit, OneCopyShowsGarbledSectorsOfABusyVolume) {
+  using enum SavedBlock::Verdict;
   std::mt19937 random(1);
   const auto noise = [&](std::size_t size) {
     std::string bytes(size, '\0');
@@ -72,18 +74,18 @@ TEST(ResyncAudit, OneCopyShowsGarbledSectorsOfABusyVolume) {
     return bytes;
   };
   const auto judge = [](const std::string& own, const std::string& other) {
-    return audit(in_flight, own, {other}).findings(7);
+    return audit(in_flight, own, {other}).blocks.at(0).verdict;
   };
   const std::string text(16384, 'g'), compressed = noise(16384);
   for (const std::string& data : {text, compressed}) {
-    EXPECT_EQ(judge(changed(data, 1024, noise(512)), data), suspected);
-    EXPECT_EQ(judge(changed(data, 4096, noise(4096)), data), data == text ? suspected : only_saved);
-    EXPECT_EQ(judge(changed(data, 4096, std::string(4096, '\xff')), data), suspected);
-    EXPECT_EQ(judge(changed(data, 1024, std::string(512, '\0')), data), suspected);
+    EXPECT_EQ(judge(changed(data, 1024, noise(512)), data), suspect);
+    EXPECT_EQ(judge(changed(data, 4096, noise(4096)), data), data == text ? suspect : ambiguous);
+    EXPECT_EQ(judge(changed(data, 4096, std::string(4096, '\xff')), data), suspect);
+    EXPECT_EQ(judge(changed(data, 1024, std::string(512, '\0')), data), suspect);
   }
-  EXPECT_EQ(judge(noise(16384), text), suspected);
-  EXPECT_EQ(judge(noise(16384), compressed), only_saved) << "a long write of an encrypted guest";
-  EXPECT_EQ(judge(compressed, changed(compressed, 512, std::string(512, '\0'))), only_saved)
+  EXPECT_EQ(judge(noise(16384), text), suspect);
+  EXPECT_EQ(judge(noise(16384), compressed), ambiguous) << "a long write of an encrypted guest";
+  EXPECT_EQ(judge(compressed, changed(compressed, 512, std::string(512, '\0'))), ambiguous)
       << "a first write";
 }
 
@@ -139,7 +141,7 @@ TEST(ResyncAudit, ExplainedBlocksAreRestoredOnlyOnRequest) {
   OneCopy disk;
   disk.data = overwritten;
   for (const bool all : {false, true}) {
-    (void)restore_saved_blocks(audit(in_flight, overwritten, {good}).blocks, all, disk, 1);
+    (void)restore_saved_blocks(audit(unflushed, overwritten, {good}).blocks, all, disk, 1);
     EXPECT_EQ(disk.data, all ? good : overwritten);
   }
 }
