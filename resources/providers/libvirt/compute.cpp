@@ -19,6 +19,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
+#include "resources/providers/libvirt/guest/vm_logs.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/resize/growth.hpp"
 #include "resources/providers/libvirt/templates/platform.hpp"
@@ -326,6 +327,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
     keepers_.remove_leftovers(start.instance.name);
     remove_file(input.nvram_path);  // An arriving VM would find that of an earlier one.
   }
+  if (!test_driver_) limit_vm_logs(start.instance.name.value, config_.pid_directory);
   if (!test_driver_) ports_.admit(input);
   return input;
 }

@@ -14,6 +14,7 @@
 #include "resources/providers/libvirt/backup/sandbox_host.hpp"
 #include "resources/providers/libvirt/firmware/keepers.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
+#include "resources/providers/libvirt/guest/vm_logs.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/volume_files.hpp"
@@ -75,6 +76,7 @@ class LibvirtSandbox final : public Sandbox {
     if (const auto file = disks.files.find(firmware_volume); file != disks.files.end())
       tpm_homes_.push_back(provide_test_firmware(xml, file->second, input.nvram_path));
     assign_address(instance);
+    limit_vm_logs(domain_of(instance.name).value, config_.pid_directory);
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
     Domain made(virDomainCreateXML(connection_.get(), xml.c_str(), VIR_DOMAIN_START_AUTODESTROY));
     if (!made)
