@@ -105,4 +105,16 @@ bool predates_recovery(const Observed& seen, const std::optional<Recovered>& rec
   return !recovered->settled.contains(seen.resource);
 }
 
+std::set<ResourceName> find_obsolete_settlements(const ClusterState& cluster) {
+  if (!cluster.recovered) return {};
+  std::set<ResourceName> names = cluster.recovered->settled;
+  for (const DesiredResource* desired : cluster.declared()) names.erase(desired->resource->name);
+  for (const Observed& seen : cluster.observed) names.erase(seen.resource);
+  for (const HostView& host : cluster.hosts) {
+    if (host.state != HostState::online || !host.inventory_known) return {};
+    for (const Replica& replica : host.replicas) names.erase(replica.resource);
+  }
+  return names;
+}
+
 }  // namespace cierzo

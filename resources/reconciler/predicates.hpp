@@ -87,6 +87,10 @@ namespace cierzo {
 [[nodiscard]] bool predates_recovery(const Observed& seen,
                                      const std::optional<Recovered>& recovered);
 
+// Returns the resources in Recovered::settled that are deleted, and of which no host can have a VM,
+// a disk or a replica. Precondition: no resource is unreadable.
+[[nodiscard]] std::set<ResourceName> find_obsolete_settlements(const ClusterState& cluster);
+
 // True when the VM's process can sync a replica or delete a snapshot. A pause for space must not
 // hold up the work that frees some.
 [[nodiscard]] inline bool can_change_disks(const Observed& vm) {

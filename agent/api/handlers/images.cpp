@@ -5,6 +5,7 @@
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
+#include "agent/cluster/catalog_view.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/proto/image_rows.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -55,6 +56,27 @@ std::string find_dependent_disk(const ClusterState& cluster, const std::string& 
     }
   }
   return {};
+}
+
+// Stores a claim, and removes those of deleted images once there are many. A few may belong to
+// files that their hosts are about to report.
+std::vector<election::CatalogChange> claim_changes(const election::Catalog& catalog,
+                                                   const ClusterState& cluster,
+                                                   const ImageClaim& claim) {
+  constexpr std::size_t unused_claims_max = 32;
+  std::vector<election::CatalogChange> changes;
+  for (const CatalogEntry& entry : entries_under(catalog, image_claim_key(""))) {
+    const std::string image(entry.name);
+    const auto may_have = [&](const HostView& host) {
+      return !host.inventory_known || host.images.contains(image) || host.contents.contains(image);
+    };
+    if (image != claim.image() && std::ranges::none_of(cluster.hosts, may_have) &&
+        find_dependent_disk(cluster, image).empty())
+      changes.push_back({image_claim_key(image), std::nullopt});
+  }
+  if (changes.size() < unused_claims_max) changes.clear();
+  changes.push_back({image_claim_key(claim.image()), claim.SerializeAsString()});
+  return changes;
 }
 
 }  // namespace
@@ -161,7 +183,7 @@ void claim_image(const Call& call, Leader& leader, const ImageClaim& request) {
   view.set_change(ChangeKind::created);
   view.set_sha256(request.sha256());
   if (request.sha256().empty()) return call.reply(view);
-  store_changes(call, {{image_claim_key(image), request.SerializeAsString()}}, to_json(view));
+  store_changes(call, claim_changes(call.cluster.committed(), cluster, request), to_json(view));
 }
 
 }  // namespace cierzo::api

@@ -10,6 +10,7 @@
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
+#include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
 
 namespace cierzo {
@@ -112,6 +113,12 @@ class PlanResultsController final : public Controller {
     if (!desired_.errors().empty() || !cluster.unreadable.empty()) return changes;
     for (const InstanceName& name : find_obsolete_stops(cluster))
       changes.push_back({instance_stop_key(name), std::nullopt});
+    constexpr std::size_t obsolete_settlements_max = 32;
+    if (const auto names = find_obsolete_settlements(cluster);
+        names.size() > obsolete_settlements_max) {
+      for (const ResourceName& name : names)
+        changes.push_back({election::settled_key(name.value), std::nullopt});
+    }
     std::set<std::string> used = desired_.types_of_history();
     for (const DesiredResource& desired : cluster.desired) {
       used.insert(desired.resource->type_digest);

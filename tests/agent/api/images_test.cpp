@@ -25,8 +25,12 @@ class ImageClaimTest : public test::RouterTest {
     request.set_origin(origin);
     request.set_sha256(sha256);
     const auto answer = ask("POST", "/v1/images", api::to_json(request)).value();
-    for (const auto& changes : std::exchange(written_, {}))
-      catalog_.entries[changes.at(0).key] = changes.at(0).value.value();
+    for (const auto& changes : std::exchange(written_, {})) {
+      for (const auto& change : changes) {
+        catalog_.entries.erase(change.key);
+        if (change.value) catalog_.entries[change.key] = *change.value;
+      }
+    }
     if (answer.status != 200) return answer.body;
     return api::word(
         std::get<api::ImageView>(api::from_json<api::ImageView>(answer.body)).change());
@@ -65,6 +69,17 @@ TEST_F(ImageClaimTest, ADeletedImageKeepsItsNameWhileADiskIsBasedOnIt) {
   report_.retained.clear();
   leader_->report(report_);
   EXPECT_EQ(claim("other", "other"), "created");
+}
+
+TEST_F(ImageClaimTest, TheClaimsOfDeletedImagesDoNotAccumulate) {
+  for (int i = 0; i < 40; ++i) catalog_.entries["image/" + std::to_string(i)] = "";
+  report_.images["0"] = "identity";
+  report_.retained.push_back({"12345678", InstanceName{"shop-app-1"}, "1", true, {}, 0, 0, 0, ""});
+  leader_->report(report_);
+  EXPECT_EQ(claim("source", "content"), "created");
+  for (const char* key : {"image/0", "image/1", "image/app.qcow2"})
+    EXPECT_TRUE(catalog_.entries.contains(key)) << key;
+  EXPECT_FALSE(catalog_.entries.contains("image/2"));
 }
 
 TEST_F(ImageClaimTest, AnUnusableFileIsExplainedInsteadOfCalledMissing) {

@@ -6,6 +6,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/instances/protection_changes.hpp"
+#include "resources/reconciler/predicates.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::disk_defaults_test {
@@ -327,6 +328,16 @@ TEST_F(ProtectionChanges, ARoleBecomesStatefulOnlyWhileItsDisksAreKnown) {
   EXPECT_EQ(refusal(true), "");
   run_database();
   EXPECT_EQ(refusal(), "");
+}
+
+TEST_F(ProtectionChanges, ADeletionAfterARecoveryIsRememberedWhileAHostMayHaveAVm) {
+  const ResourceName gone{"gone"}, left{"left"};
+  cluster_.recovered = Recovered{};
+  cluster_.recovered->settled = {gone, left};
+  run_database().resource = left;
+  EXPECT_TRUE(find_obsolete_settlements(cluster_) == std::set<ResourceName>{gone});
+  lose_unreported_host();
+  EXPECT_TRUE(find_obsolete_settlements(cluster_).empty());
 }
 
 }  // namespace
