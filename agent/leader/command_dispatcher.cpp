@@ -146,6 +146,9 @@ bool CommandDispatcher::assign_incarnation(const InstanceName& instance, Resume&
     breaker.incarnation = next;
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_record(breaker)});
   }
+  std::set<InstanceName> with_breaker;
+  for (const auto& entry : leader_.desired().breakers()) with_breaker.insert(entry.first.first);
+  std::erase_if(renewed_, [&](const auto& one) { return !with_breaker.contains(one.first); });
   renewed_[instance] = next;
   deps_.catalog.write(std::move(changes), {});
   return false;

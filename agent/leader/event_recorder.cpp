@@ -64,9 +64,11 @@ void EventRecorder::catalog_changed(const election::Catalog& /*catalog*/) {
   record_maintenance();
   record_circuit_breakers();
   record_outputs();
-  for (const std::string& error : leader_.desired().errors()) {
+  const std::vector<std::string>& errors = leader_.desired().errors();
+  for (const std::string& error : errors) {
     if (catalog_errors_.insert(error).second) deps_.events.add("resource", "", error);
   }
+  catalog_errors_ = std::set<std::string>(errors.begin(), errors.end());
   for (const auto& [name, error] : stored_quarantines(leader_.desired())) {
     if (value_or(quarantines_, name) != error)
       deps_.events.add("resource", name.value, name.value + " is quarantined: " + error);

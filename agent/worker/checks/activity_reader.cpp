@@ -7,6 +7,8 @@ namespace cierzo {
 namespace {
 
 constexpr Duration activity_deadline = std::chrono::seconds(5);
+// Most are then former VMs. Any other switches again after one more overdue call.
+constexpr std::size_t switched_strands_max = 1024;
 
 }  // namespace
 
@@ -27,6 +29,7 @@ void ActivityReader::read(const InstanceName& name, const ResourceName& resource
         return activity;
       },
       lifetime_.bind([this, name](const std::optional<Activity>& result) {
+        if (switched_.size() > switched_strands_max) switched_.clear();
         if (!result && switched_.erase(name) == 0) switched_.insert(name);
         const auto served = waiting_.extract(name);
         for (const Done& one : served.mapped()) one(result.value_or(std::nullopt));

@@ -210,14 +210,18 @@ std::string StorageClasses::locate(const InstanceName& name) const {
   if (noted && !usable.contains(noted->storage_class)) return noted->storage_class;
   const std::lock_guard lock(mutex_);
   const auto chosen = chosen_.find(name);
-  return chosen != chosen_.end() && usable.contains(chosen->second) ? chosen->second
-                                                                    : usable.begin()->first;
+  return chosen != chosen_.end() && usable.contains(chosen->second.storage_class)
+             ? chosen->second.storage_class
+             : usable.begin()->first;
 }
 
 void StorageClasses::choose(const InstanceName& name, const std::string& storage_class) const {
   (void)directory(storage_class);
   const std::lock_guard lock(mutex_);
-  if (keeps_notes_) chosen_[name] = storage_class;
+  const auto now = std::chrono::steady_clock::now();
+  std::erase_if(chosen_,
+                [&](const auto& one) { return now - one.second.made_at > std::chrono::days(1); });
+  if (keeps_notes_) chosen_[name] = Choice{storage_class, now};
 }
 
 std::map<InstanceName, DiskUse> StorageClasses::notes() const {

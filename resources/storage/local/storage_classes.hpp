@@ -3,6 +3,7 @@
 //
 // All functions block, throw Refused, and may be called from any thread.
 #pragma once
+#include <chrono>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -55,7 +56,8 @@ class StorageClasses {
   // Returns the class that has the instance's disk, even if it is unavailable. Without a disk, it
   // returns an available one.
   [[nodiscard]] std::string locate(const InstanceName& name) const;
-  // Makes locate() return this class while the instance has no disk. Refuses if it is unavailable.
+  // Makes locate() return this class while the instance has no disk, for at least a day.
+  // Refuses if it is unavailable.
   void choose(const InstanceName& name, const std::string& storage_class) const;
 
   // The notes in the state directory stand for the disks of an unavailable class. A host with only
@@ -69,6 +71,11 @@ class StorageClasses {
   void note_listed(const std::string& storage_class) const;
 
  private:
+  struct Choice {
+    std::string storage_class;
+    std::chrono::steady_clock::time_point made_at;
+  };
+
   [[nodiscard]] bool is_suspended(const std::string& storage_class) const;
   [[nodiscard]] std::string problem_of(const std::string& storage_class) const;
   [[nodiscard]] std::string listed_path(const std::string& storage_class) const;
@@ -78,7 +85,7 @@ class StorageClasses {
   bool keeps_notes_ = false;
   mutable std::mutex mutex_;  // For the members below. It is never held during I/O.
   mutable std::map<InstanceName, DiskUse> notes_;
-  mutable std::map<InstanceName, std::string> chosen_;
+  mutable std::map<InstanceName, Choice> chosen_;
   mutable std::set<std::string> suspended_;
 };
 

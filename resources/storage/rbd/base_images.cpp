@@ -33,6 +33,8 @@ std::string hash_content(const Image& file) {
 Device BaseImages::import(const Image& file, const std::string& host) {
   const std::lock_guard lock(importing_);
   const std::string identity = identity_of(file);
+  constexpr std::size_t cached_digests_max = 256;
+  if (digests_.size() > cached_digests_max) digests_.clear();
   std::string& digest = digests_[identity];
   if (digest.empty()) digest = hash_content(file);
   const std::string base = prefix_ + ".base." + digest;

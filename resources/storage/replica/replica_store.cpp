@@ -367,6 +367,10 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
       });
   Preparation preparation{step.generation, std::move(task)};
   const std::lock_guard lock(mutex_);
+  constexpr std::size_t ended_preparations_max = 256;  // Forgetting one only ends its backoff.
+  if (preparations_.size() > ended_preparations_max)
+    std::erase_if(preparations_,
+                  [](const auto& one) { return one.second.task->outcome().has_value(); });
   std::swap(preparations_[name], preparation);  // An earlier one ends after the lock is released.
 }
 

@@ -635,6 +635,7 @@ void LibvirtReplication::fill(HostPoll& poll, const PolledFiles& files, Clock::t
       return false;
     for (const auto& [generation, peer] : known.peers) peer.connection->cancel();
     (void)guarded([&] { remove_tree(links_directory(entry.first)); });
+    hypervisor_.link.own_disk_errors().forget(entry.first.value);
     return true;
   });
   for (PolledVm& vm : poll.vms) {
