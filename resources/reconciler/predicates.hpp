@@ -2,6 +2,7 @@
 // of these functions has an effect.
 #pragma once
 #include <optional>
+#include <set>
 #include <string>
 
 #include "resources/desired/guest_needs.hpp"

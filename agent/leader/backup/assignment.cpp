@@ -75,6 +75,8 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
 bool sync_allows_backup(const StateIndex& index, const Observed& vm) {
   using State = ReplicaLink::State;
   const PrimaryState& disk = vm.primary;
+  constexpr std::uint64_t quickly_synced_bytes = 1 << 30;  // Waiting is better than a cancellation.
+  if (disk.layout.used_bytes <= quickly_synced_bytes) return false;
   return !disk.unknown && disk.has_link(State::attached) && !disk.has_link(State::copied) &&
          !disk.has_link(State::failed) && !index.replicating(vm.name, vm.host);
 }

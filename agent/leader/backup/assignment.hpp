@@ -27,7 +27,7 @@ struct Assignment {
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
 
 // Finds the host from which the instance's current disks can be read. It waits for the sync of a
-// replica, unless the reader is a backup and another replica is attached.
+// replica, unless the reader is the backup of a large disk that has another one.
 [[nodiscard]] Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
                                       const DesiredResource& desired, const Instance& instance,
                                       bool is_backup = false);

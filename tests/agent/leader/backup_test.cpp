@@ -427,10 +427,11 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
 TEST_F(BackupJobs, ABackupRunsDuringTheMoveOfAReplica) {
   using State = ReplicaLink::State;
   const jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
-  const auto begins = [&](State sync, bool has_replica) {
+  const auto begins = [&](State sync, bool is_move) {
     ClusterState state = cluster();
     std::vector<ReplicaLink>& links = state.observed.at(0).primary.links;
-    if (has_replica) links.push_back(ReplicaLink{State::attached, 1});
+    state.observed.at(0).primary.layout.used_bytes = 1ULL << 40;
+    if (is_move) links.push_back(ReplicaLink{State::attached, 1});
     links.push_back(ReplicaLink{sync, 2});
     return assign_job(state, job).wait_reason.empty();
   };

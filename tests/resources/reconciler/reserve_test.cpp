@@ -289,6 +289,24 @@ TEST_F(Spreading, follows_zones_that_are_named_later) {
   EXPECT_EQ(rebalance(fake.cluster()).at(0).reason, "zone a runs 2 vm instances, node3 runs 0");
 }
 
+TEST_F(Spreading, lets_a_backup_end_before_the_next_step_of_a_move) {
+  add_hosts("---", 8);
+  declare(1, replicated, "node1, node2, node3");
+  ASSERT_EQ(converge(), (Counts{1, 0, 0}));
+  ASSERT_EQ(replicas(), (Counts{0, 1, 0}));
+  fake.host("node1").zone = fake.host("node2").zone = "a";
+  const Plan first = plan(fake.cluster());
+  for (const Action& action : first.actions) fake.perform(action);
+  fake.store(first);
+  ASSERT_EQ(fake.disk_records.begin()->second.replication.replicas.size(), 2U);
+  fake.backing_up = {ResourceName{"r1"}};
+  converge();
+  EXPECT_EQ(replicas(), (Counts{0, 1, 0}));
+  fake.backing_up.clear();
+  converge();
+  EXPECT_EQ(replicas(), (Counts{0, 0, 1}));
+}
+
 TEST_F(Spreading, does_not_put_all_single_vms_on_the_host_of_a_new_image) {
   add_hosts("---", 8);
   for (const char* name : {"node2", "node3"}) {
