@@ -40,7 +40,7 @@ install(FILES copyright agentd.yaml ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE
 install(FILES ${pages}/changelog.gz DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
 install(DIRECTORY ${pages}/puppet/cierzo DESTINATION /usr/share/puppet/modules)
-install(PROGRAMS ansible-inventory upgrade-apt DESTINATION /usr/share/cierzo)
+install(PROGRAMS ansible-inventory hand-over-vms upgrade-apt DESTINATION /usr/share/cierzo)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
   DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS)

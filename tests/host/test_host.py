@@ -255,7 +255,8 @@ def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
 
 
 def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
-    """The blank disk has no guest that would shut down, so the VM lasts for its whole timeout."""
+    """The blank disk has no guest that would shut down, so the VM lasts for its whole timeout.
+    The agent is killed in that time."""
     host.type("sed -i 's/network: image/&, shutdown_timeout: 20s/' /root/safe.yaml\n"
               "agentctl apply --no-wait /root/safe.yaml")
     wait_until(lambda: "in sync" in host.short("agentctl status"), REPLICATION_SECONDS,
@@ -264,6 +265,9 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
     host.type("systemctl restart cierzo-shutdown")
     assert host.type(QEMU_PID) == qemu, "stopping only the unit must leave the VM alone"
     boot = host.type("cat /proc/sys/kernel/random/boot_id")
+    host.type("systemd-run --property=DefaultDependencies=no sh -c '"
+              "until journalctl -u agentd | grep -q node1.is.shutting.down; do sleep 1; done; "
+              "systemctl kill --kill-who=main --signal=KILL agentd'")
     host.type("mkdir -p /var/log/journal; journalctl --flush; systemd-run --on-active=5 reboot")
     wait_until(lambda: host.short("cat /proc/sys/kernel/random/boot_id") != boot, TIMEOUT,
                "the host has rebooted", poll=5)
@@ -271,7 +275,8 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
     journal = host.type("journalctl --no-pager -b -1 -o cat | tail -n 600")
     order = ["\nnode1 is shutting down", f"stop {VM} on this host",
              f"{VM}: its guest did not shut down", "node1 runs no VMs, and can be powered off",
-             "Stopping agentd.service", "Stopping cierzo-guard.service", "Stopping libvirtd.service"]
+             "Stopping cierzo-guard.service", "Stopping libvirtd.service"]
+    assert "the agent has died during the shutdown" in journal, journal
     assert not [text for text in order if text not in journal], journal
     assert sorted(order, key=journal.rindex) == order, journal
     assert journal.rindex("Cierzo replica") > journal.rindex("can be powered off"), journal
