@@ -25,9 +25,8 @@ add_custom_target(package_deb
 # Use Debian's paths regardless of the configured prefix.
 set(doc /usr/share/doc/cierzo)
 install(TARGETS agentd agentctl cierzo-front cierzo-guard DESTINATION /usr/bin)
-install(FILES agentd.service cierzo-guard.service cierzo-shutdown.service
+install(FILES agentd.service cierzo-filter.service cierzo-guard.service cierzo-shutdown.service
   DESTINATION /usr/lib/systemd/system)
-install(FILES cierzo.nftables DESTINATION /usr/lib/systemd/system/nftables.service.d RENAME cierzo.conf)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)
 install(FILES cierzo.pam DESTINATION /etc/pam.d RENAME cierzo)
 install(FILES cierzo.tmpfiles DESTINATION /usr/lib/tmpfiles.d RENAME cierzo.conf)
@@ -40,7 +39,7 @@ install(FILES copyright agentd.yaml ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE
 install(FILES ${pages}/changelog.gz DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
 install(DIRECTORY ${pages}/puppet/cierzo DESTINATION /usr/share/puppet/modules)
-install(PROGRAMS ansible-inventory hand-over-vms upgrade-apt DESTINATION /usr/share/cierzo)
+install(PROGRAMS ansible-inventory hand-over-vms keep-filter upgrade-apt DESTINATION /usr/share/cierzo)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
   DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS)

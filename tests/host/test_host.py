@@ -206,13 +206,14 @@ def test_the_package_raises_the_limit_on_native_aio(host):
     assert host.type("cat /proc/sys/fs/aio-max-nr") == "1048576"
 
 
-def test_the_packet_filter_outlasts_each_flush_by_the_nftables_service(host):
-    host.type("iptables-save >/root/libvirt-rules; systemctl stop agentd")
+def test_the_packet_filter_outlasts_a_flush_while_the_agent_is_stopped(host):
+    host.type("iptables-save >/root/libvirt-rules; systemctl stop agentd2 && systemctl stop agentd")
     try:
-        for action in ("start", "reload", "stop"):
-            host.type(f"systemctl {action} nftables && nft list chain bridge cierzo from_vm")
+        host.type("nft flush ruleset")
+        wait_until(lambda: host.shell("nft list chain bridge cierzo from_vm")[0] == 0, 60,
+                   "the rules are back", host.log, poll=1)
     finally:
-        host.type("iptables-restore /root/libvirt-rules; systemctl start agentd")
+        host.type("iptables-restore /root/libvirt-rules; systemctl start agentd agentd2")
 
 
 def test_the_replica_survives_a_restart_of_both_agents(host):

@@ -1,5 +1,5 @@
 // A copy of the host's packet filter in a file, for the time in which no poll maintains the rules:
-// while libvirtd is down or a poll hangs. agent/package/cierzo.nftables loads the same file, which
+// while libvirtd is down or a poll hangs. agent/package/keep-filter loads the same file, which
 // needs no agent. The file only ever replaces a missing table.
 #pragma once
 #include <atomic>
