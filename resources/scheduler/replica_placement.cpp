@@ -95,8 +95,8 @@ FreeCapacity capacity_for_replica(const CapacityLedger& ledger, const FreeCapaci
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
   ReplicaPlacement best;
-  std::tuple<bool, bool, bool, bool, bool, bool, bool, bool, bool, bool, bool, std::uint64_t,
-             std::size_t, std::size_t, std::uint64_t>
+  std::tuple<bool, bool, bool, std::uint32_t, bool, bool, bool, bool, bool, bool, bool, bool,
+             std::uint64_t, std::size_t, std::size_t, std::uint64_t>
       best_key;
   std::size_t refusals = 0;
   for (const FreeCapacity& capacity : ledger.all()) {
@@ -116,8 +116,10 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
         usable.memory_free_kib < instance.memory_kib || usable.cpus_free < instance.vcpus;
     const bool is_beside_copy = shares_zone(host, *request.primary) ||
                                 (!host.zone.empty() && request.zones.contains(host.zone));
+    const std::uint32_t turn =  // It wraps around.
+        request.in_turn_after ? host.id.value - request.in_turn_after->value : 0U;
     const std::tuple key(host.misses_commands || stalls_transfers(host), request.avoid == host.id,
-                         is_last_resort, !request.reusable.contains(host.id), lacks_capacity,
+                         is_last_resort, turn, !request.reusable.contains(host.id), lacks_capacity,
                          host.drain != HostDrain::no, is_beside_copy, lacks_space,
                          !ledger.affinity().against(instance, host.id).empty(),
                          !live_platform_problem(host, instance.name, *request.primary).empty(),

@@ -34,6 +34,8 @@ struct ReplicaRequest {
   // A degraded host is eligible only then. It comes last, unless it is one of these.
   std::set<HostId> tolerated{};
   std::set<std::string> zones{};  // Those of the replicas that stay.
+  // The healthy hosts are preferred in the cyclic order of their IDs, beginning after this one.
+  std::optional<HostId> in_turn_after{};
 };
 
 struct ReplicaPlacement {

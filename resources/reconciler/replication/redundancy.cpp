@@ -341,6 +341,9 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary, const HostV
               ctx_.cluster.failure_of(s.name, primary, Replicate{ReplicaStep::copy}))) {
     request.avoid = record.failed;
   }
+  // Only the last failure is recorded, so two hosts behind a faulty path would take turns forever.
+  if (failed && request.is_urgent && s.vm && s.vm->replication.count > step_failures_max)
+    request.in_turn_after = request.avoid;
   // A replica keeps its capacity for good, so a VM that is down comes first.
   const auto taken = reserve_failovers(s.desired.resource->priority);
   ReplicaPlacement there = place_replica(request, ctx_.ledger());

@@ -160,6 +160,27 @@ generic:
   EXPECT_NE(fake.find("shop-balancer-1", HostId{3}), nullptr);
 }
 
+TEST_F(Reserve, a_replica_stays_in_its_zone_if_every_sync_to_the_other_fails) {
+  add_hosts("abba", 2);
+  declare(1, replicated);
+  for (int round = 0; round < 100; ++round) {
+    const Plan made = plan(fake.cluster());
+    for (const Action& action : made.actions) fake.perform(action);
+    fake.store(made);
+    for (const auto& [name, record] : fake.disk_records) {
+      const auto& recorded = record.replication.replicas;
+      if (recorded.empty() || recorded.back().host == HostId{4}) continue;
+      Observed& vm = fake.copy(name.value, "node1");
+      for (ReplicaLink& link : vm.primary.links) {
+        vm.replication.count += link.state != ReplicaLink::State::failed;
+        link.state = ReplicaLink::State::failed;
+        link.error = "large packets do not pass";
+      }
+    }
+  }
+  EXPECT_EQ(replicas(), (Counts{0, 0, 0, 1}));
+}
+
 TEST_F(Reserve, yields_to_a_vm_that_is_down) {
   add_hosts("---", 1);
   declare(1, replicated, "node1, node2");
