@@ -15,6 +15,7 @@
 #include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
+#include "resources/scheduler/platforms.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
 
@@ -54,10 +55,26 @@ bool is_leaving(const Context& ctx, const Subject& s) {
          vm_leaves_degraded_host(ctx, s);
 }
 
+// True when the host lacks the CPU, the firmware or the QEMU for the VM. Networks, devices and
+// mounted files do not count, because they are often back sooner than a disk is copied.
+bool lacks_virtual_hardware(const HostView& host, const Instance& instance) {
+  const auto is_lacking = [&](const Requirement& need) {
+    using Of = Requirement::Kind;
+    const bool is_lasting = need.is_for_boot() || need.kind == Of::cpu_features ||
+                            need.kind == Of::cpu_model || need.kind == Of::emulator ||
+                            need.kind == Of::machine_type || need.kind == Of::qemu_module ||
+                            need.kind == Of::program;
+    return is_lasting && !requirement_problem(host, instance, need).empty();
+  };
+  return !platform_problem(host, instance).empty() ||
+         std::ranges::any_of(instance.requirements, is_lacking);
+}
+
 bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& replica) {
   const HostView* host = ctx.index.host(replica.host);
-  return host && (gives_up_replicas(*host) || !pool_rank(s.instance, *host) ||
-                  replica_leaves_degraded_host(ctx, s, *host));
+  return host &&
+         (gives_up_replicas(*host) || !pool_rank(s.instance, *host) ||
+          replica_leaves_degraded_host(ctx, s, *host) || lacks_virtual_hardware(*host, s.instance));
 }
 
 // The next step of a sync would cancel the backup. A move that only improves the placement waits.

@@ -181,6 +181,19 @@ TEST_F(Reserve, a_replica_stays_in_its_zone_if_every_sync_to_the_other_fails) {
   EXPECT_EQ(replicas(), (Counts{0, 0, 0, 1}));
 }
 
+TEST_F(Reserve, a_replica_leaves_a_host_that_could_not_start_its_vm) {
+  add_hosts("--", 2);
+  declare(1, replicated);
+  ASSERT_EQ(converge(), (Counts{1, 0}));
+  fake.host("node2").lacks_kvm = true;
+  converge();
+  EXPECT_EQ(replicas(), (Counts{0, 1})) << "it is still a copy of the data";
+  add_hosts("-", 2);
+  EXPECT_EQ(converge(), (Counts{1, 0, 0}));
+  EXPECT_EQ(replicas(), (Counts{0, 0, 1}));
+  EXPECT_EQ(starts, 0);
+}
+
 TEST_F(Reserve, yields_to_a_vm_that_is_down) {
   add_hosts("---", 1);
   declare(1, replicated, "node1, node2");
