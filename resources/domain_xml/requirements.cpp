@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <pugixml.hpp>
 #include <string_view>
@@ -32,9 +33,11 @@ class RequirementList {
     if (instance.limits.network_bandwidth != 0) add(Need::program, "tc");
     if (!instance.domain_template.empty()) return;  // add_domain() sees the others.
     if (instance.tpm) add_tpm_emulator();
-    if (instance.firmware != Firmware::bios)
-      all_.insert(
-          {Need::firmware, "q35", "x86_64", {}, instance.firmware == Firmware::uefi_secure});
+    if (instance.firmware == Firmware::bios) return;
+    pugi::xml_document document;
+    const xml_node domain = document.append_child("domain");
+    set_firmware(domain, instance);
+    add_firmware(domain.child("os"), "q35", "x86_64");
   }
 
   void add_domain(xml_node domain) {
@@ -55,8 +58,7 @@ class RequirementList {
     // Hosts report only the capabilities of their default emulators.
     const std::string_view emulator = devices.child_value("emulator");
     if (emulator.empty() || emulator.starts_with("/usr/bin/qemu-system-")) {
-      if (has_value(os, "firmware", "efi"))
-        all_.insert({Need::firmware, machine, architecture, {}, needs_secure_boot(os)});
+      if (has_value(os, "firmware", "efi")) add_firmware(os, machine, architecture);
       if (architecture == "x86_64" || architecture.empty()) add_cpu(domain);
     }
     const xml_node own = own_disk(devices);
@@ -87,6 +89,12 @@ class RequirementList {
 
   void add(Need kind, const std::string& name) {
     if (!name.empty()) all_.insert({kind, name});
+  }
+  void add_firmware(xml_node os, const std::string& machine, const std::string& architecture) {
+    std::vector<std::string> features;
+    for (const xml_node one : os.child("firmware").children("feature"))
+      features.push_back(value_of(one, "name") + "=" + value_of(one, "enabled"));
+    all_.insert({Need::firmware, machine, architecture, features, needs_secure_boot(os)});
   }
   void add_tpm_emulator() {
     for (const char* name : {"swtpm", "swtpm_setup"}) add(Need::program, name);
@@ -313,6 +321,37 @@ bool lacks_secure_loader(const std::string& capabilities) {
     if (std::string_view(choice.child_value()) == "yes") return false;
   }
   return !choices.child("value").empty();
+}
+
+bool firmware_may_fit(const std::string& descriptor, const Requirement& need) {
+  if (descriptor.empty()) return false;
+  const auto has = [](const nlohmann::json& list, const std::string& name) {
+    return list.get<std::set<std::string>>().contains(name);
+  };
+  const auto family_of = [](const std::string& machine) {
+    return machine == "pc" || machine == "q35" ? machine : version_of(machine).family;
+  };
+  const std::string family = family_of(need.name);
+  try {
+    const nlohmann::json firmware = nlohmann::json::parse(descriptor);
+    if (!has(firmware.at("interface-types"), "uefi")) return false;
+    for (const char* name : {"enrolled-keys", "secure-boot"}) {
+      const std::string refusal =
+          std::string(name) + (has(firmware.at("features"), name) ? "=no" : "=yes");
+      if (std::ranges::count(need.names, refusal) > 0) return false;
+    }
+    for (const nlohmann::json& target : firmware.at("targets")) {
+      if (!need.scope.empty() && target.at("architecture").get<std::string>() != need.scope)
+        continue;
+      for (const nlohmann::json& machine : target.at("machines")) {
+        const std::string pattern = machine.get<std::string>(), its = family_of(pattern);
+        if (family.empty() || its.empty() || its == family || pattern == "pc-*") return true;
+      }
+    }
+    return false;
+  } catch (const nlohmann::json::exception&) {
+    return true;
+  }
 }
 
 MachineTypes read_machine_types(const std::string& capabilities) {

@@ -35,6 +35,10 @@ namespace cierzo {
 [[nodiscard]] bool lacks_uefi(const std::string& capabilities);
 [[nodiscard]] bool lacks_secure_loader(const std::string& capabilities);
 
+// False if libvirt would not select the firmware that this text describes, in the format of QEMU's
+// interop/firmware.json. An empty file describes none, and a malformed one may describe any.
+[[nodiscard]] bool firmware_may_fit(const std::string& descriptor, const Requirement& need);
+
 // The machine types of a host, by architecture. The key "" has those of its own architecture.
 using MachineTypes = std::map<std::string, std::set<std::string>>;
 [[nodiscard]] MachineTypes read_machine_types(const std::string& capabilities);

@@ -112,6 +112,10 @@ void remove_original_settings(xml_node domain) {
   if (value_of(domain.child("cpu"), "check") == "full") {
     set_attribute(domain.child("cpu"), "check", "partial");
   }
+  // The guest lacks the feature either way, but `forbid` fails the start on a host that has it.
+  for (const xml_node feature : domain.child("cpu").children("feature")) {
+    if (has_value(feature, "policy", "forbid")) set_attribute(feature, "policy", "disable");
+  }
   for (xml_node device : domain.child("devices").children()) sanitize_device(device);
   remove_distribution_emulator(domain.child("devices"));
 }

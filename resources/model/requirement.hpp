@@ -15,7 +15,9 @@ struct Requirement {
     guest_network,  // The host can attach `declared`.
     address,        // `name` is an IP address of the host.
     boot_file,      // `name` is an absolute path. An image with its own kernel does not need it.
-    firmware,  // UEFI for the machine type `name` of the architecture `scope`; as for boot_file.
+    // UEFI for the machine type `name` of the architecture `scope`; as for boot_file. `names` are
+    // its features, such as "secure-boot=no".
+    firmware,
     // The next three apply only to a host whose virtualization is `scope`: "kvm" or "qemu".
     cpu_features,  // The CPU has all of `names`.
     cpu_model,     // It has the model `name`, except perhaps for the features `names`.

@@ -166,7 +166,7 @@ constexpr Gate gate_table[] = {
      "resources/(firmware/volume_writer|guest/qemu_agent_protocol|storage/local/qcow2_metadata)"
      "\\.cpp|"
      "resources/(storage/replica/nbd_server\\.cpp|providers/libvirt/replication/.*)|"
-     "resources/providers/openstack/session\\.hpp|"
+     "resources/providers/openstack/session\\.hpp|resources/domain_xml/requirements\\.cpp|"
      "resources/(backup/restic|storage/(import|rbd))/.*\\.cpp"},
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
     {"seccomp\\.h", "(agent/front|resources/os)/confinement\\.cpp"},

@@ -80,8 +80,9 @@ TEST_F(FirmwareXml, the_attributes_need_no_template) {
   vm_.firmware = Firmware::uefi_secure;
   EXPECT_TRUE(has(R"(<feature enabled="yes" name="enrolled-keys" />)"));
   using Need = Requirement::Kind;
+  const std::vector<std::string> features{"enrolled-keys=yes", "secure-boot=yes"};
   EXPECT_EQ(find_requirements(vm_),
-            (std::vector<Requirement>{{Need::firmware, "q35", "x86_64", {}, true},
+            (std::vector<Requirement>{{Need::firmware, "q35", "x86_64", features, true},
                                       {Need::program, "swtpm"},
                                       {Need::program, "swtpm_setup"}}));
 }

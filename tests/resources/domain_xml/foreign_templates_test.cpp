@@ -312,10 +312,12 @@ TEST(ForeignTemplates, SecureBootIsARequirement) {
   };
   const Needs secure{{Need::firmware, "", "", {}, true}};
   EXPECT_EQ(needs("<loader secure='yes'/>"), secure);
-  EXPECT_EQ(needs("<firmware><feature enabled='yes' name='secure-boot'/></firmware>"), secure);
-  EXPECT_EQ(needs("<firmware><feature enabled='yes' name='enrolled-keys'/></firmware>"), secure);
+  EXPECT_EQ(needs("<firmware><feature enabled='yes' name='secure-boot'/></firmware>"),
+            (Needs{{Need::firmware, "", "", Texts{"secure-boot=yes"}, true}}));
+  EXPECT_EQ(needs("<firmware><feature enabled='yes' name='enrolled-keys'/></firmware>"),
+            (Needs{{Need::firmware, "", "", Texts{"enrolled-keys=yes"}, true}}));
   EXPECT_EQ(needs("<firmware><feature enabled='no' name='secure-boot'/></firmware>"),
-            (Needs{{Need::firmware}}));
+            (Needs{{Need::firmware, "", "", Texts{"secure-boot=no"}}}));
   EXPECT_EQ(needs("<loader secure='yes'>/a</loader>"), (Needs{{Need::boot_file, "/a"}}));
 
   const std::string start = "<c><os><loader><enum name='secure'>",
@@ -324,6 +326,27 @@ TEST(ForeignTemplates, SecureBootIsARequirement) {
   EXPECT_FALSE(lacks_secure_loader(start + "<value>yes</value><value>no</value>" + end));
   EXPECT_FALSE(lacks_secure_loader(start + end));
   EXPECT_FALSE(lacks_secure_loader("<c/>"));
+}
+
+TEST(ForeignTemplates, FirmwareMustHaveTheKeysAndFitTheMachine) {
+  std::string descriptor = R"({"interface-types": ["uefi"], "features": ["secure-boot"],
+      "targets": [{"architecture": "x86_64", "machines": ["pc-q35-*"]}]})";
+  const auto fits = [&](const char* machine, const char* feature) {
+    return firmware_may_fit(descriptor, {Need::firmware, machine, "x86_64", Texts{feature}});
+  };
+  EXPECT_TRUE(fits("q35", "secure-boot=yes"));
+  EXPECT_TRUE(fits("pc-q35-7.2", "enrolled-keys=no"));
+  EXPECT_FALSE(fits("q35", "enrolled-keys=yes"));
+  EXPECT_FALSE(fits("q35", "secure-boot=no"));
+  EXPECT_FALSE(fits("pc", "secure-boot=yes"));
+  descriptor.pop_back();
+  EXPECT_TRUE(fits("pc", "secure-boot=yes")) << "an unknown fact excludes no host";
+}
+
+TEST(ForeignTemplates, AForbiddenCpuFeatureIsOnlyHiddenFromTheGuest) {
+  const DomainInput input =
+      with_template("", "<cpu><model>Haswell</model><feature policy='forbid' name='hle'/></cpu>");
+  EXPECT_EQ(found_in(input, "policy=.([a-z]+). name=.hle"), Texts{"disable"});
 }
 
 TEST(ForeignTemplates, UnknownCapabilitiesExcludeNoHost) {

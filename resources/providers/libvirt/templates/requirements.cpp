@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "manifests/join.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
@@ -91,6 +92,18 @@ bool may_describe_secure_boot(const std::filesystem::path& descriptor) {
   return !file.eof();
 }
 
+// A descriptor in /etc replaces the one of the same name. Without any, libvirt uses its own list.
+bool lacks_fitting_firmware(const Requirement& need) {
+  std::map<std::string, bool> fits;
+  for (const char* directory : {"/usr/share/qemu/firmware", "/etc/qemu/firmware"}) {
+    for (const std::filesystem::path& file : try_list_directory(directory)) {
+      fits[file.filename().string()] =
+          !std::ifstream(file) || firmware_may_fit(file_text(file.string()), need);
+    }
+  }
+  return !fits.empty() && std::ranges::none_of(fits, [](const auto& one) { return one.second; });
+}
+
 RequirementAnswer check_firmware(const Connection& connection, const std::string& virtualization,
                                  const Requirement& need) {
   const std::string& architecture = need.scope;
@@ -104,7 +117,16 @@ RequirementAnswer check_firmware(const Connection& connection, const std::string
   const bool is_missing = need.secure_boot && lacks_secure_loader(xml.get()) &&
                           !has_child("/usr/share/qemu/firmware", may_describe_secure_boot) &&
                           !has_child("/etc/qemu/firmware", may_describe_secure_boot);
-  return unmet_if(is_missing, "lacks UEFI firmware with Secure Boot");
+  if (is_missing) return {Verdict::unmet, "lacks UEFI firmware with Secure Boot"};
+  return unmet_if(!need.names.empty() && lacks_fitting_firmware(need),
+                  "lacks UEFI firmware with " + manifests::join(need.names, " and ") +
+                      (need.name.empty() ? "" : " for " + need.name));
+}
+
+// libvirt starts no VM with a CPU feature that it does not know, even if that is disabled.
+bool is_unknown_feature(int comparison) {
+  return comparison == VIR_CPU_COMPARE_ERROR &&
+         last_error().text.find("nknown CPU feature") != std::string::npos;
 }
 
 // An unusable model may still start: the template can disable the missing features, and with KVM
@@ -113,17 +135,20 @@ RequirementAnswer check_cpu_model(const Connection& connection, const Requiremen
   const std::string &virtualization = need.scope, &model = need.name, cpu = required_cpu_xml(need);
   const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, "x86_64", nullptr,
                                                  virtualization.c_str(), 0));
-  if (!xml || !lacks_cpu_model(xml.get(), model)) return {};
+  if (!xml) return {};
+  const int comparison = virConnectCompareHypervisorCPU(
+      connection.get(), nullptr, "x86_64", nullptr, virtualization.c_str(), cpu.c_str(), 0);
+  if (is_unknown_feature(comparison))
+    return {Verdict::unmet, "lacks a newer libvirt (" + last_error().text + ")"};
+  if (!lacks_cpu_model(xml.get(), model)) return {};
   const auto is_refused = [](int result) {
     return result == VIR_CPU_COMPARE_INCOMPATIBLE ||
            (result == VIR_CPU_COMPARE_ERROR &&
             last_error().text.find("Unknown CPU model") != std::string::npos);
   };
-  const bool is_missing =
-      is_refused(virConnectCompareHypervisorCPU(connection.get(), nullptr, "x86_64", nullptr,
-                                                virtualization.c_str(), cpu.c_str(), 0)) &&
-      (virtualization != "kvm" ||
-       is_refused(virConnectCompareCPU(connection.get(), cpu.c_str(), 0)));
+  const bool is_missing = is_refused(comparison) &&
+                          (virtualization != "kvm" ||
+                           is_refused(virConnectCompareCPU(connection.get(), cpu.c_str(), 0)));
   return unmet_if(is_missing, "lacks the CPU model " + model);
 }
 
@@ -133,6 +158,7 @@ RequirementAnswer check_cpu_features(const Connection& connection, const Require
   const std::string feature = missing_cpu_feature(need.names, [&](const std::string& cpu) {
     const int result = virConnectCompareHypervisorCPU(connection.get(), nullptr, "x86_64", nullptr,
                                                       virtualization.c_str(), cpu.c_str(), 0);
+    if (is_unknown_feature(result)) return true;
     return result == VIR_CPU_COMPARE_INCOMPATIBLE &&
            (virtualization != "kvm" ||
             virConnectCompareCPU(connection.get(), cpu.c_str(), 0) == VIR_CPU_COMPARE_INCOMPATIBLE);
