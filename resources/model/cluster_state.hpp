@@ -136,6 +136,7 @@ struct CloudState {
   // The instances that are returning to the hosts. The value is true if the leader has just seen
   // that the instance is drained and can still return, so that it may be stopped. (rule 26)
   std::map<InstanceName, bool> returning;
+  GatewaySearch gateway_search{};  // That of the last plan.
   // derive_cloud_vms() computes the rest.
   HostId gateway;  // Zero if no host is known to be the gateway.
   // One entry for each launch that is wanted or not yet cut off. It is `present` while the gateway

@@ -83,6 +83,7 @@ struct CloudPlan {
   std::vector<InstanceName> finished;  // Terminated and cut off, so their records can be deleted.
   bool gateway_ready = false;          // Nothing is launched without a gateway.
   std::string gateway_problem;         // Why no host can be the gateway; usually empty.
+  GatewaySearch gateway_search{};      // For the next plan.
 };
 
 // The end of a requested restart, reset or migration. The instance may not serve yet.

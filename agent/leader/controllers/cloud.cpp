@@ -72,6 +72,7 @@ class CloudController final : public Controller {
     for (const auto& [name, change] : changes_) {
       if (change.launch) state.launches.emplace(name, *change.launch);
     }
+    state.gateway_search = gateway_search_;
     state.history = {history_.begin(), history_.end()};
     for (const auto& [name, launch] : state.launches) {
       const auto progress = progress_.find(launch.request.token);
@@ -96,6 +97,7 @@ class CloudController final : public Controller {
   }
 
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
+    gateway_search_ = plan.cloud.gateway_search;
     if (is_unused(stored_)) return;
     for (const auto& [name, vm] : cluster.cloud.vms) {
       if (vm.takes_commands()) answered_.insert(cluster.cloud.launches.at(name).request.token);
@@ -623,6 +625,7 @@ class CloudController final : public Controller {
   std::map<std::pair<InstanceName, std::string>, History> history_;  // By instance and cloud.
   std::map<std::string, Time> failing_since_;                        // By token.
   std::map<std::string, Poll> polls_;                                // By cloud.
+  GatewaySearch gateway_search_;
   Lifetime lifetime_;
 };
 

@@ -36,6 +36,12 @@ struct GatewayPeer {
   return id + "A=";
 }
 
+// What a leader remembers while the gateway reaches no cloud instance.
+struct GatewaySearch {
+  std::vector<HostId> tried{};  // The gateways that reached none, oldest first.
+  bool has_current = false;     // The last entry is for the present silence.
+};
+
 // Makes the host the gateway for exactly these peers, or ends that. Idempotent. After a failure the
 // host is not the gateway.
 struct SetGateway {

@@ -12,6 +12,12 @@
 namespace cierzo::reconciler {
 namespace {
 
+// A gateway that reaches no instance for this long may have lost its route to the cloud.
+constexpr Duration gateway_silence_limit = std::chrono::seconds(45);
+constexpr Duration gateway_boot_allowance = std::chrono::minutes(5);
+// The instances themselves may have failed, and each move delays their replacement.
+constexpr std::size_t gateways_tried_max = 3;
+
 class GatewayPlanner {
  public:
   explicit GatewayPlanner(Context& ctx) : ctx_(ctx), cluster_(ctx.cluster) {
@@ -34,6 +40,7 @@ class GatewayPlanner {
     const HostView* current = ctx_.index.host(cluster_.cloud.gateway);
     const bool is_wanted = launched_.size() + declared_.size() > 0 && cluster_.cloud.identity;
     ctx_.plan.cloud.gateway_ready = current && current->state == HostState::online;
+    update_search();
     if (is_changing()) return;
     for (const HostView& host : cluster_.hosts) {
       const bool is_spare = &host != current || !is_wanted;
@@ -116,6 +123,37 @@ class GatewayPlanner {
     return host.maintenance ? "it is in maintenance" : "";
   }
 
+  // Notes a gateway that reaches no instance. The search ends when one answers, or none is left.
+  void update_search() {
+    if (peers_.empty()) return;
+    GatewaySearch search = cluster_.cloud.gateway_search;
+    bool is_silent = false, has_just_lost_one = false;
+    for (const auto& [name, vm] : cluster_.cloud.vms) {
+      if (vm.presence != Presence::present) continue;
+      if (vm.takes_commands() || vm.readiness == Readiness::up || !vm.guest_error.empty()) return;
+      const bool was_reached = vm.readiness == Readiness::unresponsive;
+      const bool may_be_booting = !was_reached && search.tried.empty();
+      const Time until =
+          vm.since + (may_be_booting ? gateway_boot_allowance : gateway_silence_limit);
+      if (until > cluster_.now) ctx_.requeue(until);
+      is_silent = is_silent || until <= cluster_.now;
+      has_just_lost_one = has_just_lost_one || (was_reached && until > cluster_.now);
+    }
+    is_silent = is_silent && !has_just_lost_one;
+    if (is_silent && !search.has_current && search.tried.size() < gateways_tried_max)
+      search.tried.push_back(cluster_.cloud.gateway);
+    search.has_current = is_silent;
+    ctx_.plan.cloud.gateway_search = std::move(search);
+  }
+
+  // Untried hosts come first. A search without success ends where it began, because a firewall may
+  // admit only that host.
+  [[nodiscard]] int search_rank(const HostView& host) const {
+    const std::vector<HostId>& tried = ctx_.plan.cloud.gateway_search.tried;
+    if (tried.size() < gateways_tried_max && std::ranges::count(tried, host.id) == 0) return 0;
+    return host.id == tried.front() ? 1 : 2;
+  }
+
   [[nodiscard]] std::tuple<std::size_t, std::size_t, bool> shortcomings(
       const HostView& host) const {
     return {count_faults(host, launched_),
@@ -126,7 +164,7 @@ class GatewayPlanner {
   [[nodiscard]] const HostView* choose() const {
     const HostView* best = nullptr;
     const auto rank = [&](const HostView& host) {
-      return std::tuple(failure_on(host).count, shortcomings(host), host.id);
+      return std::tuple(failure_on(host).count, shortcomings(host), search_rank(host), host.id);
     };
     for (const HostView& host : cluster_.hosts) {
       if (obstacle(host).empty() && (!best || rank(host) < rank(*best))) best = &host;
@@ -150,6 +188,9 @@ class GatewayPlanner {
         const std::string why = drawback(current);
         return close(current, why.empty() ? "it " + unserved(current, declared_).front() : why);
       }
+      if (shortcomings(*best) == shortcomings(current) &&
+          ctx_.plan.cloud.gateway_search.has_current && search_rank(*best) < search_rank(current))
+        return close(current, "no cloud instance responds through it");
     }
     const auto is_connected = [&](const GatewayPeer& peer, const Observed& guest) {
       const auto endpoint = current.gateway.endpoints.find(guest.name);

@@ -79,6 +79,47 @@ TEST_F(GatewayUplink, ItsLossIsAFaultOfTheCloudInstances) {
   EXPECT_NE(fault().find("on node1, the uplink is down"), std::string::npos);
 }
 
+TEST_F(GatewayUplink, SilentInstancesMoveTheGatewayOnceAndThenBack) {
+  const Instance& instance = state_.desired.at(0).instances.at(0);
+  CloudLaunch& launch = state_.cloud.launches[instance.name];
+  launch.instance = instance.name;
+  launch.resource = instance.resource;
+  launch.role = RoleName{"vm"};
+  launch.cloud = "aws";
+  launch.address = instance.address;
+  launch.phase = LaunchPhase::launched;
+  launch.endpoint = "192.0.2.1";
+  // The gateway is on that node, or on none for 0. Its guest has had the readiness for `seconds`.
+  const auto change_with = [&](unsigned node, Readiness readiness, int seconds) {
+    for (HostView& host : state_.hosts) {
+      host.gateway.guests.clear();
+      host.gateway.open = host.id.value == node;
+      if (!host.gateway.open) continue;
+      host.gateway.endpoints[instance.name] = launch.endpoint;
+      Observed& guest = host.gateway.guests.emplace_back();
+      guest.name = instance.name;
+      guest.presence = Presence::present;
+      guest.run = RunState::running;
+      guest.readiness = readiness;
+      guest.since = state_.now - std::chrono::seconds(seconds);
+    }
+    derive_cloud_vms(state_);
+    state_.cloud.gateway_search = plan(state_).cloud.gateway_search;
+    return planned_change();
+  };
+  EXPECT_EQ(change_with(1, Readiness::booting, 60), "none");
+  EXPECT_EQ(change_with(1, Readiness::unresponsive, 10), "none");
+  EXPECT_EQ(change_with(1, Readiness::unresponsive, 60), "close node1");
+  EXPECT_EQ(change_with(0, Readiness::booting, 0), "open node2");
+  EXPECT_EQ(change_with(2, Readiness::booting, 10), "none");
+  EXPECT_EQ(change_with(2, Readiness::booting, 60), "close node2");
+  EXPECT_EQ(change_with(0, Readiness::booting, 0), "open node1");
+  EXPECT_EQ(change_with(1, Readiness::booting, 60), "none");
+  EXPECT_EQ(change_with(1, Readiness::ready, 60), "none");
+  EXPECT_EQ(change_with(1, Readiness::unresponsive, 60), "close node1");
+  EXPECT_EQ(change_with(2, Readiness::ready, 60), "none");
+}
+
 // A host that has crashed during the command reports it as unfinished when it returns.
 TEST(CutOff, IsFinalOnceAHostHasStartedTheInstance) {
   FakeCluster fake;
