@@ -64,10 +64,11 @@ add_dependencies(agentd cierzo-front)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
-cierzo_library(images ctl/output images DEPENDS api)
+cierzo_library(images convergence images DEPENDS api)
+cierzo_library(ctl_output ctl/output DEPENDS images)
 # The subcommands register themselves, so the linker would drop them from a static library.
 cierzo_library(ctl ctl ctl/backup ctl/commands ctl/guests ctl/images
-  OBJECT DEPENDS images net puppet LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+  OBJECT DEPENDS ctl_output net puppet LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
 add_executable(agentctl ctl/main.cpp)
 target_link_libraries(agentctl PRIVATE cierzo_ctl)
 # agentctl starts for every command, so it does not load shared libraries that it does not use.

@@ -5,8 +5,8 @@
 
 #include <string>
 
+#include "agent/convergence/progress.hpp"
 #include "agent/ctl/backup/rehearsals.hpp"
-#include "agent/ctl/output/progress.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/declarations.hpp"

@@ -7,12 +7,15 @@
 #include <set>
 #include <string>
 
+#include "agent/convergence/progress.hpp"
 #include "agent/ctl/api_client.hpp"
-#include "agent/ctl/output/progress.hpp"
 #include "agent/ctl/subcommand.hpp"
 #include "agent/proto/api.pb.h"
 
 namespace cierzo::ctl {
+
+using convergence::Goals;
+using convergence::Progress;
 
 // The options of a subcommand that changes something and then waits for the result.
 struct WaitOptions {

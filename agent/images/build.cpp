@@ -1,6 +1,6 @@
 // The task of `agentctl image build`: boots a base image in a temporary VM on this host, runs the
 // steps of a recipe in it, and adds its disk to this host's image directory.
-#include "agent/ctl/output/format.hpp"
+#include "agent/convergence/rows.hpp"
 #include "agent/images/build_vm.hpp"
 #include "agent/images/image_directory.hpp"
 #include "agent/images/tasks.hpp"
@@ -27,7 +27,7 @@ std::string await_base_checksum(const AgentClient& agent, const std::string& bas
     if (!found) {
       throw TaskError{
           "no host has the base image " + base +
-              ctl::prefixed("; ", manifests::did_you_mean(base, names)),
+              convergence::prefixed("; ", manifests::did_you_mean(base, names)),
           "add it with: agentctl image import --name " + default_image_name(base) + " URL"};
     }
     if (!found->sha256().empty()) return found->sha256();

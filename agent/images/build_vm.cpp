@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/ctl/output/format.hpp"
-#include "agent/ctl/output/progress.hpp"
+#include "agent/convergence/progress.hpp"
+#include "agent/convergence/rows.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -20,7 +20,7 @@ constexpr std::size_t kept_output_bytes = 16 * 1024;
 
 const api::InstanceRow* find_build_instance(const api::StatusView& status,
                                             const std::string& name) {
-  const api::ResourceRow* resource = ctl::find_named(status.resources(), name);
+  const api::ResourceRow* resource = convergence::find_named(status.resources(), name);
   if (!resource || resource->ensure() == api::DesiredState::absent) return nullptr;
   return resource->instances().empty() ? nullptr : &resource->instances(0);
 }
@@ -51,7 +51,7 @@ std::optional<api::StatusView> BuildVm::fetch_status() const {
 }
 
 api::InstanceRow BuildVm::wait_until(Ensure goal, Duration timeout) {
-  ctl::Progress progress({{name_, goal}});
+  convergence::Progress progress({{name_, goal}});
   const Polling polling(running_.control, timeout);
   do {
     const auto status = fetch_status();

@@ -86,6 +86,7 @@ TEST(LintRules, catch_violations) {
       one(dependencies({"monitor/inventory/report.cpp", "#include \"election/node.hpp\"\n"})));
   EXPECT_TRUE(one(dependencies({"agent/worker/worker.cpp", "#include \"worker.hpp\"\n"})));
   EXPECT_TRUE(one(dependencies({"agent/net/link.cpp", "#include \"agent/api/router.hpp\"\n"})));
+  EXPECT_TRUE(one(dependencies({"agent/images/a.cpp", "#include \"agent/ctl/output/a.hpp\"\n"})));
   EXPECT_TRUE(one(dependencies({"agent/unlisted/a.cpp", ""})));
   EXPECT_TRUE(one(gates({"agent/worker/worker.cpp", "#include <zmq.hpp>\n"})));
   EXPECT_TRUE(one(gates({"agent/api/http/server.cpp", "#include \"agent/proto/peer.pb.h\"\n"})));

@@ -88,10 +88,6 @@ std::string double_quoted(const std::string& text) {
   return (std::ostringstream() << std::quoted(text)).str();
 }
 
-std::string prefixed(const std::string& prefix, const std::string& text) {
-  return text.empty() ? text : prefix + text;
-}
-
 Cell state_cell(api::HostState::Value state) {
   return {api::word(state), state == api::HostState::online ? Paint::good
                             : state == api::HostState::lost ? Paint::bad
@@ -130,11 +126,6 @@ std::string addresses_text(const api::InstanceRow& instance) {
   return parts.empty() ? or_dash(instance.address()) : manifests::join(parts, ",");
 }
 
-bool is_down(const api::InstanceRow& instance) {
-  return instance.state() == api::InstanceState::absent ||
-         instance.state() == api::InstanceState::stopped;
-}
-
 Cell state_cell(api::InstanceHealth::Value health) {
   using Health = api::InstanceHealth;
   const bool bad = health == Health::failing || health == Health::flapping;
@@ -163,41 +154,6 @@ std::vector<std::string> scrub_lines(const api::ReplicationRow& disk) {
   for (const std::string& host : disk.unverified())
     lines.push_back("the replica on " + host + " has caught up after a crash, and awaits a scrub");
   return lines;
-}
-
-std::string describe_standby(const api::StandbyRow& standby) {
-  return standby.state() + prefixed(" on ", standby.host()) + prefixed(": ", standby.reason());
-}
-
-std::string describe_replication(const api::ReplicationRow& disk) {
-  switch (disk.state()) {
-    case api::SyncState::in_sync: {
-      std::string text = "in sync on " + disk.primary();
-      for (const std::string& host : disk.in_sync())
-        text += (host == *disk.in_sync().rbegin() ? " and " : ", ") + host;
-      return text + prefixed(", syncing to ", disk.syncing_to());
-    }
-    case api::SyncState::syncing:
-      return "syncing from " + disk.primary() + " to " + disk.syncing_to() +
-             (disk.bytes() == 0 ? ""
-                                : ", " + progress(api::to_integer(disk.done_bytes()),
-                                                  api::to_integer(disk.bytes())));
-    case api::SyncState::promoting:
-      return "being promoted on " + disk.replica();
-    default:
-      return api::word(disk.state()) + prefixed(": ", disk.reason());
-  }
-}
-
-std::string notable_reason(const api::InstanceRow& instance) {
-  const ReasonCode code = parse_reason_code(instance.reason_code());
-  const bool routine = code == ReasonCode::action_planned ||
-                       code == ReasonCode::action_in_progress || code == ReasonCode::guest_booting;
-  return routine ? std::string() : instance.reason();
-}
-
-bool is_serving(const api::InstanceRow& instance) {
-  return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
 }
 
 bool changes_nothing(const Changes& changes) {

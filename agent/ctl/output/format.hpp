@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "agent/convergence/rows.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/problems/problems.hpp"
 #include "agent/proto/api.pb.h"
@@ -44,26 +45,12 @@ struct Style {
 [[nodiscard]] Cell state_cell(api::InstanceHealth::Value health);
 // Returns "in sync", "syncing 42 %" or "degraded".
 [[nodiscard]] Cell replication_cell(const api::ReplicationRow& disk);
-// The same with the hosts or the reason, as the end of a sentence: "in sync on node1 and node2".
-[[nodiscard]] std::string describe_replication(const api::ReplicationRow& disk);
-// Returns "ready on node2", or the state and its reason.
-[[nodiscard]] std::string describe_standby(const api::StandbyRow& standby);
 // Returns a line each for the last result, a later failure and an unverified replica, if any.
 [[nodiscard]] std::vector<std::string> scrub_lines(const api::ReplicationRow& disk);
 // Returns the instance's health, or "-" if it is stopped.
 [[nodiscard]] Cell health_cell(const api::InstanceRow& instance);
 // Lists the addresses of all interfaces. Those that only the guest claims are in parentheses.
 [[nodiscard]] std::string addresses_text(const api::InstanceRow& instance);
-// True when the instance is known to have no VM.
-[[nodiscard]] bool is_down(const api::InstanceRow& instance);
-
-// Returns the reason of an instance, or an empty string if it would only repeat the state.
-[[nodiscard]] std::string notable_reason(const api::InstanceRow& instance);
-
-using problems::is_unhealthy;
-
-// True when the instance runs and is not unhealthy.
-[[nodiscard]] bool is_serving(const api::InstanceRow& instance);
 
 using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool changes_nothing(const Changes& changes);
@@ -72,13 +59,6 @@ using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool is_on_host(const api::EvacuationRow& row);
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
 [[nodiscard]] std::string describe_evacuation(const api::EvacuationRow& row);
-
-// Returns the first row with this name, or null.
-template <class Message>
-[[nodiscard]] const Message* find_named(const google::protobuf::RepeatedPtrField<Message>& rows,
-                                        const std::string& name) {
-  return find_by(rows, &Message::name, name);
-}
 
 // Returns `text`, or "-" if it is empty.
 [[nodiscard]] inline std::string or_dash(const std::string& text) {
@@ -93,9 +73,14 @@ template <class Message>
 // Puts text in double quotes, with the escapes that both YAML and DOT need.
 [[nodiscard]] std::string double_quoted(const std::string& text);
 
-// Returns `prefix` and `text`, or an empty string if `text` is empty.
-[[nodiscard]] std::string prefixed(const std::string& prefix, const std::string& text);
-
+using convergence::describe_replication;
+using convergence::describe_standby;
+using convergence::find_named;
+using convergence::is_down;
+using convergence::is_serving;
+using convergence::notable_reason;
+using convergence::prefixed;
 using manifests::join;
+using problems::is_unhealthy;
 
 }  // namespace cierzo::ctl

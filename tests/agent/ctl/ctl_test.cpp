@@ -4,13 +4,16 @@
 #include <sys/stat.h>
 
 #include "agent/config/host_keys.hpp"
+#include "agent/convergence/progress.hpp"
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/output/progress.hpp"
 #include "manifests/parse.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
 namespace cierzo::ctl::ctl_test {
 namespace {
+
+using convergence::failure_timeout;
+using convergence::Progress;
 
 api::StatusView cluster(const std::string& state, const std::string& one, const std::string& other,
                         const std::string& reason = {}) {

@@ -1,12 +1,12 @@
-#include "agent/ctl/output/progress.hpp"
+#include "agent/convergence/progress.hpp"
 
 #include <algorithm>
 
-#include "agent/ctl/output/format.hpp"
+#include "agent/convergence/rows.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/model/reason.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::convergence {
 namespace {
 
 bool has_goal(const api::ResourceRow& resource, Ensure goal) {
@@ -217,4 +217,4 @@ std::vector<std::string> Progress::open() const {
   return out;
 }
 
-}  // namespace cierzo::ctl
+}  // namespace cierzo::convergence

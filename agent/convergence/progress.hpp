@@ -1,4 +1,4 @@
-// Tracks successive status responses while agentctl waits for resources to converge. Pure.
+// Tracks successive status responses while a client waits for resources to converge. Pure.
 #pragma once
 
 #include <map>
@@ -11,7 +11,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/resource.hpp"
 
-namespace cierzo::ctl {
+namespace cierzo::convergence {
 
 // The state to wait for, by resource. Ensure::absent means removed from the catalog.
 using Goals = std::map<std::string, Ensure>;
@@ -72,4 +72,4 @@ class Progress {
   std::set<std::string> stopped_;
 };
 
-}  // namespace cierzo::ctl
+}  // namespace cierzo::convergence
