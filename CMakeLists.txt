@@ -1,5 +1,6 @@
 cmake_minimum_required(VERSION 3.25)
-project(cierzo VERSION 0.1.0 LANGUAGES CXX)
+project(cierzo LANGUAGES CXX)
+set(cierzo_version 0.1.0-rc1)  # project() accepts only numbers.
 
 option(CIERZO_PURE_ONLY "Build only the pure libraries and their tests (for sanitizers)" OFF)
 option(CIERZO_TESTS "Build the tests, which need more packages" OFF)

@@ -4,6 +4,13 @@
 # require matching versions.
 set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 
+# 1.0.0-rc1 becomes 1.0.0~rc1+deb12. For dpkg, the tilde puts a candidate before its release, and the
+# suffix makes the package for a newer Debian an upgrade.
+cmake_host_system_information(RESULT system QUERY DISTRIB_ID)
+cmake_host_system_information(RESULT system_release QUERY DISTRIB_VERSION_ID)
+string(REPLACE debian deb system "${system}")
+string(REPLACE - ~ CPACK_PACKAGE_VERSION "${cierzo_version}+${system}${system_release}")
+
 # Prints the generated pages. It is not installed.
 add_executable(cierzo_pages EXCLUDE_FROM_ALL pages.cpp)
 target_link_options(cierzo_pages PRIVATE -Wl,--as-needed)
@@ -12,7 +19,7 @@ target_link_libraries(cierzo_pages PRIVATE cierzo_ctl)
 file(GLOB type_definitions CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/resources/types/*/type.yaml)
 add_custom_command(
   OUTPUT ${pages}/done
-  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/make-pages ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${pages} ${PROJECT_VERSION}
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/make-pages ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${pages} ${CPACK_PACKAGE_VERSION}
   DEPENDS make-pages cierzo_pages agentd cierzo-guard man/agentd.md man/cierzo-front.md man/cierzo-guard.md
     ${CMAKE_SOURCE_DIR}/docs/reference/manifests.md ${type_definitions}
   VERBATIM)
