@@ -259,7 +259,7 @@ std::string ApiBackend::reload_key() {
 bool ApiBackend::is_in_time(const Forward& forward) const {
   const auto age = node_.age_of({forward.term, forward.heartbeat_at}, now());
   const Duration valid = std::min(forward.valid, forward_valid_max);
-  return (age && *age <= node_.timing().at_least(valid)) ||
+  return (age && *age <= node_.timing().minus_drift(valid)) ||
          has(parts_.mutations, election::Mutation::rule_10_late);
 }
 

@@ -84,7 +84,7 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   Stamp stored_stamp() const override { return node_.local_view().stamp; }
   std::optional<election::RecoveryRefusal> check_recovery(
       const std::set<HostId>& lost) const override {
-    return node_.recovery_refused(now(), lost);
+    return node_.recovery_refusal(now(), lost);
   }
   void recover(const election::Recovery& recovery) override { parts_.election.recover(recovery); }
   void exec(const InstanceName& instance, const api::ExecRequest& request, Duration limit,

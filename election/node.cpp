@@ -28,7 +28,7 @@ bool has_any_host_record(const Catalog& catalog) {
     const auto first = catalog.entries.lower_bound(prefix);
     return first != catalog.entries.end() && first->first.starts_with(prefix);
   };
-  return has_prefix_of(stopped_key({})) || has_prefix_of(lost_key({})) ||
+  return has_prefix_of(stopped_key({})) || has_prefix_of(fencing_record_key({})) ||
          has_prefix_of(unjoined_key({}));
 }
 
@@ -66,7 +66,7 @@ Node::State::State(Config given, Durable durable, Time now)
   observe_term(catalog.stamp.term);
   // Wait until the grants from before the restart have expired on every clock. (rule 7)
   wait_until = now;
-  if (!is_disabled(Mutation::rule_7)) wait_until += timing.at_most(record.longest.leader_lease);
+  if (!is_disabled(Mutation::rule_7)) wait_until += timing.plus_drift(record.longest.leader_lease);
 }
 
 bool Node::State::accepts_message(HostId from, const Message& message) {
@@ -110,19 +110,19 @@ void Node::State::step(Time now, HostId from, const Message& message) {
 }
 
 // Applies all expirations. It runs before any event is handled, so late messages renew nothing.
-void Node::State::expire(Time now) {
+void Node::State::apply_expirations(Time now) {
   last_now = now;
   // Step down for good in this term when the leader lease has ended. (rules 8, 10)
-  if (lead && !has_leader_lease(now)) give_up(now);
+  if (lead && !has_leader_lease(now)) step_down(now);
   if (candidacy && now >= candidacy->deadline) end_candidacy(now);
   if (!lead && known_leader && now >= known_until) set_leader(std::nullopt, now);
 }
 
-void Node::State::advance(Time now) {
-  expire(now);
+void Node::State::run_due_work(Time now) {
+  apply_expirations(now);
   if (voter && !has_state()) ask_for_state(now);
   if (!voter || has_state()) ask_for_members(now);
-  if (!record.founding.empty()) repeat_found(now);
+  if (!record.founding.empty()) resend_found_message(now);
   // A restarted leader or candidate releases its old term. It repeats the Release, because its
   // connections may not be up yet. That is harmless, since the term is dead. (rule 8)
   if (record.promised.owner == config.self && now < wait_until && now >= next_release) {
@@ -133,16 +133,16 @@ void Node::State::advance(Time now) {
   if (lead) advance_leadership(now);
   if (candidacy) repeat_coordinator(now);
   campaign(now);
-  schedule(now);
+  schedule_next_tick(now);
 }
 
-void Node::State::schedule(Time now) {
+void Node::State::schedule_next_tick(Time now) {
   next = Time::max();
   const auto consider = [&](Time at) { next = std::min(next, std::max(at, now)); };
   if (known_leader && !lead) consider(known_until);
   if (candidacy) consider(std::min(candidacy->deadline, candidacy->repeat));
   if (lead) {
-    consider(lead->leader_lease.until());
+    consider(lead->leader_lease.expiry());
     consider(lead->next_heartbeat);
     consider(lead->liveness_due);
     return;
@@ -151,8 +151,8 @@ void Node::State::schedule(Time now) {
   if (!voter) return;
   if (!has_state()) return consider(state_round.next);
   if (!record.founding.empty()) consider(next_found);
-  if (now < votes_from()) {
-    consider(votes_from());
+  if (now < may_vote_from()) {
+    consider(may_vote_from());
     if (record.promised.owner == config.self && now < wait_until) consider(next_release);
     return;
   }
@@ -160,12 +160,12 @@ void Node::State::schedule(Time now) {
   if (now < may_stand_from()) return consider(may_stand_from());
   if (grant.held(now)) return consider(grant.until);
   if (!round) return consider(retry_at);
-  const RoundDecision decision = decide(
+  const RoundDecision decision = decide_candidacy(
       *round, {members, config.self, grant.term.owner, stood, timing, timeouts, failures}, now);
   consider(decision.again);
 }
 
-Output Node::State::finish() {
+Output Node::State::take_output() {
   if (record.host_lease_interruptions !=
       host_lease.interruptions()) {  // Persist it before it is reported. (rule 17)
     record.host_lease_interruptions = host_lease.interruptions();
@@ -203,7 +203,7 @@ void Node::State::change_catalog(const CatalogDelta& delta) {
   apply(catalog, delta);
   update_members_from_catalog();
   // A second change in the same Output makes the caller write the whole catalog.
-  out.persist.catalog = out.persist.catalog ? whole_of(catalog) : delta;
+  out.persist.catalog = out.persist.catalog ? full_delta_of(catalog) : delta;
   // A quorum must know a lease length before that length is used. (rules 7, 14, 15)
   read_long_leases(last_now);
 }
@@ -225,9 +225,9 @@ QuorumStatus Node::State::quorum_status(Time now) const {
     }
     return quorum_status;
   };
-  const QuorumStatus before = among(members.before());
-  const bool waits_for_them = members.changing() && before.reachable < before.needed;
-  return waits_for_them ? before : among(members.present());
+  const QuorumStatus before = among(members.former_voters());
+  const bool waits_for_them = members.is_changing_voters() && before.reachable < before.needed;
+  return waits_for_them ? before : among(members.present_voters());
 }
 
 std::string to_string(const QuorumStatus& quorum_status, const Members& members) {
@@ -244,38 +244,38 @@ Node::Node(Config config, Durable durable, Time now)
 Node::~Node() = default;
 
 Output Node::step(Time now, HostId from, const Message& message) {
-  state_->expire(now);
+  state_->apply_expirations(now);
   state_->step(now, from, message);
   return tick(now);
 }
 
 Output Node::tick(Time now) {
-  state_->advance(now);
+  state_->run_due_work(now);
   check_invariants(*this, now);
-  return state_->finish();
+  return state_->take_output();
 }
 
 Time Node::next_tick() const { return state_->next; }
 
 Output Node::propose(Time now, WriteId write, std::vector<CatalogChange> changes) {
-  state_->expire(now);
+  state_->apply_expirations(now);
   state_->propose(now, write, std::move(changes));
   return tick(now);
 }
 
 Output Node::change_members(Time now, WriteId write, std::vector<Member> members) {
-  state_->expire(now);
+  state_->apply_expirations(now);
   state_->propose_members(now, write, std::move(members));
   return tick(now);
 }
 
-std::optional<RecoveryRefusal> Node::recovery_refused(Time now,
+std::optional<RecoveryRefusal> Node::recovery_refusal(Time now,
                                                       const std::set<HostId>& lost) const {
-  return state_->recovery_refused(now, lost);
+  return state_->recovery_refusal(now, lost);
 }
 
 Output Node::recover(Time now, const Recovery& recovery) {
-  state_->expire(now);
+  state_->apply_expirations(now);
   state_->recover_cluster(now, recovery);
   return tick(now);
 }
@@ -288,7 +288,7 @@ bool Node::is_rival(HostId host, Time now) const {
 Output Node::release(Time now) {
   state_->stopping = true;
   state_->round.reset();
-  if (state_->lead || state_->candidacy) state_->give_up(now);
+  if (state_->lead || state_->candidacy) state_->step_down(now);
   return tick(now);
 }
 
@@ -303,8 +303,8 @@ bool Node::use_key(const std::string& key) {
 const std::string& Node::key() const { return state_->config.key; }
 
 Output Node::hand_over(Time now, HostId successor) {
-  state_->expire(now);
-  if (state_->lead && state_->members.is_voter(successor)) state_->give_up(now, successor);
+  state_->apply_expirations(now);
+  if (state_->lead && state_->members.is_voter(successor)) state_->step_down(now, successor);
   return tick(now);
 }
 
@@ -325,17 +325,17 @@ Role Node::role() const {
   if (!s.has_state()) return Role::stateless;
   if (s.lead) return Role::leader;
   if (s.candidacy || s.round) return Role::candidate;
-  return s.last_now < s.votes_from() ? Role::waiting : Role::follower;
+  return s.last_now < s.may_vote_from() ? Role::waiting : Role::follower;
 }
 
 std::optional<Term> Node::leader() const { return state_->known_leader; }
 Term Node::term() const { return std::max(state_->record.promised, state_->record.last_led); }
 bool Node::has_leader_lease(Time now) const { return state_->has_leader_lease(now); }
-bool Node::ready(Time now) const {
+bool Node::is_ready_to_lead(Time now) const {
   return state_->has_leader_lease(now) && state_->lead->phase == Phase::ready;
 }
 Time Node::leader_lease_until() const {
-  return state_->lead ? state_->lead->leader_lease.until() : Time{};
+  return state_->lead ? state_->lead->leader_lease.expiry() : Time{};
 }
 std::optional<HeartbeatStamp> Node::last_heartbeat() const {
   const HeartbeatStamp& beat = state_->last_heartbeat;
@@ -358,7 +358,7 @@ Time Node::deadline() const { return state_->host_lease.deadline(); }
 NetworkMaintenanceStatus Node::network_maintenance(Time now) const {
   NetworkMaintenanceStatus status;
   status.left = network_maintenance_left(now);
-  if (!ready(now) || state_->maintenance.entry.empty()) return status;
+  if (!is_ready_to_lead(now) || state_->maintenance.entry.empty()) return status;
   const bool is_on = status.left > Duration{0};
   const Duration ordinary = record().longest.host_lease;
   // A lease runs from a stamp, which is somewhat older than the heartbeat that echoes it.
@@ -372,7 +372,7 @@ NetworkMaintenanceStatus Node::network_maintenance(Time now) const {
     } else if (const HostStatus other = host(member.id, now); other.liveness == Liveness::online) {
       if (!follows(other.lease_left)) status.pending.push_back(member.id);
     } else if (other.liveness == Liveness::unreachable &&
-               (is_on || other.bound > now + timing().at_most(ordinary))) {
+               (is_on || other.bound > now + timing().plus_drift(ordinary))) {
       status.unreachable[member.id] = std::max(other.bound - now, Duration{0});
     }
   }
@@ -380,7 +380,8 @@ NetworkMaintenanceStatus Node::network_maintenance(Time now) const {
 }
 
 Duration Node::network_maintenance_left(Time now) const {
-  const Time end = ready(now) ? state_->lead->extend_until : state_->host_lease.extended_until();
+  const Time end =
+      is_ready_to_lead(now) ? state_->lead->extend_until : state_->host_lease.extended_until();
   return std::max(end - now, Duration{0});
 }
 
@@ -406,7 +407,7 @@ HostStatus Node::host(HostId id, Time now) const {
 }
 
 bool Node::may_clear_stopped(HostId id, const std::string& stopped_run, Time now) const {
-  if (!ready(now)) return false;
+  if (!is_ready_to_lead(now)) return false;
   const HostStatus status = host(id, now);
   return status.liveness == Liveness::online && status.run != stopped_run &&
          status.host_lease_term == state_->lead->term;

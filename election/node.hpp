@@ -1,5 +1,5 @@
 // One host's part of the election, as a pure state machine. It tracks the leader, the leader lease,
-// the host leases and the catalog. Comments cite the rules of LEADERSHIP.md by number.
+// the host leases and the catalog. Comments cite the rules of LEADERSHIP.md.
 //
 // A Node reads no clock and does no I/O. The caller passes each event with the time, and gets an
 // Output back. A Node is not thread-safe. Times are in nanoseconds.
@@ -119,7 +119,7 @@ enum class RefusalReason {
   recovering,
   too_many,
   changing,           // Another membership change is in progress. (rule 23)
-  invalid,            // errors_of_change() failed, or propose() was given members_key.
+  invalid,            // membership_change_errors() failed, or propose() was given members_key.
   voter_unreachable,  // The future voter does not answer or cannot be admitted.
   no_quorum,          // Too few of the required voters answer.
 };
@@ -227,7 +227,7 @@ struct HeartbeatStamp {
 struct NetworkMaintenanceStatus {
   Duration left{};              // Zero if there is none, or it has ended.
   std::vector<HostId> pending;  // Online hosts that have not acknowledged its start or its end.
-  std::map<HostId, Duration> unreachable;  // Hosts that it concerns, and the rest of their leases.
+  std::map<HostId, Duration> unreachable;  // The remaining lease time of each affected host.
 };
 
 class Node {
@@ -251,8 +251,8 @@ class Node {
   [[nodiscard]] Output change_members(Time now, WriteId write, std::vector<Member> members);
 
   // Returns why this host may not recover the cluster, or nothing if it may. (rule 22)
-  std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
-  // Makes this host the only voter of a new cluster. recovery_refused() must have allowed it at the
+  std::optional<RecoveryRefusal> recovery_refusal(Time now, const std::set<HostId>& lost) const;
+  // Makes this host the only voter of a new cluster. recovery_refusal() must have allowed it at the
   // same `now`. The hosts in `lost` are confirmed lost; the others are unknown until they join.
   [[nodiscard]] Output recover(Time now, const Recovery& recovery);
 
@@ -291,7 +291,7 @@ class Node {
   std::optional<Term> leader() const;     // The leader's term, as far as this host knows.
   Term term() const;                      // The highest term promised or seen in a heartbeat.
   bool has_leader_lease(Time now) const;  // Call it with a fresh clock. (rule 10)
-  bool ready(Time now) const;             // Has the lease and the catalog. (rule 5)
+  bool is_ready_to_lead(Time now) const;  // Has the lease and the catalog. (rule 5)
   Time leader_lease_until() const;        // Zero unless this host leads.
   // The newest heartbeat of leader(), if that is another host.
   std::optional<HeartbeatStamp> last_heartbeat() const;
@@ -319,7 +319,7 @@ class Node {
   bool may_clear_stopped(HostId host, const std::string& stopped_run, Time now) const;
 
   // ---- The catalog
-  const Catalog& committed() const;   // What reads return, once ready(). (rule 20)
+  const Catalog& committed() const;   // What reads return, once is_ready_to_lead(). (rule 20)
   const Catalog& local_view() const;  // The local copy, which must be labeled as such. (rule 21)
 
   const Record& record() const;              // Includes changes that are not synced yet.

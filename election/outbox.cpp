@@ -41,11 +41,13 @@ Persist Outbox::push(Output output, Time now) {
 void Outbox::note_liveness(const Persist& persist, const std::vector<Fact>& facts) {
   const std::uint64_t after = synced_ + writes_.size();
   for (const Fact& fact : facts) {
-    if (const auto* lost = std::get_if<HostLost>(&fact)) unsettled_[lost_key(lost->host)] = after;
-    if (const auto* back = std::get_if<HostOnline>(&fact)) unsettled_[lost_key(back->host)] = after;
+    if (const auto* lost = std::get_if<HostLost>(&fact))
+      unsettled_[fencing_record_key(lost->host)] = after;
+    if (const auto* back = std::get_if<HostOnline>(&fact))
+      unsettled_[fencing_record_key(back->host)] = after;
   }
   if (!persist.catalog) return;
-  const std::string key = lost_key({}), prefix = key.substr(0, key.find('/') + 1);
+  const std::string key = fencing_record_key({}), prefix = key.substr(0, key.find('/') + 1);
   for (const CatalogChange& change : persist.catalog->changes) {
     if (change.key.starts_with(prefix)) unsettled_[change.key] = after;
   }
@@ -57,12 +59,13 @@ void Outbox::take_renewals(std::vector<Send>& messages) {
     // The leader takes this stamp for a Stored.
     if (ack != nullptr && !reports_unsynced_) ack->catalog = stored_;
     auto* heartbeat = std::get_if<Heartbeat>(&send.message.body);
-    if (heartbeat != nullptr && unsettled_.contains(lost_key(send.to))) heartbeat->echo.reset();
+    if (heartbeat != nullptr && unsettled_.contains(fencing_record_key(send.to)))
+      heartbeat->echo.reset();
     (ack != nullptr || heartbeat != nullptr ? overtaking_ : messages).push_back(std::move(send));
   }
 }
 
-void Outbox::synced() {
+void Outbox::record_sync() {
   stored_ = writes_.front().catalog.value_or(stored_);
   writes_.pop_front();
   ++synced_;

@@ -23,10 +23,10 @@ class Outbox {
   Outbox(const Node& node, const Mutations& mutations);
 
   // Queues the Node's latest Output, and returns its `persist`. Unless that is empty, the caller
-  // writes it after the earlier ones, and then calls synced().
+  // writes it after the earlier ones, and then calls record_sync().
   [[nodiscard]] Persist push(Output output, Time now);
   // Reports that the oldest outstanding Persist is on disk.
-  void synced();
+  void record_sync();
   // Returns the next messages and facts that may take effect, or nothing if all must wait.
   [[nodiscard]] std::optional<Output> pop();
 
@@ -49,13 +49,13 @@ class Outbox {
   void take_renewals(std::vector<Send>& messages);
 
   const Node& node_;
-  const bool reports_unsynced_;  // The mutation.
+  const bool reports_unsynced_;  // Mutation::rule_20_unsynced
   Stamp stored_;                 // The stamp of the catalog on disk.
   std::uint64_t synced_ = 0;
   std::deque<Write> writes_;  // The outstanding ones.
   std::deque<Queued> queue_;
   std::vector<Send> overtaking_;
-  // By lost_key(): the host gets no overtaking echo until this many writes are on disk.
+  // By fencing_record_key(): the host gets no overtaking echo until this many writes are on disk.
   std::map<std::string, std::uint64_t> unsettled_;
 };
 

@@ -82,7 +82,7 @@ struct Leadership {
   Time liveness_due{};
   Time former_leases_end{};  // When all leases of earlier terms and timings are over. (rule 34)
   Time extend_until{};       // The committed end of the network maintenance.
-  std::set<HostId> extended_hosts;       // Its committed hosts.
+  std::set<HostId> extended_hosts;       // The hosts in the committed maintenance entry.
   std::uint64_t last_extending_seq = 0;  // All later heartbeats have ended the extensions.
 
   Phase phase = Phase::fetching;
@@ -119,10 +119,10 @@ struct Node::State {
   // node.cpp
   void step(Time now, HostId from, const Message& message);
   bool accepts_message(HostId from, const Message& message);
-  void expire(Time now);
-  void advance(Time now);
-  void schedule(Time now);
-  Output finish();
+  void apply_expirations(Time now);
+  void run_due_work(Time now);
+  void schedule_next_tick(Time now);
+  Output take_output();
   bool is_disabled(Mutation mutation) const { return has(config.mutations, mutation); }
   void send(HostId to, Body body) {
     out.messages.push_back({to, {record.cluster, std::move(body)}});
@@ -155,21 +155,21 @@ struct Node::State {
   void on(Time now, HostId from, const MembersNews& message);
   void propose_members(Time now, WriteId write, std::vector<Member> to);
   bool is_pending_voter(HostId host) const;
-  void begin_change(Time now);
-  bool finish_change(Time now, std::vector<WriteId>& writes);
-  void members_committed();
+  void begin_member_change(Time now);
+  bool finish_member_change(Time now, std::vector<WriteId>& writes);
+  void publish_committed_members();
   void send_members(HostId host);
 
   // voter.cpp
   bool has_state() const { return voter ? record.votes : !record.cluster.empty(); }
-  bool can_vote(Time now) const { return record.votes && now >= votes_from(); }
-  Time votes_from() const { return std::max(wait_until, suspended_until); }
+  bool can_vote(Time now) const { return record.votes && now >= may_vote_from(); }
+  Time may_vote_from() const { return std::max(wait_until, suspended_until); }
   bool may_lead() const { return voter && members.stays_voter(config.self); }
-  void promise(Term term);
+  void promise_term(Term term);
   void stop_suspecting();
   void name_successor(Time now, HostId successor);
   bool is_successor(Time now) const { return now < named_until && named_successor == config.self; }
-  bool stands_back(Time now) const {
+  bool defers_to_other_voters(Time now) const {
     return reluctant && !has_stood_back && failures == 0 && !is_successor(now);
   }
   bool extend_grant(Time now, Term term, Duration lease);
@@ -185,7 +185,7 @@ struct Node::State {
   // candidate.cpp
   void campaign(Time now);
   void start_round(Time now);
-  void stand(Time now);
+  void begin_candidacy(Time now);
   void on(Time now, HostId from, const Answer& message);
   void on(Time now, HostId from, const Accept& message);
   void on(Time now, HostId from, const Refuse& message);
@@ -193,24 +193,24 @@ struct Node::State {
   bool is_accepted_by(HostId from) const;
   void check_elected(Time now);
   void repeat_coordinator(Time now);
-  void elected(Time now);
+  void become_leader(Time now);
   void assume_host_leases(Time now, const Candidacy& won);
 
   // leader.cpp
-  bool has_leader_lease(Time now) const { return lead && now < lead->leader_lease.until(); }
-  void give_up(Time now, HostId successor = {});
+  bool has_leader_lease(Time now) const { return lead && now < lead->leader_lease.expiry(); }
+  void step_down(Time now, HostId successor = {});
   void end_candidacy(Time now);
   void end_leadership(Time now);
   void lower_own_deadline(Time now);
-  void leader_lease_moved();
+  void propagate_leader_lease();
   void advance_leadership(Time now);
-  void heartbeat(Time now);
+  void send_heartbeats(Time now);
   void on(Time now, HostId from, const HeartbeatAck& message);
   void outbid_higher_promise(Time now, Term promised);
   std::optional<HostRecords> host_records(HostId host) const;
   HostStatus host_status(Time now, HostId host, const std::optional<HostRecords>& records) const;
-  void review_host(Time now, HostId host);
-  void review_hosts(Time now);
+  void report_liveness_change(Time now, HostId host);
+  void report_liveness_changes(Time now);
 
   // long_leases.cpp
   void read_long_leases(Time now);
@@ -224,15 +224,15 @@ struct Node::State {
   void forget_long_leases(Time now);
 
   // replication.cpp
-  void recover(Time now, const Candidacy& won);
-  void fetch_next(Time now);
-  void restamp(Time now);
+  void recover_catalog(Time now, const Candidacy& won);
+  void fetch_from_next_voter(Time now);
+  void restamp_catalog(Time now);
   void begin_batch(Time now, CatalogDelta delta, std::vector<WriteId> writes);
   void begin_next_batch(Time now);
   void try_commit(Time now);
   void commit(Time now);
-  void store_again(Time now, HostId voter_id);
-  void send_whole(Time now, HostId voter_id, const std::string& admits);
+  void resend_store(Time now, HostId voter_id);
+  void send_whole_catalog(Time now, HostId voter_id, const std::string& admits);
   void on(Time now, HostId from, const Stored& message);
   void on(Time now, HostId from, const FetchReply& message);
   void propose(Time now, WriteId write, std::vector<CatalogChange> changes);
@@ -242,7 +242,7 @@ struct Node::State {
   void ask_for_members(Time now);
   Time ask_members_at() const;
   void consider_founding();
-  void repeat_found(Time now);
+  void resend_found_message(Time now);
   void handle_admission(Time now, HostId from, const std::string& cluster, const Store& store);
   void on(Time now, HostId from, const StateQuery& message);
   void on(Time now, HostId from, const StateAnswer& message);
@@ -252,10 +252,10 @@ struct Node::State {
   // recovery.cpp
   bool is_leaderless(Time now) const;
   bool is_from_recovered_cluster(const Message& message) const;
-  std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
+  std::optional<RecoveryRefusal> recovery_refusal(Time now, const std::set<HostId>& lost) const;
   void leave_cluster(Time now, const std::string& cluster);
   void recover_cluster(Time now, const Recovery& recovery);
-  bool ignores_call(Time now, HostId from);
+  bool reject_call_to_join(Time now, HostId from);
   void suspend_voting(Time now);
   bool join_recovered(Time now);
   void call_former_members(Time now);
@@ -267,7 +267,7 @@ struct Node::State {
   Time started{};
   Time wait_until{};                   // The end of the wait after a restart. (rule 7)
   std::map<HostId, Time> rivals_seen;  // When each leader of record.rivals last called.
-  Time suspended_until{};  // A called host neither stands nor votes until then. (rule 22)
+  Time suspended_until{};  // No candidacy or vote until then, after a call to join. (rule 22)
 
   Record record;
   bool record_changed = false;

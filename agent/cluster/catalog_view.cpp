@@ -281,7 +281,7 @@ void Desired::update_history(const election::Catalog& catalog) {
 
 std::vector<election::CatalogChange> Desired::settlement_changes(const ResourceName& name) const {
   if (!recovered_ || recovered_->settled.contains(name)) return {};
-  return {{election::settled_key(name.value), std::string()}};
+  return {{election::reapplied_key(name.value), std::string()}};
 }
 
 std::vector<ResourceName> Desired::stopped_by_shutdown() const {

@@ -99,7 +99,7 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
     if (node_.members().has_computer(member)) continue;
     added.push_back(member.id);
     ++recording_loss_[member.id];
-    keys.push_back(election::lost_key(member.id));
+    keys.push_back(election::fencing_record_key(member.id));
     keys.push_back(election::stopped_key(member.id));
     keys.push_back(election::unjoined_key(member.id));
   }
@@ -161,7 +161,7 @@ void ReplicatedCatalogWriter::write_fencing_records(
   std::vector<election::CatalogChange> changes;
   for (const auto& [host, record] : records) {
     ++recording_loss_[host];
-    changes.push_back({election::lost_key(host), election::encode(record)});
+    changes.push_back({election::fencing_record_key(host), election::encode(record)});
     // The state "stopped" never expires, but fencing ends it.
     changes.push_back({election::stopped_key(host), std::nullopt});
     changes.push_back({instances_at_stop_key(host), std::nullopt});

@@ -58,7 +58,7 @@ void ElectionDriver::perform(election::Output output) noexcept {
   batch.persist = outbox_.push(std::move(output), now());
   if (!batch.persist.empty()) {
     store_.commit(std::move(batch), [this] {
-      outbox_.synced();
+      outbox_.record_sync();
       drain();
     });
   }

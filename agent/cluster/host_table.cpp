@@ -69,7 +69,7 @@ std::vector<HostFacts> HostTable::all_hosts() const {
       host.state = HostState::unreachable;
     }
     if (member.id == self_) {
-      const bool recorded_lost = catalog.entries.contains(election::lost_key(member.id));
+      const bool recorded_lost = catalog.entries.contains(election::fencing_record_key(member.id));
       host.state = leads && recorded_lost ? HostState::unreachable : HostState::online;
     }
     if (host.state == HostState::stopped) {

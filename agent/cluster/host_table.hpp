@@ -42,7 +42,7 @@ class HostTable final : public ElectionView {
 
   [[nodiscard]] election::Members members() const override { return node_.members(); }
   [[nodiscard]] std::vector<HostFacts> all_hosts() const override;
-  [[nodiscard]] bool may_act() const override { return node_.ready(executor_.now()); }
+  [[nodiscard]] bool may_act() const override { return node_.is_ready_to_lead(executor_.now()); }
   [[nodiscard]] std::vector<HostFacts> usable_hosts() const override;
   [[nodiscard]] std::uint64_t lease_epoch(HostId host) const override;
   [[nodiscard]] bool is_recorded_stopped(HostId host) const override;

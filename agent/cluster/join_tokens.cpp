@@ -127,9 +127,10 @@ std::size_t recommended_voters(std::size_t hosts) {
 }
 
 std::optional<HostId> next_vote(const election::Members& members, const std::set<HostId>& waiting) {
-  const std::size_t voters = members.present().size();
+  const std::size_t voters = members.present_voters().size();
   const std::size_t needed = voters % 2 == 0 ? 1 : 2;  // To reach an odd number again.
-  if (members.changing() || voters >= recommended_voters(members.all().size())) return std::nullopt;
+  if (members.is_changing_voters() || voters >= recommended_voters(members.all().size()))
+    return std::nullopt;
   if (waiting.size() < needed) return std::nullopt;
   std::vector<election::Member> after = members.all();
   for (std::set<HostId> left = waiting; left.size() + needed > waiting.size();) {

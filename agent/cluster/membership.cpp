@@ -315,7 +315,7 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request,
 MemberChange validate_member_change(const api::HostChange& change, const election::Members& members,
                                     const std::function<HostUsage(HostId)>& usage) {
   MemberChange result;
-  if (members.changing()) {
+  if (members.is_changing_voters()) {
     result.errors.emplace_back("another change of the voters is in progress");
     result.next = "try again in a moment; see: agentctl host list";
     return result;
@@ -351,7 +351,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
     }
   }
   if (!change.address().empty() && result.errors.empty()) check_dns_names(result);
-  const auto more = election::errors_of_change(members, result.members);
+  const auto more = election::membership_change_errors(members, result.members);
   result.errors.insert(result.errors.end(), more.begin(), more.end());
   add_voter_warnings(result);
   return result;

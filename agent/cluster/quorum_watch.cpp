@@ -19,7 +19,7 @@ void QuorumWatch::observe(const election::Node& node, Time now) {
     if (leaderless_since_ && *node.leader() == last_leader_) is_lost_ = false;
     last_leader_ = *node.leader();
     leaderless_since_.reset();
-    const bool is_recovering = node.has_leader_lease(now) && !node.ready(now);
+    const bool is_recovering = node.has_leader_lease(now) && !node.is_ready_to_lead(now);
     if (!is_recovering && std::exchange(is_lost_, false))
       remembered_until_ = now + leases_to_remember_quorum_loss * lease;
     return;

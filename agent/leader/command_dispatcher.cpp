@@ -95,7 +95,7 @@ void CommandDispatcher::issue(const Action& action) {
   } else if (auto* resume = std::get_if<Resume>(&command.action.work)) {
     if (!assign_incarnation(action.instance, *resume)) return;
   }
-  const auto header = ledger_.issue(action.on, report->boot, report->state_id, epoch);
+  const auto header = ledger_.issue_header(action.on, report->boot, report->state_id, epoch);
   command.id = header.stamp();
   command.boot = header.boot;
   command.state_id = header.state_id;
@@ -228,8 +228,8 @@ void CommandDispatcher::acknowledge(const Report& report) {
     if (standby.state == Standby::State::ready)
       note_ready_standby(failures_, standby.instance, report.host, deps_.executor.now());
   }
-  ledger_.inventory(report.host, report.executed.term, report.executed.sequence);
-  const auto& open = ledger_.outstanding(report.host);
+  ledger_.record_inventory(report.host, report.executed.term, report.executed.sequence);
+  const auto& open = ledger_.unanswered_commands(report.host);
   std::erase_if(pending_[report.host],
                 [&open](const auto& entry) { return !open.contains(entry.first); });
 }
@@ -253,18 +253,18 @@ void CommandDispatcher::take_result(HostId host, const CommandResult& result) {
   if (!result.refused) return;
   // The command never begins, since a lease epoch does not come back (rule 17). It was planned from
   // an outdated report.
-  ledger_.answered(host, result.id.sequence);
+  ledger_.record_answer(host, result.id.sequence);
   pending_[host].erase(result.id.sequence);
   awaiting_report_.insert(host);
 }
 
 void CommandDispatcher::host_lost(HostId host) {
   lost_.insert(host);
-  ledger_.lost(host);
+  ledger_.record_host_loss(host);
 }
 
 void CommandDispatcher::host_rebooted(HostId host) {
-  ledger_.lost(host);
+  ledger_.record_host_loss(host);
   pending_.erase(host);
 }
 

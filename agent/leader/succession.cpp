@@ -50,7 +50,7 @@ bool Succession::is_missing(const election::HostStatus& host) const {
 void Succession::investigate() {
   if (is_investigating_) return;
   std::set<HostId> hosts;
-  if (node_.ready(now())) {
+  if (node_.is_ready_to_lead(now())) {
     for (const election::HostStatus& host : node_.hosts(now()))
       if (is_missing(host)) hosts.insert(host.id);
     if (wants_relief()) hosts.insert(deps_.self);
@@ -66,7 +66,7 @@ void Succession::investigate() {
 
 bool Succession::review() {
   const std::map<HostId, Time> before = std::exchange(disputed_since_, {});
-  if (!node_.ready(now()) || is_handing_over_) return false;
+  if (!node_.is_ready_to_lead(now()) || is_handing_over_) return false;
   const election::Timing& timing = node_.timing();
   const Duration handover_delay = node_.network_maintenance_left(now()) > Duration::zero()
                                       ? std::max(timing.leader_lease, dispute_time_in_maintenance)
@@ -132,7 +132,7 @@ void Succession::hand_over(HostId successor, const std::set<HostId>& missing) {
 
 void Succession::close_incidents() {
   const std::map<HostId, Time> before = std::exchange(online_since_, {});
-  if (!node_.ready(now())) return;
+  if (!node_.is_ready_to_lead(now())) return;
   std::vector<election::CatalogChange> closed;
   for (const election::Member& member : node_.members().all()) {
     const HostId host = member.id;

@@ -114,7 +114,7 @@ HostLinks LinkMonitor::host_links() const {
   const auto is_single = [](const election::Member& one) { return one.more_addresses.empty(); };
   if (std::all_of(all.begin(), all.end(), is_single)) return {};
   std::set<HostId> observed;
-  if (node_.ready(now)) {
+  if (node_.is_ready_to_lead(now)) {
     observed.insert(self_);
     for (const PeerLinks& peer : network_.peer_links()) {
       const election::HostStatus status = node_.host(peer.host, now);

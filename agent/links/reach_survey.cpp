@@ -8,7 +8,7 @@ namespace cierzo {
 void ReachSurvey::ask(const std::set<HostId>& hosts) {
   question_ = {};
   for (const HostId host : hosts) ping(host);
-  for (const HostId voter : node_.members().present()) {
+  for (const HostId voter : node_.members().present_voters()) {
     if (voter != self_ && !hosts.contains(voter))
       (void)peers_.send(voter, ReachMessage{ReachMessage::Kind::question, executor_.now(), hosts});
   }

@@ -8,25 +8,27 @@ namespace {
 constexpr int failures_max = 4;  // More failures do not lengthen the timeout.
 }
 
-void ElectionTimeouts::measured(Duration round_trip, const Timing& timing) {
+void ElectionTimeouts::record_round_trip(Duration round_trip, const Timing& timing) {
   // Cap the sample, because it may include a process pause, which is not network delay.
   round_trip = std::min(round_trip, timing.leader_lease / 4);
   round_trip_ = round_trip_ == Duration{0} ? round_trip : (7 * round_trip_ + round_trip) / 8;
 }
 
-Duration ElectionTimeouts::answer(const Timing& timing) const {
+Duration ElectionTimeouts::answer_timeout(const Timing& timing) const {
   return std::clamp(4 * round_trip_, timing.answer,
                     std::max(timing.answer, timing.leader_lease / 4));
 }
 
-Duration ElectionTimeouts::standing(const Timing& timing, int failures) const {
-  const Duration once = 3 * answer(timing) + std::min(round_trip_, answer(timing));
+Duration ElectionTimeouts::coordinator_timeout(const Timing& timing, int failures) const {
+  const Duration once = 3 * answer_timeout(timing) + std::min(round_trip_, answer_timeout(timing));
   return once * (1 + std::min(failures, failures_max));
 }
 
-Duration ElectionTimeouts::round(const Timing& timing) const { return 4 * answer(timing); }
+Duration ElectionTimeouts::round_timeout(const Timing& timing) const {
+  return 4 * answer_timeout(timing);
+}
 
-RoundDecision decide(const Round& round, const RoundContext& context, Time now) {
+RoundDecision decide_candidacy(const Round& round, const RoundContext& context, Time now) {
   RoundDecision decision;
   bool waits = false;
   const auto wait_until = [&](Time at) {
@@ -40,16 +42,16 @@ RoundDecision decide(const Round& round, const RoundContext& context, Time now) 
     const auto answer = round.answers.find(voter);
     const bool answered = answer != round.answers.end();
     if (!answered && voter < context.self && voter != context.just_expired)
-      wait_until(round.at + context.timeouts.answer(context.timing));
+      wait_until(round.at + context.timeouts.answer_timeout(context.timing));
   }
   // Lower IDs that stand get their turns one after another, so that two candidates waiting for the
   // same voter do not collide.
   int turn = 0;
-  const Duration timeout = context.timeouts.standing(context.timing, context.failures);
+  const Duration timeout = context.timeouts.coordinator_timeout(context.timing, context.failures);
   for (const auto& [voter, since] : context.stood)
     if (voter < context.self) wait_until(since + ++turn * timeout);
 
-  const Time over = round.at + context.timeouts.round(context.timing);
+  const Time over = round.at + context.timeouts.round_timeout(context.timing);
   const bool agreed = context.members.has_quorum([&](HostId voter) {
     const auto answer = round.answers.find(voter);
     const bool agrees = answer != round.answers.end() && answer->second != AnswerKind::leader;

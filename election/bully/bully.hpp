@@ -11,12 +11,12 @@ namespace cierzo::election {
 // A candidate's timeouts. They grow with the measured round trip, to suit slow networks.
 class ElectionTimeouts {
  public:
-  void measured(Duration round_trip, const Timing& timing);
-  Duration answer(const Timing& timing) const;  // The wait for an Answer. (rule 3)
-  // The wait for the Coordinator of a lower ID that stands. It grows with this host's failed
-  // candidacies, so that two candidates cannot keep colliding. (rule 6)
-  Duration standing(const Timing& timing, int failures) const;
-  Duration round(const Timing& timing) const;  // The wait before Election is resent.
+  void record_round_trip(Duration round_trip, const Timing& timing);
+  Duration answer_timeout(const Timing& timing) const;  // The wait for an Answer. (rule 3)
+  // How long to wait for the Coordinator of a candidate with a lower ID. It grows with this host's
+  // failed candidacies, so that two candidates cannot keep colliding. (rule 6)
+  Duration coordinator_timeout(const Timing& timing, int failures) const;
+  Duration round_timeout(const Timing& timing) const;  // The wait before Election is resent.
 
  private:
   Duration round_trip_{};
@@ -38,11 +38,12 @@ struct RoundContext {
   int failures = 0;  // This host's failed candidacies since the last leader.
 };
 
-// If `go` is false, `again` is the time to decide again unless a message arrives first.
+// Whether this host may become a candidate (`go`). If not, `again` is the time of the next
+// decision, unless a message arrives first.
 struct RoundDecision {
   bool go = false;
   Time again = Time::max();
 };
-RoundDecision decide(const Round& round, const RoundContext& context, Time now);
+RoundDecision decide_candidacy(const Round& round, const RoundContext& context, Time now);
 
 }  // namespace cierzo::election

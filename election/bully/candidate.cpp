@@ -15,14 +15,14 @@ void Node::State::campaign(Time now) {
   }
   const RoundContext context{members, config.self, grant.term.owner, stood,
                              timing,  timeouts,    failures};
-  if (decide(*round, context, now).go) {
-    if (!stands_back(now)) return stand(now);
+  if (decide_candidacy(*round, context, now).go) {
+    if (!defers_to_other_voters(now)) return begin_candidacy(now);
     // A quorum is free to vote from now on, so another voter can win in its next round. (rule 36)
     has_stood_back = true;
-    yield_until = now + std::min(2 * timeouts.round(timing), timing.leader_lease);
+    yield_until = now + std::min(2 * timeouts.round_timeout(timing), timing.leader_lease);
     return round.reset();
   }
-  if (now >= round->at + timeouts.round(timing)) start_round(now);
+  if (now >= round->at + timeouts.round_timeout(timing)) start_round(now);
 }
 
 // Sends Election to all voters, as both challenge and pre-vote. (rule 2)
@@ -35,7 +35,8 @@ void Node::State::start_round(Time now) {
 void Node::State::on(Time now, HostId from, const Answer& message) {
   observe_term(message.term);
   // An answer to an earlier round is still a valid round-trip sample. (rule 3)
-  if (message.at >= started && message.at <= now) timeouts.measured(now - message.at, timing);
+  if (message.at >= started && message.at <= now)
+    timeouts.record_round_trip(now - message.at, timing);
   if (!round || message.at != round->at || !members.is_voter(from)) return;
   round->answers[from] = message.kind;
   // Wait once per election for a lower ID that answers `stand`. Its own Election message does not
@@ -45,7 +46,7 @@ void Node::State::on(Time now, HostId from, const Answer& message) {
 }
 
 // Starts a candidacy by sending Coordinator with a term above every term seen. (rule 3)
-void Node::State::stand(Time now) {
+void Node::State::begin_candidacy(Time now) {
   std::set<HostId> responsive{config.self};
   if (round)
     for (const auto& [voter_id, answer] : round->answers)
@@ -54,16 +55,16 @@ void Node::State::stand(Time now) {
   // The candidate's own vote obeys rule 4 too, because a heartbeat may have arrived meanwhile.
   if (grant.held_by_other(config.self, now) && !is_disabled(Mutation::rule_4_own)) return;
   const Term term{++seen_counter, config.self};
-  promise(term);
+  promise_term(term);
   candidacy = Candidacy{term,
                         now,
-                        now + timing.at_least(timing.leader_lease),
-                        now + timeouts.answer(timing),
+                        now + timing.minus_drift(timing.leader_lease),
+                        now + timeouts.answer_timeout(timing),
                         timing,
                         {},
                         {},
                         std::move(responsive)};
-  grant = {term, std::max(lead ? lead->leader_lease.until() : Time{}, candidacy->deadline)};
+  grant = {term, std::max(lead ? lead->leader_lease.expiry() : Time{}, candidacy->deadline)};
   candidacy->accepts[config.self] = own_accept(members.version());
   send_to_voters(Coordinator{term, timing, configuration(members.version())});
   check_elected(now);
@@ -95,10 +96,10 @@ void Node::State::on(Time now, HostId from, const Accept& message) {
              members.has_key(from, message.key)) {
     // A late Accept, or the reply to a repeated Coordinator, counts as a grant of seq 0. (rule 9)
     lead->accepted.insert(from);
-    lead->leader_lease.granted(from, 0);
+    lead->leader_lease.record_grant(from, 0);
     Stamp& stamp = lead->stamps[from];
     stamp = std::max(stamp, message.catalog);
-    leader_lease_moved();
+    propagate_leader_lease();
     try_commit(now);
   }
 }
@@ -123,7 +124,7 @@ void Node::State::on(Time now, HostId from, const Refuse& message) {
 // expired. The leader lease still runs from the first sending. (rule 5)
 void Node::State::repeat_coordinator(Time now) {
   if (now < candidacy->repeat) return;
-  candidacy->repeat = now + timeouts.answer(timing);
+  candidacy->repeat = now + timeouts.answer_timeout(timing);
   for (const HostId id : members.voters())
     if (candidacy->accepts.count(id) == 0)
       send(id, Coordinator{candidacy->term, candidacy->timing,
@@ -131,17 +132,17 @@ void Node::State::repeat_coordinator(Time now) {
 }
 
 void Node::State::check_elected(Time now) {
-  if (members.has_quorum([this](HostId id) { return is_accepted_by(id); })) elected(now);
+  if (members.has_quorum([this](HostId id) { return is_accepted_by(id); })) become_leader(now);
 }
 
-void Node::State::elected(Time now) {
+void Node::State::become_leader(Time now) {
   const Candidacy won = *candidacy;
   Leadership next_lead(won.term, members, config.self);
   // The leader lease runs from the first sending of Coordinator, which is seq 0. (rules 5, 9)
-  next_lead.leader_lease.sent(0, won.sent, won.timing);
+  next_lead.leader_lease.record_heartbeat(0, won.sent, won.timing);
   for (const auto& [voter_id, accept] : won.accepts)
-    if (members.has_key(voter_id, accept.key)) next_lead.leader_lease.granted(voter_id, 0);
-  if (now >= next_lead.leader_lease.until()) return end_candidacy(now);
+    if (members.has_key(voter_id, accept.key)) next_lead.leader_lease.record_grant(voter_id, 0);
+  if (now >= next_lead.leader_lease.expiry()) return end_candidacy(now);
 
   candidacy.reset();
   failures = 0;
@@ -161,14 +162,14 @@ void Node::State::elected(Time now) {
   record.last_led = won.term;
   record_changed = true;
 
-  grant = {won.term, lead->leader_lease.until()};
+  grant = {won.term, lead->leader_lease.expiry()};
   // Lower this host's deadline before the first heartbeat is sent. (rule 15)
   host_lease.on_heartbeat(won.term, std::nullopt, Duration{0}, now, config.mutations);
-  host_lease.lower(lead->leader_lease.until() +
-                   timing.at_least(timing.host_lease - timing.leader_lease));
-  set_leader(won.term, lead->leader_lease.until());
+  host_lease.lower_deadline(lead->leader_lease.expiry() +
+                            timing.minus_drift(timing.host_lease - timing.leader_lease));
+  set_leader(won.term, lead->leader_lease.expiry());
   emit(LeaderLeaseBegan{won.term});
-  recover(now, won);
+  recover_catalog(now, won);
 }
 
 // Gives every host the bound of the longest host lease that an earlier leader may have granted,
@@ -190,8 +191,8 @@ void Node::State::assume_host_leases(Time now, const Candidacy& won) {
     if (member.id == config.self) continue;
     const Duration reach = member.id == former_leader ? record.longest.host_minus_leader_lease
                                                       : record.longest.host_lease;
-    const Time bound = is_disabled(Mutation::rule_15) ? now : now + timing.at_most(reach);
-    lead->host_leases.begin(member.id, bound);
+    const Time bound = is_disabled(Mutation::rule_15) ? now : now + timing.plus_drift(reach);
+    lead->host_leases.track_host(member.id, bound);
   }
   lead->liveness_due = now;
 }

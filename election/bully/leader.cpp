@@ -7,7 +7,7 @@
 namespace cierzo::election {
 
 // Ends this host's leader lease and candidacy in every term, and then sends Release. (rule 8)
-void Node::State::give_up(Time now, HostId successor) {
+void Node::State::step_down(Time now, HostId successor) {
   std::vector<Term> given_up;
   if (candidacy) {
     given_up.push_back(candidacy->term);
@@ -18,7 +18,7 @@ void Node::State::give_up(Time now, HostId successor) {
   if (lead) end_leadership(now);
   lower_own_deadline(now);
   if (grant.term.owner == config.self) grant.until = std::min(grant.until, now);
-  retry_at = now + timeouts.answer(timing);
+  retry_at = now + timeouts.answer_timeout(timing);
   stop_suspecting();  // The next election waits for lower IDs again. (rule 6)
   name_successor(now, successor);
   for (const Term term : given_up) {
@@ -33,14 +33,14 @@ void Node::State::give_up(Time now, HostId successor) {
 }
 
 void Node::State::end_candidacy(Time now) {
-  if (!is_disabled(Mutation::rule_8_every_term) || !lead) return give_up(now);
+  if (!is_disabled(Mutation::rule_8_every_term) || !lead) return step_down(now);
   send_to_all(Release{candidacy->term});
   candidacy.reset();
 }
 
 void Node::State::lower_own_deadline(Time now) {
   if (is_disabled(Mutation::rule_8_deadline)) return;
-  host_lease.lower(now + timing.at_least(timing.host_lease - timing.leader_lease));
+  host_lease.lower_deadline(now + timing.minus_drift(timing.host_lease - timing.leader_lease));
 }
 
 void Node::State::end_leadership(Time now) {
@@ -58,42 +58,42 @@ void Node::State::end_leadership(Time now) {
 }
 
 // Makes the leader's own grant and its host's deadline follow the leader lease. (rules 9, 15)
-void Node::State::leader_lease_moved() {
-  const Time until = lead->leader_lease.until();
+void Node::State::propagate_leader_lease() {
+  const Time until = lead->leader_lease.expiry();
   const bool moved = until > known_until;
   if (moved) known_until = until;
   if (moved && grant.term == lead->term) grant.until = until;
   // Cap the deadline at one host lease from now. The leader lease may date from a longer timing;
   // until it ends, it does not advance but the deadline does.
   const Time deadline =
-      std::min(known_until + timing.at_least(timing.host_lease - timing.leader_lease),
-               last_now + timing.at_least(timing.host_lease));
+      std::min(known_until + timing.minus_drift(timing.host_lease - timing.leader_lease),
+               last_now + timing.minus_drift(timing.host_lease));
   if (guarded) {
     if (moved || deadline > host_lease.ordinary_deadline())
-      host_lease.follow(lead->term, deadline, last_now);
+      host_lease.follow_leader_lease(lead->term, deadline, last_now);
   } else if (moved) {
-    host_lease.lower(deadline);
+    host_lease.lower_deadline(deadline);
   }
 }
 
 void Node::State::advance_leadership(Time now) {
-  if (now >= lead->leave_at) return give_up(now);  // (rule 23)
-  if (now >= lead->next_heartbeat) heartbeat(now);
-  begin_change(now);
-  if (lead->phase == Phase::fetching && now >= lead->recover_by) return give_up(now);  // (rule 5)
-  if (now >= lead->liveness_due) review_hosts(now);
+  if (now >= lead->leave_at) return step_down(now);  // (rule 23)
+  if (now >= lead->next_heartbeat) send_heartbeats(now);
+  begin_member_change(now);
+  if (lead->phase == Phase::fetching && now >= lead->recover_by) return step_down(now);  // (rule 5)
+  if (now >= lead->liveness_due) report_liveness_changes(now);
 }
 
-void Node::State::heartbeat(Time now) {
+void Node::State::send_heartbeats(Time now) {
   lead->next_heartbeat = now + timing.heartbeat;
-  lead->leader_lease.sent(++lead->seq, now, timing);  // (rule 9)
-  leader_lease_moved();
+  lead->leader_lease.record_heartbeat(++lead->seq, now, timing);  // (rule 9)
+  propagate_leader_lease();
   const Stamp committed = lead->committed.stamp;
   const std::optional<Duration> extension = offer_extension(now);
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     // An echo grants a host lease. The caller has just checked the leader lease. (rule 12)
-    Heartbeat beat{lead->term, lead->seq, lead->host_leases.echo(member.id, timing),
+    Heartbeat beat{lead->term, lead->seq, lead->host_leases.grant_lease(member.id, timing),
                    committed,  timing,    now};
     const bool is_listed =
         lead->extended_hosts.contains(member.id) || is_disabled(Mutation::rule_34_listed);
@@ -106,9 +106,9 @@ void Node::State::heartbeat(Time now) {
     // Repeat Coordinator to the voters that have not accepted it. (rule 5)
     if (lead->accepted.count(member.id) == 0)
       send(member.id, Coordinator{lead->term, timing, configuration(members.version())});
-    store_again(now, member.id);
+    resend_store(now, member.id);
   }
-  if (lead->phase == Phase::fetching) fetch_next(now);
+  if (lead->phase == Phase::fetching) fetch_from_next_voter(now);
   call_former_members(now);
   forget_long_leases(now);
 }
@@ -117,8 +117,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   if (!lead || message.term != lead->term) return;
   // Only an acknowledgment with `granted` is a vote. (rule 9)
   if (message.granted || is_disabled(Mutation::rule_9_granted)) {
-    lead->leader_lease.granted(from, message.seq);
-    leader_lease_moved();
+    lead->leader_lease.record_grant(from, message.seq);
+    propagate_leader_lease();
   }
   HostStatus status;
   status.id = from;
@@ -133,7 +133,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   const HostStatus before = host_status(now, from, std::nullopt);
   if (!lead->host_leases.record_ack(now, message.seq, status)) return;  // A newer one has arrived.
   if (message.seq > lead->last_extending_seq)                           // (rule 34.6)
-    lead->host_leases.limit_extension(from, now + timing.at_most(message.lease_left));
+    lead->host_leases.limit_extension(from, now + timing.plus_drift(message.lease_left));
 
   const auto reported = lead->reported.find(from);
   const bool known = reported != lead->reported.end() && reported->second == Liveness::online;
@@ -158,8 +158,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
       // the voter has forgotten can still matter. (rule 22)
       const auto sent = lead->resent.find(from);
       const bool again = sent == lead->resent.end() || now >= sent->second + timing.leader_lease;
-      if (again && lead->phase == Phase::ready && lead->leader_lease.until_without(from) > now)
-        send_whole(now, from, message.state_id);
+      if (again && lead->phase == Phase::ready && lead->leader_lease.expiry_without(from) > now)
+        send_whole_catalog(now, from, message.state_id);
     }
     outbid_higher_promise(now, message.promised);
   } else if (message.members != lead->members_version) {
@@ -173,7 +173,7 @@ void Node::State::outbid_higher_promise(Time now, Term promised) {
   observe_term(promised);
   if (promised <= lead->term || candidacy || now < lead->next_term_bump) return;
   lead->next_term_bump = now + timing.leader_lease;
-  stand(now);
+  begin_candidacy(now);
 }
 
 // Returns nothing until the catalog is recovered, because the records are unknown. (rule 14)
@@ -182,7 +182,7 @@ std::optional<HostRecords> Node::State::host_records(HostId host) const {
   const auto& entries = lead->committed.entries;
   HostRecords found{lead->term, entries.count(stopped_key(host)) > 0, std::nullopt,
                     entries.count(unjoined_key(host)) > 0};
-  if (const auto lost = entries.find(lost_key(host)); lost != entries.end())
+  if (const auto lost = entries.find(fencing_record_key(host)); lost != entries.end())
     found.lost = lost->second;
   return found;
 }
@@ -200,7 +200,7 @@ HostStatus Node::State::host_status(Time now, HostId host,
   return lead->host_leases.status(host, now, liveness_timing(now), records, config.mutations);
 }
 
-void Node::State::review_host(Time now, HostId host) {
+void Node::State::report_liveness_change(Time now, HostId host) {
   const HostStatus status = host_status(now, host, host_records(host));
   // A new leader gives every host one leader lease to answer.
   if (!status.seen && status.liveness == Liveness::unreachable &&
@@ -224,13 +224,13 @@ void Node::State::review_host(Time now, HostId host) {
   }
 }
 
-void Node::State::review_hosts(Time now) {
+void Node::State::report_liveness_changes(Time now) {
   lead->liveness_due = Time::max();
   const Time grace_ends = lead->elected_at + timing.leader_lease;
   if (now < grace_ends) lead->liveness_due = grace_ends;
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    review_host(now, member.id);
+    report_liveness_change(now, member.id);
     lead->liveness_due = std::min(
         lead->liveness_due, lead->host_leases.next_change(member.id, now, liveness_timing(now)));
   }

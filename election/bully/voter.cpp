@@ -5,7 +5,7 @@
 
 namespace cierzo::election {
 
-void Node::State::promise(Term term) {
+void Node::State::promise_term(Term term) {
   if (term <= record.promised) return;
   record.promised_before = record.promised;
   record.promised = term;
@@ -43,7 +43,7 @@ void Node::State::on(Time now, HostId from, const Election& message) {
   } else if (now < named_until && from != named_successor) {
     kind = AnswerKind::leader;  // The sender has missed the Release. (rule 36)
   } else if (from > config.self && !grant.held(now) && !stopping && may_lead() &&
-             now >= yield_until && !stands_back(now)) {
+             now >= yield_until && !defers_to_other_voters(now)) {
     kind = AnswerKind::stand;
     // Start this host's own election. Discard a round whose answers name the former leader.
     if (round && std::any_of(round->answers.begin(), round->answers.end(), [](const auto& answer) {
@@ -60,7 +60,7 @@ void Node::State::on(Time now, HostId from, const Coordinator& message) {
   // These are the two conditions of rule 4. A duplicate of the accepted term is accepted again.
   const bool granted_elsewhere = grant.held_by_other(from, now) && !is_disabled(Mutation::rule_4);
   if (message.term < record.promised || granted_elsewhere) return refuse(now, from, message.term);
-  promise(message.term);
+  promise_term(message.term);
   if (record.longest.include(message.timing)) record_changed = true;
   extend_grant(now, message.term, message.timing.leader_lease);
   stop_suspecting();
@@ -82,7 +82,7 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
   if (message.term < record.last_led) return refuse(now, from, message.term);
   // Only an elected leader sends heartbeats, so this host's lower terms have failed. (rule 9)
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
-    give_up(now);
+    step_down(now);
   if (!voter && record.cluster.empty()) {  // A non-voter adopts the cluster ID of its leader.
     record.cluster = cluster_of_message;
     record_changed = true;
@@ -148,9 +148,9 @@ void Node::State::on(Time now, HostId from, const Store& message) {
   if (message.term < record.promised && !is_disabled(Mutation::rule_20))
     return refuse(now, from, message.term);
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
-    give_up(now);
+    step_down(now);
   // A Store above the promise is also a promise, in the same transaction, but no grant. (rule 20)
-  promise(message.term);
+  promise_term(message.term);
   const CatalogDelta& delta = message.delta;
   const bool follows =
       delta.whole || delta.follows == catalog.stamp || is_disabled(Mutation::rule_20_follows);
@@ -169,7 +169,7 @@ void Node::State::on(Time now, HostId from, const Release& message) {
     retry_at = now;
     name_successor(now, message.successor);
   }
-  host_lease.end(message.term);
+  host_lease.end_term(message.term);
   if (known_leader == message.term) set_leader(std::nullopt, now);
 }
 

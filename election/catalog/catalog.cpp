@@ -15,7 +15,7 @@ void apply(Catalog& catalog, const CatalogDelta& delta) {
   catalog.stamp = delta.stamp;
 }
 
-CatalogDelta whole_of(const Catalog& catalog) {
+CatalogDelta full_delta_of(const Catalog& catalog) {
   CatalogDelta delta{true, {}, catalog.stamp, {}};
   for (const auto& [key, value] : catalog.entries) delta.changes.push_back({key, value});
   return delta;
@@ -24,11 +24,11 @@ CatalogDelta whole_of(const Catalog& catalog) {
 // The key prefixes and the words of the records are stored formats.
 std::string stopped_key(HostId host) { return "stopped/" + std::to_string(host.value); }
 
-std::string lost_key(HostId host) { return "lost/" + std::to_string(host.value); }
+std::string fencing_record_key(HostId host) { return "lost/" + std::to_string(host.value); }
 
 std::string unjoined_key(HostId host) { return "unjoined/" + std::to_string(host.value); }
 
-std::string encode_former(const std::vector<std::string>& clusters) {
+std::string encode_former_clusters(const std::vector<std::string>& clusters) {
   std::string text;
   for (const std::string& cluster : clusters) text += (text.empty() ? "" : " ") + cluster;
   return text;
@@ -59,7 +59,7 @@ std::optional<Term> first_term(const Catalog& catalog) {
   return term;
 }
 
-std::string settled_key(const std::string& resource) { return settled_prefix + resource; }
+std::string reapplied_key(const std::string& resource) { return settled_prefix + resource; }
 
 std::string encode(const FencingRecord& record) {
   std::ostringstream out;

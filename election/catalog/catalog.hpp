@@ -37,7 +37,7 @@ struct CatalogDelta {
 };
 
 void apply(Catalog& catalog, const CatalogDelta& delta);
-CatalogDelta whole_of(const Catalog& catalog);
+CatalogDelta full_delta_of(const Catalog& catalog);
 
 // The key of a host's stopped record: its agent was stopped cleanly with its VMs running, so the
 // host never becomes lost by timeout. The value is that agent's Config::run. See
@@ -60,14 +60,14 @@ struct FencingRecord {
   bool added = false;  // The host is a new member, so no VM was ever started on it.
   bool operator==(const FencingRecord&) const = default;
 };
-std::string lost_key(HostId host);
+std::string fencing_record_key(HostId host);
 std::string encode(const FencingRecord& record);  // "confirmed|fenced|added term=3.1 seq=17
                                                   // boot=... state=..."
 std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
 // The IDs of the clusters that this one was recovered from, oldest first. (rule 22)
 inline constexpr const char* former_key = "cluster/former";
-std::string encode_former(const std::vector<std::string>& clusters);
+std::string encode_former_clusters(const std::vector<std::string>& clusters);
 std::vector<std::string> former_clusters(const Catalog& catalog);
 
 // The first term of a recovered cluster. A VM of an older term may have been declared by a change
@@ -78,7 +78,7 @@ std::optional<Term> first_term(const Catalog& catalog);  // Nothing if never rec
 
 // The key that records that an administrator has applied the resource since the recovery. VMs that
 // the resource does not declare may then be removed. (rule 22)
-std::string settled_key(const std::string& resource);
+std::string reapplied_key(const std::string& resource);
 inline constexpr const char* settled_prefix = "settled/";
 
 // The key that records a member of the former cluster that has neither joined nor been confirmed

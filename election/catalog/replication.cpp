@@ -10,17 +10,17 @@ constexpr int recover_leases = 4;
 }  // namespace
 
 // Finds the newest catalog in the quorum, and fetches it unless this host has it. (rule 5)
-void Node::State::recover(Time now, const Candidacy& won) {
+void Node::State::recover_catalog(Time now, const Candidacy& won) {
   lead->recover_by = now + recover_leases * timing.leader_lease;
   for (const auto& [voter_id, accept] : won.accepts)
     lead->target = std::max(lead->target, accept.catalog);
-  if (catalog.stamp >= lead->target || is_disabled(Mutation::rule_5)) return restamp(now);
+  if (catalog.stamp >= lead->target || is_disabled(Mutation::rule_5)) return restamp_catalog(now);
   for (const auto& [voter_id, accept] : won.accepts)
     if (accept.catalog == lead->target) lead->holders.push_back(voter_id);
-  fetch_next(now);
+  fetch_from_next_voter(now);
 }
 
-void Node::State::fetch_next(Time) {
+void Node::State::fetch_from_next_voter(Time) {
   send(lead->holders[lead->asked % lead->holders.size()], Fetch{lead->term});
   ++lead->asked;
 }
@@ -28,13 +28,13 @@ void Node::State::fetch_next(Time) {
 void Node::State::on(Time now, HostId from, const FetchReply& message) {
   if (!lead || message.term != lead->term || lead->phase != Phase::fetching) return;
   if (!members.is_voter(from) || message.catalog.stamp < lead->target) return;
-  change_catalog(whole_of(message.catalog));
-  restamp(now);
+  change_catalog(full_delta_of(message.catalog));
+  restamp_catalog(now);
 }
 
 // Stores the recovered catalog on a quorum under this term, before the leader acts. An earlier
 // leader's uncommitted write is then either committed or lost for good. (rule 5)
-void Node::State::restamp(Time now) {
+void Node::State::restamp_catalog(Time now) {
   lead->phase = Phase::storing;
   for (const HostId host : maintenance.hosts) inherit_extension(host);
   CatalogDelta delta{false, catalog.stamp, {lead->term, 0}, {}};
@@ -45,9 +45,9 @@ void Node::State::restamp(Time now) {
   // This leader was elected by a membership that is newer than the newest catalog. Commit that
   // change like any other uncommitted write, because dropping it could remove this leader's vote.
   if (members_as_of > catalog.stamp)
-    write_members(delta, Members(members.all(), members.before(), delta.stamp));
-  if (members.changing() && is_disabled(Mutation::rule_23_committed_first))
-    write_members(delta, finished(members, delta.stamp));
+    write_members(delta, Members(members.all(), members.former_voters(), delta.stamp));
+  if (members.is_changing_voters() && is_disabled(Mutation::rule_23_committed_first))
+    write_members(delta, members_after_change(members, delta.stamp));
   begin_batch(now, std::move(delta), {});
 }
 
@@ -105,8 +105,8 @@ void Node::State::commit(Time now) {
     for (const CatalogChange& change : done.delta.changes) committed.keys.push_back(change.key);
   }
   emit(std::move(committed));
-  members_committed();
-  const bool finishing = finish_change(now, done.writes);
+  publish_committed_members();
+  const bool finishing = finish_member_change(now, done.writes);
   for (const WriteId write : done.writes) emit(WriteCommitted{write, done.delta.stamp});
   lead->liveness_due = now;  // Host records may have changed. (rule 14)
 
@@ -116,7 +116,7 @@ void Node::State::commit(Time now) {
       if (*in_force != timing) {
         lead->former = timing;
         lead->former_leases_end =
-            std::max(lead->former_leases_end, now + timing.at_most(timing.host_lease));
+            std::max(lead->former_leases_end, now + timing.plus_drift(timing.host_lease));
         lead->former_until = now + timing.leader_lease;
         lead->next_heartbeat = now;
       }
@@ -131,12 +131,12 @@ void Node::State::on(Time now, HostId from, const Stored& message) {
   Stamp& stamp = lead->stamps[from];
   stamp = std::max(stamp, message.catalog);
   // The delta does not apply to the voter's catalog. (rule 20)
-  if (message.whole_wanted && message.catalog < catalog.stamp) send_whole(now, from, "");
+  if (message.whole_wanted && message.catalog < catalog.stamp) send_whole_catalog(now, from, "");
   try_commit(now);
 }
 
 // Resends what a reachable voter is missing. Called with every heartbeat.
-void Node::State::store_again(Time now, HostId voter_id) {
+void Node::State::resend_store(Time now, HostId voter_id) {
   if (lead->phase == Phase::fetching) return;
   const auto stamp = lead->stamps.find(voter_id);
   if (stamp == lead->stamps.end() || stamp->second >= catalog.stamp) return;
@@ -149,12 +149,12 @@ void Node::State::store_again(Time now, HostId voter_id) {
     if (sent != lead->resent.end() && now < sent->second + timing.leader_lease) return;
     lead->resent[voter_id] = now;
   }
-  send(voter_id, Store{lead->term, follows ? lead->in_flight->delta : whole_of(catalog), ""});
+  send(voter_id, Store{lead->term, follows ? lead->in_flight->delta : full_delta_of(catalog), ""});
 }
 
-void Node::State::send_whole(Time now, HostId voter_id, const std::string& admits) {
+void Node::State::send_whole_catalog(Time now, HostId voter_id, const std::string& admits) {
   lead->resent[voter_id] = now;
-  send(voter_id, Store{lead->term, whole_of(catalog), admits});
+  send(voter_id, Store{lead->term, full_delta_of(catalog), admits});
 }
 
 void Node::State::propose(Time now, WriteId write, std::vector<CatalogChange> changes) {

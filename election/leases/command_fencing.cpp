@@ -45,24 +45,26 @@ CommandVerdict check_at_receipt(const CommandHeader& header, const CommandContex
   return CommandVerdict::accepted;
 }
 
-CommandHeader CommandLedger::issue(HostId host, std::string boot, std::string state_id,
-                                   std::uint64_t lease_epoch) {
+CommandHeader CommandLedger::issue_header(HostId host, std::string boot, std::string state_id,
+                                          std::uint64_t lease_epoch) {
   Host& entry = hosts_[host];
   entry.open.insert(++entry.last);
   return {term_, entry.last, std::move(boot), std::move(state_id), lease_epoch};
 }
 
-void CommandLedger::answered(HostId host, std::uint64_t number) { hosts_[host].open.erase(number); }
+void CommandLedger::record_answer(HostId host, std::uint64_t number) {
+  hosts_[host].open.erase(number);
+}
 
-void CommandLedger::inventory(HostId host, Term term, std::uint64_t number) {
+void CommandLedger::record_inventory(HostId host, Term term, std::uint64_t number) {
   if (term != term_) return;  // An inventory of another term does not cover these commands.
   std::set<std::uint64_t>& open = hosts_[host].open;
   open.erase(open.begin(), open.upper_bound(number));
 }
 
-void CommandLedger::lost(HostId host) { hosts_[host].open.clear(); }
+void CommandLedger::record_host_loss(HostId host) { hosts_[host].open.clear(); }
 
-const std::set<std::uint64_t>& CommandLedger::outstanding(HostId host) const {
+const std::set<std::uint64_t>& CommandLedger::unanswered_commands(HostId host) const {
   static const std::set<std::uint64_t> none;
   const auto found = hosts_.find(host);
   return found == hosts_.end() ? none : found->second.open;

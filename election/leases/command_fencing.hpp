@@ -51,14 +51,14 @@ class CommandLedger {
  public:
   explicit CommandLedger(Term term) : term_(term) {}
 
-  CommandHeader issue(HostId host, std::string boot, std::string state_id,
-                      std::uint64_t lease_epoch);
-  void answered(HostId host, std::uint64_t number);
+  CommandHeader issue_header(HostId host, std::string boot, std::string state_id,
+                             std::uint64_t lease_epoch);
+  void record_answer(HostId host, std::uint64_t number);
   // Records that the host's inventory covers all commands up to `number`.
-  void inventory(HostId host, Term term, std::uint64_t number);
-  void lost(HostId host);
+  void record_inventory(HostId host, Term term, std::uint64_t number);
+  void record_host_loss(HostId host);
   // Returns the unanswered commands, which count as executed. (rule 17)
-  const std::set<std::uint64_t>& outstanding(HostId host) const;
+  const std::set<std::uint64_t>& unanswered_commands(HostId host) const;
 
   // Returns the incarnation for the next start of a VM. (rule 16)
   Incarnation next_incarnation() { return {term_, ++incarnations_}; }

@@ -28,7 +28,7 @@ void HostLease::on_heartbeat(Term term, const std::optional<BootTime>& echo, Dur
   deadline_ = std::max(deadline_, until_in_term_);
 }
 
-void HostLease::follow(Term term, Time deadline, Time now) {
+void HostLease::follow_leader_lease(Term term, Time deadline, Time now) {
   observe_term(term);
   if (!valid(now) && held_) ++interruptions_;
   held_ = true;
@@ -36,11 +36,11 @@ void HostLease::follow(Term term, Time deadline, Time now) {
   deadline_ = deadline;
 }
 
-void HostLease::end(Term term) {
+void HostLease::end_term(Term term) {
   if (term == term_) until_in_term_ = Time{};
 }
 
-void HostLease::lower(Time deadline) {
+void HostLease::lower_deadline(Time deadline) {
   until_in_term_ = std::min(until_in_term_, deadline);
   deadline_ = std::min(deadline_, deadline);
 }
@@ -58,7 +58,7 @@ void HostLease::end_extension(Time now, Time latest) {
   extension_ended_ = now;
 }
 
-void HostLeaseLedger::begin(HostId host, Time bound) {
+void HostLeaseLedger::track_host(HostId host, Time bound) {
   HostStatus status;
   status.id = host;
   status.bound = bound;
@@ -79,13 +79,13 @@ bool HostLeaseLedger::record_ack(Time now, std::uint64_t seq, const HostStatus& 
   return true;
 }
 
-std::optional<BootTime> HostLeaseLedger::echo(HostId host, const Timing& timing) {
+std::optional<BootTime> HostLeaseLedger::grant_lease(HostId host, const Timing& timing) {
   const auto found = hosts_.find(host);
   if (found == hosts_.end() || !found->second.last.seen) return std::nullopt;
   // The host has no guard. (rule 13)
   if (found->second.last.stamp.at == Time{}) return std::nullopt;
   HostStatus& last = found->second.last;
-  last.bound = std::max(last.bound, last.last_seen + timing.at_most(timing.host_lease));
+  last.bound = std::max(last.bound, last.last_seen + timing.plus_drift(timing.host_lease));
   return last.stamp;
 }
 
@@ -93,7 +93,7 @@ bool HostLeaseLedger::grant_extension(HostId host, Duration length, Time now,
                                       const Timing& timing) {
   const Time last_seen = hosts_.at(host).last.last_seen;
   if (now >= last_seen + timing.leader_lease) return false;
-  assume_extension(host, last_seen + timing.at_most(length));
+  assume_extension(host, last_seen + timing.plus_drift(length));
   return true;
 }
 
@@ -152,14 +152,14 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   const bool fenced = status.fencing_record && status.fencing_record->fenced && status.seen;
   // Without a guard, the VMs are not paused in time, so a timeout proves nothing. (rules 13, 14)
   const bool unguarded = status.seen && status.stamp.at == Time{} && !status.fencing_record;
-  const bool bound_passed = now >= status.bound + timing.at_most(timing.guard_delay);
+  const bool bound_passed = now >= status.bound + timing.plus_drift(timing.guard_delay);
   if (fenced || silent_is_lost || (bound_passed && !unguarded)) {
     status.liveness = Liveness::lost;
   } else if (unguarded) {
     // Wait as long as for a guarded host before fencing, so that a false alarm costs no VMs.
-    const Time silent_for_a_host_lease = status.last_seen + timing.at_most(timing.host_lease);
+    const Time silent_for_a_host_lease = status.last_seen + timing.plus_drift(timing.host_lease);
     status.fencing_due =
-        std::max(status.bound, silent_for_a_host_lease) + timing.at_most(timing.guard_delay);
+        std::max(status.bound, silent_for_a_host_lease) + timing.plus_drift(timing.guard_delay);
   }
   return status;
 }
@@ -171,9 +171,9 @@ Time HostLeaseLedger::next_change(HostId host, Time now, const Timing& timing) c
     if (at > now) next = std::min(next, at);
   };
   if (last.seen) consider(last.last_seen + timing.leader_lease);
-  consider(last.bound + timing.at_most(timing.guard_delay));
+  consider(last.bound + timing.plus_drift(timing.guard_delay));
   if (extended_until(host) > last.bound)
-    consider(extended_until(host) + timing.at_most(timing.guard_delay));
+    consider(extended_until(host) + timing.plus_drift(timing.guard_delay));
   return next;
 }
 

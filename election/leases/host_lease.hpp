@@ -28,13 +28,13 @@ class HostLease {
   void on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease, Time now,
                     const Mutations& mutations);
   // Sets the deadline of the leader's own host, which follows the leader lease. (rule 15)
-  void follow(Term term, Time deadline, Time now);
+  void follow_leader_lease(Term term, Time deadline, Time now);
   // Refuses further commands of a released term. The deadline remains. (rule 8)
-  void end(Term term);
+  void end_term(Term term);
   // Lowers the deadline and never raises it. (rules 8, 15)
-  void lower(Time deadline);
-  // An extension postpones only the guard's deadline. It admits no command, and lower() and
-  // follow() do not shorten it. (rule 34)
+  void lower_deadline(Time deadline);
+  // An extension postpones only the guard's deadline. It admits no command, and lower_deadline()
+  // and follow_leader_lease() do not shorten it. (rule 34)
   void extend(Time until) { extended_until_ = std::max(extended_until_, until); }
   void on_extension(const BootTime& echo, Duration length, Time now, const Mutations& mutations);
   // Lowers the deadline to `latest`, and refuses extensions that echo a stamp from before `now`.
@@ -111,17 +111,19 @@ struct HostRecords {
 class HostLeaseLedger {
  public:
   // Starts to track a host, with the initial bound of rule 15.
-  void begin(HostId host, Time bound);
-  bool knows(HostId host) const { return hosts_.count(host) > 0; }
+  void track_host(HostId host, Time bound);
+  bool is_tracked(HostId host) const { return hosts_.count(host) > 0; }
   // Records an acknowledgment of heartbeat `seq`, or returns false if a newer one is known. The
   // order is by `seq` even across reboots, because boot IDs have no order.
   bool record_ack(Time now, std::uint64_t seq, const HostStatus& status);
-  // Returns the echo for the host's next heartbeat and records the resulting bound. (rule 12)
-  std::optional<BootTime> echo(HostId host, const Timing& timing);
-  // Records an extension that goes with that echo. Returns false if the host gets none, because a
-  // host that is not online would only fail over later. (rule 34)
+  // Returns the stamp that the host's next heartbeat echoes, which grants a host lease, and records
+  // when that lease ends at the latest. (rule 12)
+  std::optional<BootTime> grant_lease(HostId host, const Timing& timing);
+  // Records the lease extension that the host's next heartbeat grants during network maintenance.
+  // Returns false if the host gets none, because a host that is not online would only fail over
+  // later. (rule 34)
   bool grant_extension(HostId host, Duration length, Time now, const Timing& timing);
-  // Raise and lower the time up to which a tracked host may hold an extension.
+  // These two raise and lower the time up to which a tracked host may hold an extension.
   void assume_extension(HostId host, Time until);
   void limit_extension(HostId host, Time until);
   Time extended_until(HostId host) const { return hosts_.at(host).extended_until; }

@@ -24,19 +24,19 @@ class LeaderLease {
 
   // Records that heartbeat `seq` is sent at `at` or later, and adds the leader's own grant. Seq 0
   // is the Coordinator.
-  void sent(std::uint64_t seq, Time at, const Timing& timing);
+  void record_heartbeat(std::uint64_t seq, Time at, const Timing& timing);
   // Records a grant. Only a host's newest grant counts, and only while the host is a voter.
-  void granted(HostId host, std::uint64_t seq);
+  void record_grant(HostId host, std::uint64_t seq);
   // Drops the grants of a host whose computer was replaced. (rule 22)
-  void forget(HostId host) { granted_.erase(host); }
+  void forget_grants(HostId host) { granted_.erase(host); }
   // Recomputes the lease after a membership change. (rule 23)
-  void recount();
+  void recompute_expiry();
 
-  Time until() const { return until_; }
+  Time expiry() const { return until_; }
   // Returns when the lease would end without the grants of `voter`. (rule 22)
-  Time until_without(HostId voter) const;
+  Time expiry_without(HostId voter) const;
   // Returns when the lease would end with these members. (rule 23)
-  Time until_under(const Members& members) const;
+  Time expiry_with_members(const Members& members) const;
 
  private:
   const Members* members_;

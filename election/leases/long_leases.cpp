@@ -75,14 +75,15 @@ void Node::State::read_long_leases(Time now) {
   maintenance = {};
   if (entry.empty()) return;
   const EntryNumbers stored = split_numbers(entry);
-  maintenance = {entry, now, now + Duration{stored[0]}, now + timing.at_most(Duration{stored[1]})};
+  maintenance = {entry, now, now + Duration{stored[0]},
+                 now + timing.plus_drift(Duration{stored[1]})};
   std::istringstream hosts(entry.substr(entry.find('\n') + 1));
   for (HostId host; hosts >> host.value;) maintenance.hosts.insert(host);
 }
 
 // Allows for the extension that an earlier leader may have given. (rule 34.5)
 void Node::State::inherit_extension(HostId host) {
-  if (maintenance.hosts.contains(host) && lead->host_leases.knows(host) &&
+  if (maintenance.hosts.contains(host) && lead->host_leases.is_tracked(host) &&
       !is_disabled(Mutation::rule_34_inherited))
     lead->host_leases.assume_extension(host, maintenance.horizon);
 }
@@ -94,7 +95,7 @@ std::set<HostId> Node::State::hosts_with_extensions(Time now) const {
     std::erase_if(hosts, [&](HostId host) {
       if (host == config.self) return now >= host_lease.extended_until();
       return is_disabled(Mutation::rule_34_returned) ||
-             (lead->host_leases.knows(host) && now >= lead->host_leases.extended_until(host));
+             (lead->host_leases.is_tracked(host) && now >= lead->host_leases.extended_until(host));
     });
   }
   if (now >= maintenance.end) return hosts;
@@ -125,7 +126,7 @@ void Node::State::write_maintenance(Time now, CatalogDelta& delta) {
     maintenance.end = now + std::min(Duration{split_numbers(request)[0]}, network_maintenance_max);
   }
   const Duration left = std::max(maintenance.end - now, Duration{0});
-  maintenance.horizon = std::max(maintenance.horizon, now + timing.at_most(left));
+  maintenance.horizon = std::max(maintenance.horizon, now + timing.plus_drift(left));
   maintenance.hosts = hosts_with_extensions(now);
   if (maintenance.horizon == now || maintenance.hosts.empty()) {
     maintenance = {};
@@ -152,7 +153,7 @@ void Node::State::inherit_longest_leases(Time now, const Candidacy& won) {
       record.longest.include(accept.longest);
   }
   record_changed = true;
-  lead->former_leases_end = now + timing.at_most(record.longest.host_lease);
+  lead->former_leases_end = now + timing.plus_drift(record.longest.host_lease);
 }
 
 // Lowers a follower's maxima to those of the committed catalog. (rule 34.2)
@@ -185,7 +186,7 @@ std::optional<Duration> Node::State::offer_extension(Time now) {
 // Begins a write if long leases have expired, or the entry is outdated. Called after each round
 // of heartbeats, when this host's own extension is up to date. (rules 34.2, 34.7)
 void Node::State::forget_long_leases(Time now) {
-  if (lead->phase != Phase::ready || lead->in_flight || members.changing()) return;
+  if (lead->phase != Phase::ready || lead->in_flight || members.is_changing_voters()) return;
   const bool hasty = is_disabled(Mutation::rule_34_expired);
   bool due = false;
   if (record.longest != leases_of(timing) && (now >= lead->former_leases_end || hasty)) {

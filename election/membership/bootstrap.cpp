@@ -16,7 +16,7 @@ namespace cierzo::election {
 void Node::State::ask_for_state(Time now) {
   if (now < state_round.next) return;
   state_round.at = std::max(now, state_round.at + Duration{1});
-  state_round.next = now + std::max(timing.heartbeat, timeouts.round(timing));
+  state_round.next = now + std::max(timing.heartbeat, timeouts.round_timeout(timing));
   send_to_voters(StateQuery{state_round.at, members.voters(), configuration(members.version())});
   consider_founding();  // A single voter gets no answers.
 }
@@ -44,7 +44,8 @@ void Node::State::on(Time, HostId from, const StateQuery& message) {
 void Node::State::on(Time now, HostId from, const StateAnswer& message) {
   (void)learn_members(message.members);
   if (has_state() || !members.is_voter(from)) return;
-  if (message.at >= started && message.at <= now) timeouts.measured(now - message.at, timing);
+  if (message.at >= started && message.at <= now)
+    timeouts.record_round_trip(now - message.at, timing);
   // Only answers to this round count, because an answer to an earlier boot may carry any time.
   if (message.at != state_round.at) return;
   state_round.answers[from] = message;
@@ -69,7 +70,7 @@ void Node::State::consider_founding() {
   for (const auto& [id, state_id] : others) send(id, Found{state_id});
 }
 
-void Node::State::repeat_found(Time now) {
+void Node::State::resend_found_message(Time now) {
   if (now < next_found) return;
   next_found = now + timing.heartbeat;
   for (const auto& [id, state_id] : record.founding) send(id, Found{state_id});
@@ -88,13 +89,13 @@ void Node::State::handle_admission(Time now, HostId from, const std::string& clu
                                    const Store& store) {
   // Wait until the grants from before the loss of state have expired. Use the lease length that
   // heartbeats have carried, which may be longer than the configured one. (rule 7)
-  const Time forgotten = started + timing.at_most(record.longest.leader_lease);
+  const Time forgotten = started + timing.plus_drift(record.longest.leader_lease);
   if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || cluster.empty())
     return;
   if (store.admits != record.state_id || !store.delta.whole) return;
   record.cluster = cluster;
   record.votes = true;
-  promise(store.term);
+  promise_term(store.term);
   change_catalog(store.delta);
   record_changed = true;
   emit(StateJoined{cluster, catalog.stamp});
@@ -105,7 +106,7 @@ StateStatus Node::State::state_status(Time now) const {
   StateStatus status;
   status.has_state = has_state();
   if (status.has_state) return status;
-  const Duration recent = 3 * std::max(timing.heartbeat, timeouts.round(timing));
+  const Duration recent = 3 * std::max(timing.heartbeat, timeouts.round_timeout(timing));
   for (const HostId id : members.voters()) {
     if (id == config.self) continue;
     const auto answer = state_round.answers.find(id);

@@ -6,18 +6,18 @@
 
 namespace cierzo::election {
 
-Duration Timing::at_most(Duration length) const {
+Duration Timing::plus_drift(Duration length) const {
   const auto extra = static_cast<double>(length.count()) * drift;
   return length + Duration{static_cast<std::int64_t>(std::ceil(extra))};
 }
 
-Duration Timing::at_least(Duration length) const {
+Duration Timing::minus_drift(Duration length) const {
   const auto less = static_cast<double>(length.count()) * drift;
   return length - Duration{static_cast<std::int64_t>(std::ceil(less))};
 }
 
 Duration Timing::disk_release_delay() const {
-  return at_most(guard_delay) + at_most(destroy_after) + at_most(time_to_kill);
+  return plus_drift(guard_delay) + plus_drift(destroy_after) + plus_drift(time_to_kill);
 }
 
 Timing default_timing() {

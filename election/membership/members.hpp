@@ -26,8 +26,7 @@ struct Member {
   std::vector<std::string> more_addresses{};  // For the redundant links 1, 2, ... Opaque too.
   // A rotation first adds `next_key`, and then makes it `key`. Both name the same computer.
   std::string next_key{};
-  std::vector<std::string>
-      retired_keys{};  // They identify nothing, but a file may still have them.
+  std::vector<std::string> retired_keys{};  // No longer valid, but a file may still list them.
   std::string zone{};  // Its rack or room, as one word; usually empty. Opaque too.
   bool operator==(const Member&) const = default;
 
@@ -66,17 +65,18 @@ class Members {
   bool has_key(HostId id, const std::string& key) const;
   bool has_computer(const Member& member) const;
 
-  const std::vector<HostId>& present() const { return present_; }
+  const std::vector<HostId>& present_voters() const { return present_; }
   // Empty unless voters are changing.
-  const std::vector<HostId>& before() const { return before_; }
-  bool changing() const { return !before_.empty(); }
+  const std::vector<HostId>& former_voters() const { return before_; }
+  bool is_changing_voters() const { return !before_.empty(); }
   // The stamp of the write that set these members. Zero if they come from the configuration file.
   const Stamp& version() const { return version_; }
 
   // True if the voters that satisfy `has` include a majority of each set.
   bool has_quorum(const std::function<bool(HostId)>& has) const;
-  // Returns the latest instant that `until` reaches for a majority of each set.
-  Time reached(const std::function<Time(HostId)>& until) const;
+  // Returns the latest instant up to which a quorum remains, if each voter counts only up to its
+  // time `until`.
+  Time quorum_expiry(const std::function<Time(HostId)>& until) const;
 
  private:
   std::vector<Member> all_;
@@ -113,10 +113,11 @@ std::optional<Members> members_of(const Configuration& configuration);
 
 // Validates a membership change and returns one message per error. At most one voter may be added
 // and at most one removed.
-std::vector<std::string> errors_of_change(const Members& from, const std::vector<Member>& to);
-// Return the members during that change, and after it.
-Members joint(const Members& from, std::vector<Member> to, Stamp version);
-Members finished(const Members& from, Stamp version);
+std::vector<std::string> membership_change_errors(const Members& from,
+                                                  const std::vector<Member>& to);
+// These two return the members during a membership change (joint consensus), and after it.
+Members members_during_change(const Members& from, std::vector<Member> to, Stamp version);
+Members members_after_change(const Members& from, Stamp version);
 
 // Validates a list of members and returns one message per error.
 std::vector<std::string> validate(const std::vector<Member>& members);
@@ -134,9 +135,9 @@ struct Timing {
   Duration failover_delay{};  // From the loss of a host until its VMs boot elsewhere. (rule 33)
   bool operator==(const Timing&) const = default;
 
-  // Convert a length on another host's clock to bounds on this host's clock.
-  Duration at_most(Duration length) const;   // length x (1 + drift), rounded up
-  Duration at_least(Duration length) const;  // length x (1 - drift), rounded down
+  // These two convert a length on another host's clock to bounds on this host's clock.
+  Duration plus_drift(Duration length) const;   // length x (1 + drift), rounded up
+  Duration minus_drift(Duration length) const;  // length x (1 - drift), rounded down
 
   // How long after its bound a host may still write to shared disks: the time for its guard to
   // pause the VMs, wait for destroy_after, and kill them. (rule 14)
@@ -168,7 +169,7 @@ struct LongestLeases {
   Duration host_minus_leader_lease{};
   bool operator==(const LongestLeases&) const = default;
 
-  // Raise the maxima. Return true if one of them grew.
+  // These two raise the maxima, and return true if one of them grew.
   bool include(const Timing& timing);
   bool include(const LongestLeases& other);
 };

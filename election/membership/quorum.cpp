@@ -137,7 +137,7 @@ bool Members::has_quorum(const std::function<bool(HostId)>& has) const {
   return !present_.empty();
 }
 
-Time Members::reached(const std::function<Time(HostId)>& until) const {
+Time Members::quorum_expiry(const std::function<Time(HostId)>& until) const {
   Time reached = present_.empty() ? Time{} : Time::max();
   for (const std::vector<HostId>* voters : {&present_, &before_}) {
     if (voters->empty()) continue;
@@ -155,9 +155,9 @@ std::string encode(const Members& members) {
   const Stamp& version = members.version();
   out << "version " << version.term.counter << ' ' << version.term.owner.value << ' '
       << version.sequence << '\n';
-  if (members.changing()) {
+  if (members.is_changing_voters()) {
     out << "before";
-    for (const HostId id : members.before()) out << ' ' << id.value;
+    for (const HostId id : members.former_voters()) out << ' ' << id.value;
     out << '\n';
   }
   for (const Member& member : members.all()) {
@@ -226,7 +226,7 @@ std::optional<Members> members_of(const Configuration& configuration) {
         member.set_addresses(addresses);
     }
   }
-  return Members(std::move(all), members->before(), members->version());
+  return Members(std::move(all), members->former_voters(), members->version());
 }
 
 std::vector<std::string> validate(const std::vector<Member>& members) {
@@ -251,7 +251,8 @@ std::vector<std::string> validate(const std::vector<Member>& members) {
   return found;
 }
 
-std::vector<std::string> errors_of_change(const Members& from, const std::vector<Member>& to) {
+std::vector<std::string> membership_change_errors(const Members& from,
+                                                  const std::vector<Member>& to) {
   std::vector<std::string> found = validate(to);
   for (std::size_t i = 0; i < to.size(); ++i)
     for (std::size_t j = 0; j < i; ++j)
@@ -264,12 +265,12 @@ std::vector<std::string> errors_of_change(const Members& from, const std::vector
   return found;
 }
 
-Members joint(const Members& from, std::vector<Member> to, Stamp version) {
+Members members_during_change(const Members& from, std::vector<Member> to, Stamp version) {
   const std::vector<HostId> gone = voters_missing(from.all(), to);
   if (gone.empty() && voters_missing(to, from.all()).empty())
     return Members(std::move(to), {}, version);
   std::vector<HostId> before;
-  for (const HostId id : from.present()) {
+  for (const HostId id : from.present_voters()) {
     // A new computer with the same ID must not vote in place of the old one.
     const Member* same = find_in(to, id);
     const bool replaced = same != nullptr && !from.has_computer(*same);
@@ -284,7 +285,7 @@ Members joint(const Members& from, std::vector<Member> to, Stamp version) {
   return Members(std::move(to), std::move(before), version);
 }
 
-Members finished(const Members& from, Stamp version) {
+Members members_after_change(const Members& from, Stamp version) {
   std::vector<Member> members;
   for (const Member& member : from.all())
     if (!member.leaving) members.push_back(member);

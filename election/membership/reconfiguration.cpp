@@ -85,7 +85,7 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
   const Members former = std::exchange(members, std::move(in_force));
   // A different key means that another computer has replaced this one. (rule 22)
   voter = members.is_voter(config.self) && members.has_key(config.self, config.key);
-  if (former.all() != members.all() || former.before() != members.before())
+  if (former.all() != members.all() || former.former_voters() != members.former_voters())
     emit(MembersChanged{members});  // A new version alone is not a change.
   if (!voter) stop_suspecting();
   if (candidacy) {  // New voters are asked too, and may all accept.
@@ -101,22 +101,23 @@ void Node::State::apply_members_to_leadership(const Members& former) {
     if (member.id == config.self) continue;
     const bool replaced = former.is_member(member.id) && !former.has_computer(member);
     if (replaced) {  // The old computer's grants and stores do not count for the new one.
-      lead->leader_lease.forget(member.id);
+      lead->leader_lease.forget_grants(member.id);
       lead->accepted.erase(member.id);
       lead->stamps.erase(member.id);
     }
     // Other leaders may have granted this host a lease.
-    if (replaced || !lead->host_leases.knows(member.id)) {
-      lead->host_leases.begin(member.id, last_now + timing.at_most(record.longest.host_lease));
+    if (replaced || !lead->host_leases.is_tracked(member.id)) {
+      lead->host_leases.track_host(member.id,
+                                   last_now + timing.plus_drift(record.longest.host_lease));
       inherit_extension(member.id);
     }
   }
   std::erase_if(lead->reported, [this](const auto& it) { return !members.is_member(it.first); });
   lead->liveness_due = last_now;
   // The leader lease may end sooner with these voters, and this host's deadline too. (rule 15)
-  lead->leader_lease.recount();
+  lead->leader_lease.recompute_expiry();
   known_until = Time{};
-  leader_lease_moved();
+  propagate_leader_lease();
 }
 
 // Omits the text if the receiver already has this version.
@@ -141,7 +142,7 @@ bool Node::State::may_ask_for_votes(HostId from, const Stamp& as_of) const {
 
 void Node::State::on(Time now, HostId from, const MembersNews& message) {
   const bool elsewhere = !record.cluster.empty() && cluster_of_message != record.cluster;
-  if (elsewhere && ignores_call(now, from)) return;
+  if (elsewhere && reject_call_to_join(now, from)) return;
   if (elsewhere && !join_recovered(now)) return suspend_voting(now);
   // A host without a cluster ID accepts the news too, because its configured members may be
   // outdated.
@@ -155,15 +156,16 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
   if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
   // A leader must commit something in its own term first. (rule 23)
   if (lead->phase != Phase::ready) return refuse_write(RefusalReason::recovering);
-  if (lead->change || (members.changing() && !is_disabled(Mutation::rule_23_one_at_a_time)))
+  if (lead->change ||
+      (members.is_changing_voters() && !is_disabled(Mutation::rule_23_one_at_a_time)))
     return refuse_write(RefusalReason::changing);
   const bool this_one_replaced = std::any_of(to.begin(), to.end(), [this](const Member& member) {
     return member.id == config.self && !member.has_key(config.key);
   });
-  if (this_one_replaced || !errors_of_change(members, to).empty())
+  if (this_one_replaced || !membership_change_errors(members, to).empty())
     return refuse_write(RefusalReason::invalid);
   lead->change = PendingChange{write, std::move(to), now + change_leases * timing.leader_lease};
-  begin_change(now);
+  begin_member_change(now);
 }
 
 // True if the pending change makes the host a voter.
@@ -174,15 +176,15 @@ bool Node::State::is_pending_voter(HostId host) const {
                      [&](const Member& member) { return member.id == host && member.voter; });
 }
 
-void Node::State::begin_change(Time now) {
+void Node::State::begin_member_change(Time now) {
   if (!lead || !lead->change || lead->phase != Phase::ready) return;
   const bool waits = lead->in_flight && !is_disabled(Mutation::rule_23_one_at_a_time);
   CatalogDelta delta{false, catalog.stamp, {lead->term, lead->sequence + 1}, {}};
-  Members then = joint(members, lead->change->members, delta.stamp);
-  if (is_disabled(Mutation::rule_23_both_quorums)) then = finished(then, delta.stamp);
+  Members then = members_during_change(members, lead->change->members, delta.stamp);
+  if (is_disabled(Mutation::rule_23_both_quorums)) then = members_after_change(then, delta.stamp);
 
   RefusalReason refusal = RefusalReason::no_quorum;
-  bool ready = !waits && lead->leader_lease.until_under(then) > now;
+  bool ready = !waits && lead->leader_lease.expiry_with_members(then) > now;
   for (const Member& member : lead->change->members) {
     if (!is_pending_voter(member.id)) continue;
     const HostStatus status = host_status(now, member.id, std::nullopt);
@@ -205,14 +207,14 @@ void Node::State::begin_change(Time now) {
     // The host may have joined the former cluster by a change that this catalog lacks. (rule 22)
     const std::vector<std::string> former = former_clusters(lead->committed);
     if (!members.is_member(member.id) && !former.empty()) {
-      delta.changes.push_back({lost_key(member.id), std::nullopt});
+      delta.changes.push_back({fencing_record_key(member.id), std::nullopt});
       delta.changes.push_back({unjoined_key(member.id), former.back()});
       continue;
     }
     // A new computer runs no VMs until it has answered. (rule 14)
     FencingRecord fencing_record;
     fencing_record.added = true;
-    delta.changes.push_back({lost_key(member.id), encode(fencing_record)});
+    delta.changes.push_back({fencing_record_key(member.id), encode(fencing_record)});
     delta.changes.push_back({unjoined_key(member.id), std::nullopt});
   }
   begin_batch(now, std::move(delta), {write});
@@ -220,14 +222,14 @@ void Node::State::begin_change(Time now) {
 
 // Starts the second write, which drops the former voters. Returns true if it did; `writes` are then
 // answered when that write is committed.
-bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
-  if (!lead || !members.changing()) return false;
+bool Node::State::finish_member_change(Time now, std::vector<WriteId>& writes) {
+  if (!lead || !members.is_changing_voters()) return false;
   if (!may_lead()) {
     lead->leave_at = std::min(lead->leave_at, now + timing.heartbeat);  // Answer the writes first.
     return false;
   }
   CatalogDelta delta{false, catalog.stamp, {lead->term, ++lead->sequence}, {}};
-  write_members(delta, finished(members, delta.stamp));
+  write_members(delta, members_after_change(members, delta.stamp));
   for (const Member& member : members.all())
     if (member.leaving) lead->removed_hosts.push_back(member.id);
   begin_batch(now, std::move(delta), std::exchange(writes, {}));
@@ -235,8 +237,8 @@ bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
 }
 
 // Publishes the membership to hosts without a catalog, once no change is in progress.
-void Node::State::members_committed() {
-  if (members.changing()) return;
+void Node::State::publish_committed_members() {
+  if (members.is_changing_voters()) return;
   lead->members_version = members.version();
   for (const HostId host : std::exchange(lead->removed_hosts, {})) send_members(host);
 }

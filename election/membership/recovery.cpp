@@ -31,7 +31,7 @@ constexpr unsigned calls_per_text = 8;
 bool Node::State::is_leaderless(Time now) const {
   const Time since = std::max(known_until, started);
   return !lead && !known_leader && !grant.held_by_other(config.self, now) &&
-         now >= since + timing.at_most(record.longest.host_lease);
+         now >= since + timing.plus_drift(record.longest.host_lease);
 }
 
 // True if the message comes from the leader of a cluster that was recovered from this host's.
@@ -41,7 +41,7 @@ bool Node::State::is_from_recovered_cluster(const Message& message) const {
   return std::find(news->former.begin(), news->former.end(), record.cluster) != news->former.end();
 }
 
-std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
+std::optional<RecoveryRefusal> Node::State::recovery_refusal(Time now,
                                                              const std::set<HostId>& lost) const {
   if (!voter || !record.votes) return RecoveryRefusal::no_vote;
   if (lead || known_leader) return RecoveryRefusal::has_leader;
@@ -53,7 +53,8 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
     });
     return !voters.empty() && static_cast<std::size_t>(others) >= quorum_of(voters.size());
   };
-  const bool others_have_quorum = suffice(members.present()) || suffice(members.before());
+  const bool others_have_quorum =
+      suffice(members.present_voters()) || suffice(members.former_voters());
   if (others_have_quorum && !is_disabled(Mutation::rule_22_suffice))
     return RecoveryRefusal::others_have_quorum;
   return std::nullopt;
@@ -61,7 +62,7 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
 
 // Switches to a new cluster ID and drops the election state of the former cluster.
 void Node::State::leave_cluster(Time now, const std::string& cluster) {
-  if (candidacy) give_up(now);
+  if (candidacy) step_down(now);
   stop_suspecting();
   grant = {};
   record.founding.clear();
@@ -77,7 +78,7 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   leave_cluster(now, recovery.cluster);
   seen_counter += terms_skipped;
   const Term term{++seen_counter, config.self};
-  promise(term);  // A promise above last_led disables the exception of rule 15.
+  promise_term(term);  // A promise above last_led disables the exception of rule 15.
   CatalogDelta delta{false, catalog.stamp, {term, 0}, {}};
   std::vector<Member> all = recovery.members;
   for (Member& member : all) {
@@ -87,17 +88,17 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
     // The former cluster's host records may be outdated in this catalog.
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
     if (recovery.lost.count(member.id) > 0) {
-      delta.changes.push_back({lost_key(member.id), encode(FencingRecord{})});
+      delta.changes.push_back({fencing_record_key(member.id), encode(FencingRecord{})});
       delta.changes.push_back({unjoined_key(member.id), std::nullopt});
     } else {
-      delta.changes.push_back({lost_key(member.id), std::nullopt});
+      delta.changes.push_back({fencing_record_key(member.id), std::nullopt});
       delta.changes.push_back({unjoined_key(member.id), former});
     }
   }
   std::vector<std::string> clusters = former_clusters(catalog);
   clusters.push_back(former);
   if (clusters.size() > former_max) clusters.erase(clusters.begin());
-  delta.changes.push_back({former_key, encode_former(clusters)});
+  delta.changes.push_back({former_key, encode_former_clusters(clusters)});
   delta.changes.push_back({first_term_key, encode(term)});
   for (auto entry = catalog.entries.lower_bound(settled_prefix);
        entry != catalog.entries.end() && entry->first.starts_with(settled_prefix); ++entry)
@@ -111,7 +112,7 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
 // Returns true if a call to join must be ignored. A host with a leader knows that its cluster is
 // alive and that the recovery was an error. It stores that, because the next call may come while
 // its leader restarts. If a quorum joined then, the former cluster's writes would be lost. (S3)
-bool Node::State::ignores_call(Time now, HostId from) {
+bool Node::State::reject_call_to_join(Time now, HostId from) {
   if (is_disabled(Mutation::rule_22_led)) return false;
   std::vector<std::string>& rivals = record.rivals;
   const bool known = std::find(rivals.begin(), rivals.end(), cluster_of_message) != rivals.end();
@@ -135,7 +136,7 @@ void Node::State::suspend_voting(Time now) {
   if (led || is_disabled(Mutation::rule_22_called)) return;
   if (candidacy) end_candidacy(now);
   stop_suspecting();
-  suspended_until = std::max(suspended_until, now + timing.at_most(record.longest.host_lease));
+  suspended_until = std::max(suspended_until, now + timing.plus_drift(record.longest.host_lease));
 }
 
 // Joins the recovered cluster. Returns false if this host has, or recently had, a leader.

@@ -30,11 +30,11 @@ TEST(MembersTextTest, RoundTrips) {
   all[1].witness = true;
   all.push_back({n4, "node4", false, false, "", ""});
   all.push_back({HostId{5}, "node5", false, true, "", "key5"});  // Waits for its vote. (rule 22)
-  const Members members = joint(Members(voters({1, 2})), all, version);
+  const Members members = members_during_change(Members(voters({1, 2})), all, version);
   const auto back = decode_members(encode(members));
   ASSERT_TRUE(back);
   EXPECT_EQ(back->all(), members.all());
-  EXPECT_EQ(back->before(), members.before());
+  EXPECT_EQ(back->former_voters(), members.former_voters());
   EXPECT_EQ(back->version(), version);
 }
 
@@ -55,50 +55,51 @@ TEST(MembersChangeTest, NeedsBothQuorumsUntilFinished) {
   std::vector<Member> to = voters({1, 2, 4});
   to.push_back(before.all()[2]);
   to.back().voter = false;
-  const Members both = joint(before, to, version);
-  EXPECT_TRUE(both.changing());
+  const Members both = members_during_change(before, to, version);
+  EXPECT_TRUE(both.is_changing_voters());
   EXPECT_FALSE(has_quorum(both, {n1, n4})) << "only one former voter";
   EXPECT_FALSE(has_quorum(both, {n1, n3})) << "only one present voter";
   EXPECT_TRUE(has_quorum(both, {n1, n2}));
   EXPECT_TRUE(has_quorum(both, {n1, n3, n4}));
-  EXPECT_EQ(both.reached([](HostId id) { return id == n4 ? 9s : id == n1 ? 8s : 1s; }), 1s);
-  const Members after = finished(both, version);
+  EXPECT_EQ(both.quorum_expiry([](HostId id) { return id == n4 ? 9s : id == n1 ? 8s : 1s; }), 1s);
+  const Members after = members_after_change(both, version);
   EXPECT_TRUE(has_quorum(after, {n1, n4}));
   EXPECT_TRUE(after.is_member(n3)) << "node 3 only lost its vote";
 }
 
 TEST(MembersChangeTest, RemovedVoterVotesUntilFinished) {
-  const Members both = joint(Members(voters({1, 2, 3})), voters({1, 2}), version);
+  const Members both = members_during_change(Members(voters({1, 2, 3})), voters({1, 2}), version);
   EXPECT_TRUE(both.is_voter(n3));
   EXPECT_FALSE(both.stays_voter(n3));
-  EXPECT_FALSE(finished(both, version).is_member(n3));
+  EXPECT_FALSE(members_after_change(both, version).is_member(n3));
 }
 
 TEST(MembersChangeTest, NewMachineDoesNotVoteForTheReplacedOne) {
   std::vector<Member> to = voters({1, 2, 3});
   to[2].key = "other";
-  const Members both = joint(Members(voters({1, 2, 3})), to, version);
+  const Members both = members_during_change(Members(voters({1, 2, 3})), to, version);
   EXPECT_FALSE(has_quorum(both, {n1, n3}));
   EXPECT_TRUE(has_quorum(both, {n1, n2}));
 }
 
 TEST(MembersChangeTest, OneVoterChangesAtATime) {
   const Members three(voters({1, 2, 3}));
-  EXPECT_TRUE(errors_of_change(three, voters({1, 2, 3, 4})).empty());
-  EXPECT_TRUE(errors_of_change(three, voters({1, 2})).empty());
-  EXPECT_TRUE(errors_of_change(three, voters({1, 2, 4})).empty()) << "one voter replaces another";
-  EXPECT_FALSE(errors_of_change(three, voters({1, 2, 3, 4, 5})).empty());
-  EXPECT_FALSE(errors_of_change(three, voters({1, 4, 5})).empty());
-  EXPECT_FALSE(errors_of_change(Members(voters({1})), {}).empty())
+  EXPECT_TRUE(membership_change_errors(three, voters({1, 2, 3, 4})).empty());
+  EXPECT_TRUE(membership_change_errors(three, voters({1, 2})).empty());
+  EXPECT_TRUE(membership_change_errors(three, voters({1, 2, 4})).empty())
+      << "one voter replaces another";
+  EXPECT_FALSE(membership_change_errors(three, voters({1, 2, 3, 4, 5})).empty());
+  EXPECT_FALSE(membership_change_errors(three, voters({1, 4, 5})).empty());
+  EXPECT_FALSE(membership_change_errors(Members(voters({1})), {}).empty())
       << "the last voter cannot be removed";
 }
 
 TEST(MembersChangeTest, NonVotersChangeInOneWrite) {
   std::vector<Member> to = voters({1, 2, 3});
   to.push_back({n4, "node4", false});
-  const Members more = joint(Members(voters({1, 2, 3})), to, version);
-  EXPECT_FALSE(more.changing());
-  EXPECT_FALSE(joint(more, voters({1, 2, 3}), version).is_member(n4));
+  const Members more = members_during_change(Members(voters({1, 2, 3})), to, version);
+  EXPECT_FALSE(more.is_changing_voters());
+  EXPECT_FALSE(members_during_change(more, voters({1, 2, 3}), version).is_member(n4));
 }
 
 }  // namespace

@@ -47,14 +47,14 @@ std::unique_ptr<Node> node(HostId self, const Members& members,
 }
 
 std::optional<RecoveryRefusal> refused(const Members& members, const std::set<HostId>& lost) {
-  return node(n1, members)->recovery_refused(later, lost);
+  return node(n1, members)->recovery_refusal(later, lost);
 }
 
 TEST(RecoveryTest, IsRefusedIfTheOthersHaveQuorum) {
   const Members members(voters({1, 2, 3}));
   EXPECT_EQ(refused(members, {}), RecoveryRefusal::others_have_quorum);
   EXPECT_EQ(refused(members, {n3}), std::nullopt);
-  EXPECT_EQ(node(n1, members)->recovery_refused(started + 1s, {n2, n3}),
+  EXPECT_EQ(node(n1, members)->recovery_refusal(started + 1s, {n2, n3}),
             RecoveryRefusal::had_leader_recently);
 }
 
@@ -63,8 +63,8 @@ TEST(RecoveryTest, IsRefusedIfEitherSetOfVotersHasQuorum) {
   std::vector<Member> to = voters({1, 2, 4});
   to.push_back(voters({3}).front());
   to.back().voter = false;
-  const Members both = joint(Members(voters({1, 2, 3})), to, Stamp{{7, n1}, 2});
-  ASSERT_TRUE(both.changing());
+  const Members both = members_during_change(Members(voters({1, 2, 3})), to, Stamp{{7, n1}, 2});
+  ASSERT_TRUE(both.is_changing_voters());
   EXPECT_EQ(refused(both, {}), RecoveryRefusal::others_have_quorum);
   EXPECT_EQ(refused(both, {n3}), RecoveryRefusal::others_have_quorum)
       << "2 and 4 are a quorum of the present voters";
@@ -77,8 +77,8 @@ TEST(RecoveryTest, KeepsWitnessesAndClearsSettledRecords) {
   std::vector<Member> members = voters({1, 2, 3});
   members[2].witness = true;
   const auto one =
-      node(n1, Members(members), {{settled_key("shop"), ""}, {stopped_key(n2), "run"}});
-  ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
+      node(n1, Members(members), {{reapplied_key("shop"), ""}, {stopped_key(n2), "run"}});
+  ASSERT_EQ(one->recovery_refusal(later, {n2}), std::nullopt);
   (void)one->recover(later, Recovery{"new", members, {n2}});
   EXPECT_TRUE(one->has_leader_lease(later)) << "it is the only voter";
   const Members now = one->members();
@@ -86,9 +86,9 @@ TEST(RecoveryTest, KeepsWitnessesAndClearsSettledRecords) {
   ASSERT_NE(now.find(n3), nullptr);
   EXPECT_TRUE(now.find(n3)->witness) << "it must not get VMs";
   const auto& entries = one->local_view().entries;
-  EXPECT_EQ(entries.count(settled_key("shop")), 0U);
+  EXPECT_EQ(entries.count(reapplied_key("shop")), 0U);
   EXPECT_EQ(entries.count(stopped_key(n2)), 0U);
-  EXPECT_EQ(entries.count(lost_key(n2)), 1U);
+  EXPECT_EQ(entries.count(fencing_record_key(n2)), 1U);
   EXPECT_EQ(entries.count(unjoined_key(n3)), 1U);
   ASSERT_TRUE(first_term(one->local_view()));
   EXPECT_GT(first_term(one->local_view())->counter, 1'000'000U);
@@ -106,21 +106,22 @@ TEST(RecoveryTest, AddedHostIsUnjoinedOnlyAfterARecovery) {
     EXPECT_TRUE(leads.committed().entries.contains(members_key));
     EXPECT_TRUE(leads.members().is_member(n4));
     const auto& entries = leads.committed().entries;
-    return std::pair{entries.contains(unjoined_key(n4)), entries.contains(lost_key(n4))};
+    return std::pair{entries.contains(unjoined_key(n4)), entries.contains(fencing_record_key(n4))};
   };
   const std::vector<Member> members = voters({1, 2});
   const auto recovered = node(n1, Members(members));
   (void)recovered->recover(later, Recovery{"new", members, {n2}});
   Time now = later;
-  for (int i = 0; i < 100 && !recovered->ready(now); ++i) (void)recovered->tick(now += 10ms);
-  ASSERT_TRUE(recovered->ready(now));
+  for (int i = 0; i < 100 && !recovered->is_ready_to_lead(now); ++i)
+    (void)recovered->tick(now += 10ms);
+  ASSERT_TRUE(recovered->is_ready_to_lead(now));
   const std::vector<Member> alone = recovered->members().all();
   EXPECT_EQ(records_of_added(*recovered, now, alone), (std::pair{true, false}));
 
   const auto never = node(n1, Members(voters({1})));
   now = later;
-  for (int i = 0; i < 100 && !never->ready(now); ++i) (void)never->tick(now += 100ms);
-  ASSERT_TRUE(never->ready(now));
+  for (int i = 0; i < 100 && !never->is_ready_to_lead(now); ++i) (void)never->tick(now += 100ms);
+  ASSERT_TRUE(never->is_ready_to_lead(now));
   EXPECT_EQ(records_of_added(*never, now, voters({1})), (std::pair{false, true}));
 }
 
@@ -129,7 +130,7 @@ TEST(RecoveryTest, AddedHostIsUnjoinedOnlyAfterARecovery) {
 TEST(RecoveryTest, CallsAreFrequentAndCarryTheMembership) {
   const std::vector<Member> members = voters({1, 2, 3});
   const auto one = node(n1, Members(members));
-  ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
+  ASSERT_EQ(one->recovery_refusal(later, {n2}), std::nullopt);
   int calls = 0, texts = 0;
   const auto count = [&](const Output& output) {
     for (const Send& sent : output.messages) {

@@ -24,36 +24,36 @@ Members voters(std::uint32_t count) {
 TEST(LeaderLeaseTest, RunsFromTheNewestHeartbeatThatAQuorumGranted) {
   const Members five = voters(5);
   LeaderLease leader_lease(five, n1);
-  leader_lease.sent(0, 1s, default_timing());
-  leader_lease.granted(n2, 0);
-  EXPECT_EQ(leader_lease.until(), 0s) << "two of five";
-  leader_lease.granted(n3, 0);
-  EXPECT_EQ(leader_lease.until(), 1s + 495ms);
-  leader_lease.sent(1, 1s + 100ms, default_timing());
-  leader_lease.granted(n4, 1);
-  EXPECT_EQ(leader_lease.until(), 1s + 495ms) << "n1 and n4 at 1, but n2 and n3 at 0";
-  leader_lease.granted(n2, 1);
-  EXPECT_EQ(leader_lease.until(), 1s + 595ms);
+  leader_lease.record_heartbeat(0, 1s, default_timing());
+  leader_lease.record_grant(n2, 0);
+  EXPECT_EQ(leader_lease.expiry(), 0s) << "two of five";
+  leader_lease.record_grant(n3, 0);
+  EXPECT_EQ(leader_lease.expiry(), 1s + 495ms);
+  leader_lease.record_heartbeat(1, 1s + 100ms, default_timing());
+  leader_lease.record_grant(n4, 1);
+  EXPECT_EQ(leader_lease.expiry(), 1s + 495ms) << "n1 and n4 at 1, but n2 and n3 at 0";
+  leader_lease.record_grant(n2, 1);
+  EXPECT_EQ(leader_lease.expiry(), 1s + 595ms);
 }
 
 TEST(LeaderLeaseTest, CountsOnlyVotersAndEachOnce) {
   const Members three = voters(3);
   LeaderLease leader_lease(three, n1);
-  leader_lease.sent(0, 1s, default_timing());
-  leader_lease.granted(n1, 0);
-  leader_lease.granted(n5, 0);
-  EXPECT_EQ(leader_lease.until(), 0s);
-  leader_lease.granted(n2, 7);  // Never sent.
-  EXPECT_EQ(leader_lease.until(), 0s);
+  leader_lease.record_heartbeat(0, 1s, default_timing());
+  leader_lease.record_grant(n1, 0);
+  leader_lease.record_grant(n5, 0);
+  EXPECT_EQ(leader_lease.expiry(), 0s);
+  leader_lease.record_grant(n2, 7);  // Never sent.
+  EXPECT_EQ(leader_lease.expiry(), 0s);
 }
 
 TEST(LeaderLeaseTest, ComputesTheLeaseWithoutAVoter) {
   const Members three = voters(3);
   LeaderLease leader_lease(three, n1);
-  leader_lease.sent(0, 1s, default_timing());
-  leader_lease.granted(n2, 0);
-  EXPECT_EQ(leader_lease.until_without(n3), 1s + 495ms);
-  EXPECT_EQ(leader_lease.until_without(n2), 0s);
+  leader_lease.record_heartbeat(0, 1s, default_timing());
+  leader_lease.record_grant(n2, 0);
+  EXPECT_EQ(leader_lease.expiry_without(n3), 1s + 495ms);
+  EXPECT_EQ(leader_lease.expiry_without(n2), 0s);
 }
 
 class HostLeaseTest : public testing::Test {
@@ -107,15 +107,15 @@ TEST_F(HostLeaseTest, EachInterruptionRaisesTheEpoch) {
 
 TEST_F(HostLeaseTest, LoweringNeverRaises) {
   receive(t1, BootTime{"boot", 10s}, 11s);
-  holder.lower(20s);
+  holder.lower_deadline(20s);
   EXPECT_EQ(holder.deadline(), 12s);
-  holder.lower(11s + 500ms);
+  holder.lower_deadline(11s + 500ms);
   EXPECT_EQ(holder.deadline(), 11s + 500ms);
 }
 
 class HostLeaseLedgerTest : public testing::Test {
  protected:
-  HostLeaseLedgerTest() { ledger.begin(n4, 102s); }
+  HostLeaseLedgerTest() { ledger.track_host(n4, 102s); }
   HostStatus status(Time now, const HostRecords& host_records) {
     return ledger.status(n4, now, timing, host_records, {});
   }
@@ -163,7 +163,7 @@ TEST_F(HostLeaseLedgerTest, NoHostIsLostUntilTheRecordsAreKnown) {
 // may only be cut off, and its guard needs the time to pause the VMs.
 TEST_F(HostLeaseLedgerTest, AConfirmationDoesNotShortenTheWait) {
   EXPECT_TRUE(receive(110s, 7, "b"));
-  (void)ledger.echo(n4, timing);
+  (void)ledger.grant_lease(n4, timing);
   EXPECT_EQ(status(111s, confirmed(7)).liveness, Liveness::unreachable);
   EXPECT_EQ(status(112s + 69ms, confirmed(7)).liveness, Liveness::unreachable);
   const HostStatus lost = status(112s + 71ms, confirmed(7));
@@ -183,7 +183,7 @@ TEST_F(HostLeaseLedgerTest, AFencedHostIsLostAtOnce) {
   EXPECT_EQ(status(101s, fenced(0)).liveness, Liveness::unreachable);
   EXPECT_EQ(status(102s + 51ms, fenced(0)).liveness, Liveness::lost);
   EXPECT_TRUE(receive(110s, 7, "b"));
-  (void)ledger.echo(n4, timing);
+  (void)ledger.grant_lease(n4, timing);
   EXPECT_EQ(status(110s + 499ms, fenced(7)).liveness, Liveness::online);
   EXPECT_EQ(status(110s + 500ms, fenced(7)).liveness, Liveness::lost);
 }
@@ -245,12 +245,12 @@ TEST_F(HostLeaseLedgerTest, SharedDisksAreFreeWhenTheGuardMustHaveKilled) {
 // by a fencing record.
 TEST_F(HostLeaseLedgerTest, AnUnguardedHostIsNotLostByTime) {
   EXPECT_TRUE(receive(110s, 1, "b"));
-  (void)ledger.echo(n4, timing);
+  (void)ledger.grant_lease(n4, timing);
   HostStatus unguarded;
   unguarded.id = n4;
   unguarded.stamp = {"b", Time{}};
   EXPECT_TRUE(ledger.record_ack(111s, 2, unguarded));
-  EXPECT_FALSE(ledger.echo(n4, timing));
+  EXPECT_FALSE(ledger.grant_lease(n4, timing));
   EXPECT_EQ(at(112s), Liveness::unreachable);
   EXPECT_EQ(at(500s), Liveness::unreachable);
   // The fence program is due when a guarded host would be lost: last seen at 111 s, plus 2.02 s of
@@ -268,7 +268,7 @@ TEST_F(HostLeaseLedgerTest, AnUnguardedHostIsNotLostByTime) {
 TEST_F(HostLeaseLedgerTest, AnEchoMovesTheBoundFromTheReceiptOfItsStamp) {
   EXPECT_TRUE(receive(110s, 1, "b"));
   EXPECT_EQ(at_bound(), 102s) << "no lease was granted yet";
-  EXPECT_EQ(ledger.echo(n4, timing), (BootTime{"b", 5s}));
+  EXPECT_EQ(ledger.grant_lease(n4, timing), (BootTime{"b", 5s}));
   EXPECT_EQ(at_bound(), 110s + 2020ms);
   EXPECT_EQ(at(110s + 499ms), Liveness::online);
   EXPECT_EQ(at(110s + 500ms), Liveness::unreachable);
@@ -277,14 +277,15 @@ TEST_F(HostLeaseLedgerTest, AnEchoMovesTheBoundFromTheReceiptOfItsStamp) {
 TEST_F(HostLeaseLedgerTest, TheHeartbeatSequenceOrdersBoots) {
   EXPECT_TRUE(receive(110s, 9, "new"));
   EXPECT_FALSE(receive(111s, 8, "old"));
-  EXPECT_EQ(ledger.echo(n4, timing)->boot, "new");
+  EXPECT_EQ(ledger.grant_lease(n4, timing)->boot, "new");
 }
 
 class RoundTest : public testing::Test {
  protected:
   bool goes(HostId self, const std::map<HostId, AnswerKind>& answers, Time now,
             const std::map<HostId, Time>& stood = {}, HostId just_expired = {}) {
-    return decide(Round{10s, answers}, {members, self, just_expired, stood, timing, timeouts}, now)
+    return decide_candidacy(Round{10s, answers},
+                            {members, self, just_expired, stood, timing, timeouts}, now)
         .go;
   }
   Members members = voters(5);
@@ -314,10 +315,10 @@ TEST_F(RoundTest, AStandingVoterDelaysTheCandidateOnce) {
 }
 
 TEST_F(RoundTest, TimeoutsGrowWithTheRoundTripAndNotWithAPause) {
-  timeouts.measured(20ms, timing);
-  EXPECT_EQ(timeouts.answer(timing), 80ms);
-  timeouts.measured(10s, timing);
-  EXPECT_LE(timeouts.answer(timing), timing.leader_lease / 4);
+  timeouts.record_round_trip(20ms, timing);
+  EXPECT_EQ(timeouts.answer_timeout(timing), 80ms);
+  timeouts.record_round_trip(10s, timing);
+  EXPECT_LE(timeouts.answer_timeout(timing), timing.leader_lease / 4);
 }
 
 class CommandTest : public testing::Test {
@@ -358,15 +359,16 @@ TEST_F(CommandTest, IsRefusedForEveryReasonOfRule17) {
 
 TEST(CommandLedgerTest, UnansweredCommandsCountAsExecuted) {
   CommandLedger ledger(t1);
-  for (int i = 0; i < 4; ++i) ledger.issue(n4, "boot", "state", 1);
-  EXPECT_EQ(ledger.outstanding(n4), (std::set<std::uint64_t>{1, 2, 3, 4}));
-  ledger.answered(n4, 3);
-  ledger.inventory(n4, t2, 4);  // Another term's inventory is ignored.
-  ledger.inventory(n4, t1, 1);
-  EXPECT_EQ(ledger.outstanding(n4), (std::set<std::uint64_t>{2, 4}));
-  ledger.lost(n4);
-  EXPECT_TRUE(ledger.outstanding(n4).empty());
-  EXPECT_EQ(ledger.issue(n4, "boot", "state", 1).number, 5U) << "numbers are never used again";
+  for (int i = 0; i < 4; ++i) ledger.issue_header(n4, "boot", "state", 1);
+  EXPECT_EQ(ledger.unanswered_commands(n4), (std::set<std::uint64_t>{1, 2, 3, 4}));
+  ledger.record_answer(n4, 3);
+  ledger.record_inventory(n4, t2, 4);  // Another term's inventory is ignored.
+  ledger.record_inventory(n4, t1, 1);
+  EXPECT_EQ(ledger.unanswered_commands(n4), (std::set<std::uint64_t>{2, 4}));
+  ledger.record_host_loss(n4);
+  EXPECT_TRUE(ledger.unanswered_commands(n4).empty());
+  EXPECT_EQ(ledger.issue_header(n4, "boot", "state", 1).number, 5U)
+      << "numbers are never used again";
 }
 
 TEST(IncarnationTest, TheHigherOneWinsAcrossTerms) {

@@ -42,8 +42,8 @@ TEST(TimingTest, AHostLeaseIsAtLeastThreeLeaderLeases) {
 
 TEST(TimingTest, RoundsTheBoundsToTheSafeSide) {
   const Timing timing = default_timing();
-  EXPECT_EQ(timing.at_most(101ns), 103ns);
-  EXPECT_EQ(timing.at_least(101ns), 99ns);
+  EXPECT_EQ(timing.plus_drift(101ns), 103ns);
+  EXPECT_EQ(timing.minus_drift(101ns), 99ns);
 }
 
 TEST(TimingTest, RoundTrips) { EXPECT_EQ(decode_timing(encode(fast_timing())), fast_timing()); }
@@ -74,7 +74,7 @@ TEST(CatalogTest, AWholeDeltaReplacesAndAnotherChanges) {
   apply(catalog, {false, catalog.stamp, next, {{"a", std::nullopt}, {"c", "3"}}});
   EXPECT_EQ(catalog, (Catalog{next, {{"b", "2"}, {"c", "3"}}}));
   Catalog copy{{}, {{"z", "9"}}};
-  apply(copy, whole_of(catalog));
+  apply(copy, full_delta_of(catalog));
   EXPECT_EQ(copy, catalog);
 }
 

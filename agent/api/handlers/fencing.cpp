@@ -115,7 +115,7 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   write_changes(call,
                 {{election::stopped_key(host), run},
                  {instances_at_stop_key(host), encode_record(record)},
-                 {election::lost_key(host), std::nullopt}},
+                 {election::fencing_record_key(host), std::nullopt}},
                 accepted_answer());
 }
 

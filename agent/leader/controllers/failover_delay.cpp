@@ -28,7 +28,7 @@ class FailoverDelayController final : public Controller {
       const Loss* last = find_value(losses_, host.id);
       if (host.state == HostState::lost) {
         host.lost_at = context_.node.host(host.id, cluster.now).bound +
-                       timing.at_most(timing.guard_delay) - (last ? last->spent : Duration{});
+                       timing.plus_drift(timing.guard_delay) - (last ? last->spent : Duration{});
       } else if (host.fencing_due != Time{}) {
         host.lost_at = host.fencing_due;
       } else if (last) {
@@ -128,7 +128,7 @@ class QuorumGraceController final : public Controller {
           context_.node.host(host, context_.now()).liveness == election::Liveness::online;
       return context_.now() >= grace_.until || member == nullptr || member->witness ||
              host == context_.config.self || is_back ||
-             context_.node.committed().entries.contains(election::lost_key(host)) ||
+             context_.node.committed().entries.contains(election::fencing_record_key(host)) ||
              context_.node.committed().entries.contains(election::stopped_key(host));
     });
   }

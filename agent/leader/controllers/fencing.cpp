@@ -67,7 +67,7 @@ void FencingController::clear_records() {
   const std::vector<election::Member> members = node.members().all();  // A write may change them.
   for (const election::Member& host : members) {
     const bool self = host.id == context_.config.self;
-    const std::string lost = election::lost_key(host.id);
+    const std::string lost = election::fencing_record_key(host.id);
     const std::string unjoined = election::unjoined_key(host.id);
     const auto& entries = node.committed().entries;
     if (catalog.is_writing_key(lost) || catalog.is_writing_key(unjoined)) continue;

@@ -117,7 +117,7 @@ class PlanResultsController final : public Controller {
     if (const auto names = find_obsolete_settlements(cluster);
         names.size() > obsolete_settlements_max) {
       for (const ResourceName& name : names)
-        changes.push_back({election::settled_key(name.value), std::nullopt});
+        changes.push_back({election::reapplied_key(name.value), std::nullopt});
     }
     std::set<std::string> used = desired_.types_of_history();
     for (const DesiredResource& desired : cluster.desired) {

@@ -37,9 +37,9 @@ class RecoveryTimesController final : public Controller {
 
   void observe(ClusterState& cluster) const override {
     const election::Timing& timing = context_.node.timing();
-    const Duration guard_delay = timing.at_most(timing.guard_delay);
+    const Duration guard_delay = timing.plus_drift(timing.guard_delay);
     cluster.recovery_history = history_;
-    cluster.time_to_loss = timing.at_most(timing.host_lease) + guard_delay;
+    cluster.time_to_loss = timing.plus_drift(timing.host_lease) + guard_delay;
     cluster.time_to_disk_release = timing.disk_release_delay() - guard_delay;
   }
 

@@ -22,7 +22,7 @@ class VoterPromotionController final : public Controller {
 
   void tick() override {
     const election::Node& node = context_.node;
-    if (context_.catalog.is_writing() || !node.ready(context_.now())) return;
+    if (context_.catalog.is_writing() || !node.is_ready_to_lead(context_.now())) return;
     if (context_.now() < not_before_) return;
     std::set<HostId> candidates;
     std::vector<election::CatalogChange> obsolete;
@@ -61,7 +61,8 @@ class VoterPromotionController final : public Controller {
     }
     const HostId self = context_.node.term().owner;
     const auto is_away = [&](HostId voter) { return voter != self && !is_online(voter); };
-    if (candidates.empty() || members.changing() || std::ranges::any_of(members.voters(), is_away))
+    if (candidates.empty() || members.is_changing_voters() ||
+        std::ranges::any_of(members.voters(), is_away))
       return std::nullopt;
     return move_vote(members.all(), candidates, self);
   }

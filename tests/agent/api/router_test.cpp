@@ -309,7 +309,7 @@ TEST_F(RouterTest, RecordsAllInstancesOfAStoppedHost) {
   const auto recorded = decode_record<StoppedHostRecord>(*written_[0][1].value, error);
   ASSERT_TRUE(recorded) << error;
   EXPECT_EQ(recorded->instances.size(), 3U);
-  EXPECT_EQ(written_[0][2].key, election::lost_key(HostId{2}));
+  EXPECT_EQ(written_[0][2].key, election::fencing_record_key(HostId{2}));
   EXPECT_FALSE(written_[0][2].value) << "the fencing record must be deleted";
 }
 

@@ -259,7 +259,7 @@ TEST(Votes, leave_a_zone_that_quorum_depends_on) {
   const auto moved = move_vote(in_zones("aabc", 3).all(), {waiting}, leader);
   ASSERT_TRUE(moved);
   EXPECT_EQ(Members(*moved).voters(), (std::vector{leader, HostId{3}, waiting}));
-  EXPECT_TRUE(errors_of_change(in_zones("aabc", 3), *moved).empty());
+  EXPECT_TRUE(membership_change_errors(in_zones("aabc", 3), *moved).empty());
   for (const char* zones : {"aabb", "abcd", "aab-", "aaaa", "aaab", "---a"})
     EXPECT_FALSE(move_vote(in_zones(zones, 3).all(), {waiting}, leader)) << zones;
   EXPECT_FALSE(move_vote(in_zones("aaabb", 4).all(), {HostId{5}}, leader));

@@ -263,8 +263,9 @@ TEST_F(MembershipTest, ARecoveryNamesHostsOfTheClusterAndNotItself) {
 }
 
 TEST_F(MembershipTest, OneChangeAtATime) {
-  members_ = election::joint(members_, {members_.all()[0], members_.all()[1]}, Stamp{{1, {}}, 1});
-  ASSERT_TRUE(members_.changing());
+  members_ = election::members_during_change(members_, {members_.all()[0], members_.all()[1]},
+                                             Stamp{{1, {}}, 1});
+  ASSERT_TRUE(members_.is_changing_voters());
   EXPECT_FALSE(validate(add("node4", 4)).errors.empty());
 }
 

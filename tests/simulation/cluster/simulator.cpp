@@ -102,7 +102,7 @@ Simulator::Simulator(ClusterOptions options)
     // The guard's delay is bounded on the host's own clock. (rule 14)
     const Duration latest = options_.guard.max > Duration::zero()
                                 ? options_.guard.max
-                                : options_.timing.at_least(options_.timing.guard_delay);
+                                : options_.timing.minus_drift(options_.timing.guard_delay);
     host->guard = std::make_unique<SimulatedGuard>(
         timeline_, host->index, host->machine, *host->hypervisor,
         Latency{options_.guard.min, latest}, random, options_.guard_mutations);
@@ -188,10 +188,11 @@ void Simulator::check(Host& host) {
     snapshot.cluster = &node.record().cluster;
     const Time clock = host.machine.clock.read(now());
     promises_.host_lease(now(), host.index, now() + (node.deadline() - clock));
-    if (node.ready(clock)) promises_.acts(host.index, node.committed());
-    if (node.ready(clock) && host.agent->leader() != nullptr) check_reasons(*host.agent->leader());
-    if (options_.checks_releases && node.ready(clock)) check_releases(node.committed());
-    if (options_.replicates && options_.checks_replicas && node.ready(clock) &&
+    if (node.is_ready_to_lead(clock)) promises_.acts(host.index, node.committed());
+    if (node.is_ready_to_lead(clock) && host.agent->leader() != nullptr)
+      check_reasons(*host.agent->leader());
+    if (options_.checks_releases && node.is_ready_to_lead(clock)) check_releases(node.committed());
+    if (options_.replicates && options_.checks_replicas && node.is_ready_to_lead(clock) &&
         host.agent->leader() != nullptr && now() - replicas_checked_ >= check_replicas_every) {
       replicas_checked_ = now();
       const std::string unsafe = find_unsafe_replica(*this, *host.agent->leader());
@@ -547,7 +548,8 @@ Simulator::Reply Simulator::add_cloud(HostId at, Duration timeout, const std::st
 
 std::optional<HostId> Simulator::leader() const {
   for (const auto& host : hosts_) {
-    if (host->agent && host->agent->node().ready(host->machine.clock.read(now()))) return host->id;
+    if (host->agent && host->agent->node().is_ready_to_lead(host->machine.clock.read(now())))
+      return host->id;
   }
   return std::nullopt;
 }

@@ -108,9 +108,9 @@ struct DescribeFact {
   std::string operator()(const InventoryDigest&) const { return ""; }
   std::string operator()(const MembersChanged& f) const {
     std::string line = "has voters";
-    for (const HostId id : f.members.present()) line += " " + std::to_string(id.value);
-    if (f.members.changing()) line += ", formerly";
-    for (const HostId id : f.members.before()) line += " " + std::to_string(id.value);
+    for (const HostId id : f.members.present_voters()) line += " " + std::to_string(id.value);
+    if (f.members.is_changing_voters()) line += ", formerly";
+    for (const HostId id : f.members.former_voters()) line += " " + std::to_string(id.value);
     return line;
   }
   std::string operator()(const ClusterFounded&) const { return "founds the cluster"; }

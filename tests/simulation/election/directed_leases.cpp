@@ -113,7 +113,7 @@ Failures answers_after_confirmed_lost(const Mutations& mutations) {
   const Timing timing = default_timing();
   const Term term{1, n1};
   HostLeaseLedger ledger;
-  ledger.begin(n4, 1s);
+  ledger.track_host(n4, 1s);
   HostStatus status;
   status.id = n4;
   if (!ledger.record_ack(1s, 10, status)) return {"setup: the acknowledgment was ignored"};

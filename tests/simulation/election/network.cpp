@@ -276,7 +276,7 @@ void SimulatedNetwork::stop_cleanly(HostId id) {
   Host& asking = host(*asked);
   stopping_[++writes_] = id;
   handle(asking, asking.node->propose(asking.clock(now_), WriteId{writes_},
-                                      {{stopped_key(id), h.run}, {lost_key(id), {}}}));
+                                      {{stopped_key(id), h.run}, {fencing_record_key(id), {}}}));
 }
 
 void SimulatedNetwork::set_rate(HostId id, std::int64_t ppm) { host(id).ppm = ppm; }
@@ -344,7 +344,7 @@ bool SimulatedNetwork::has_leader_lease(HostId id) const {
 }
 bool SimulatedNetwork::ready(HostId id) const {
   const Host& h = host(id);
-  return h.node && h.node->ready(h.clock(now_));
+  return h.node && h.node->is_ready_to_lead(h.clock(now_));
 }
 
 std::optional<HostId> SimulatedNetwork::leader() const {

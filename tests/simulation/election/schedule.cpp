@@ -174,7 +174,7 @@ class Schedule {
   // Returns how many voters with disks exceed the quorum. Negative if there are too few.
   int spare_disks(const Members& members) const {
     int spare = 100;
-    for (const auto* voters : {&members.present(), &members.before()}) {
+    for (const auto* voters : {&members.present_voters(), &members.former_voters()}) {
       if (voters->empty()) continue;
       const auto with_state = std::count_if(voters->begin(), voters->end(), [&](HostId id) {
         return id != HostId{} && sim_.has_disk(id) && sim_.key(id) == members.key(id);
@@ -317,7 +317,7 @@ class Schedule {
       to.back().key = sim_.key(member.id);
     }
     if (!known) sim_.change_members(*leader, std::move(to));
-    return known && !sim_.node(*leader).members().changing();
+    return known && !sim_.node(*leader).members().is_changing_voters();
   }
 
   void restart_some() {
@@ -355,7 +355,7 @@ class Schedule {
   // True if all voters that the host knows were replaced while it was away. It then trusts no host,
   // and needs an administrator.
   bool stranded(HostId host, const Members& members) const {
-    const auto& voters = members.present();
+    const auto& voters = members.present_voters();
     return std::none_of(voters.begin(), voters.end(), [&](HostId voter) {
       return sim_.node(host).members().key(voter) == sim_.key(voter);
     });
@@ -368,14 +368,14 @@ class Schedule {
           status.liveness == Liveness::online && (!members.is_voter(status.id) || status.has_state);
       if (!fine && !stranded(status.id, members)) return false;
     }
-    return !members.changing();
+    return !members.is_changing_voters();
   }
 
   std::string describe_unhealthy_hosts() {
     const auto leader = sim_.leader();
     if (!leader) return "; no leader";
     const Node& node = sim_.node(*leader);
-    std::string text = node.members().changing() ? "; the members are changing" : "";
+    std::string text = node.members().is_changing_voters() ? "; the members are changing" : "";
     for (const HostStatus& status : node.hosts(sim_.clock(*leader)))
       if (status.liveness != Liveness::online || !status.has_state)
         text +=

@@ -28,7 +28,7 @@ void SimulatedNetwork::handle(Host& h, Output output) {
 void SimulatedNetwork::flush(Host& h) {
   for (; !h.unsynced.empty() && h.unsynced.front().synced <= now_; h.unsynced.pop_front()) {
     apply(h.disk, h.unsynced.front().persist);
-    h.outbox->synced();
+    h.outbox->record_sync();
   }
   for (;;) {
     const std::optional<Output> output = h.outbox->pop();
@@ -65,7 +65,7 @@ void SimulatedNetwork::after_step(Host& h) {
   // The digest includes the lease epoch, so that the leader retries when commands can succeed
   // again.
   const std::string epoch = std::to_string(h.node->lease_epoch(h.clock(now_)));
-  if (!fine && h.node->ready(h.clock(now_)) && h.node->host_lease_valid(h.clock(now_)))
+  if (!fine && h.node->is_ready_to_lead(h.clock(now_)) && h.node->host_lease_valid(h.clock(now_)))
     return command_vm(h, h.id);
   h.node->set_inventory_digest((h.disarmed ? "held" : fine ? "running" : "paused") + epoch);
 }
@@ -91,7 +91,7 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
   if (const auto* began = std::get_if<LeaderLeaseBegan>(&fact)) {
     h.commands = std::make_unique<CommandLedger>(began->term);
   } else if (std::holds_alternative<LeadershipReady>(fact)) {
-    if (h.node->ready(clock)) {
+    if (h.node->is_ready_to_lead(clock)) {
       checker.reads(now_, h.id, h.node->committed());
       checker.uses_members(now_, h.id, h.node->members().version());
     }
@@ -121,10 +121,10 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
 // Starts a host's VM if it is not running, or removes the host's stopped record.
 void SimulatedNetwork::command_vm(Host& leader, HostId to) {
   const Time clock = leader.clock(now_);
-  if (!leader.node->ready(clock) || !leader.commands) return;
+  if (!leader.node->is_ready_to_lead(clock) || !leader.commands) return;
   if (to == leader.id) {
-    obey(leader, {leader.commands->issue(to, leader.boot, leader.disk.record.state_id,
-                                         leader.node->lease_epoch(clock)),
+    obey(leader, {leader.commands->issue_header(to, leader.boot, leader.disk.record.state_id,
+                                                leader.node->lease_epoch(clock)),
                   now_});
     return;
   }
@@ -137,10 +137,10 @@ void SimulatedNetwork::command_vm(Host& leader, HostId to) {
   }
   const bool may_obey = status.seen && status.host_lease_term == leader.node->term();
   if (!may_obey || status.inventory_digest[0] != 'p') return;
-  transmit(
-      leader.id, to,
-      VmCommand{leader.commands->issue(to, status.stamp.boot, status.state_id, status.lease_epoch),
-                now_});
+  transmit(leader.id, to,
+           VmCommand{leader.commands->issue_header(to, status.stamp.boot, status.state_id,
+                                                   status.lease_epoch),
+                     now_});
 }
 
 void SimulatedNetwork::obey(Host& h, const VmCommand& command) {

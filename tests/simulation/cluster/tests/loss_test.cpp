@@ -97,8 +97,8 @@ class Loss : public testing::Test {
   }
   bool has_fencing_record(HostId host) {
     const auto leader = cluster.leader();
-    return leader &&
-           cluster.agent(*leader)->node().committed().entries.contains(election::lost_key(host));
+    return leader && cluster.agent(*leader)->node().committed().entries.contains(
+                         election::fencing_record_key(host));
   }
   bool is_stopped(HostId host) {
     const auto leader = cluster.leader();
