@@ -174,7 +174,8 @@ class ReturnReviewer {
       const Instance& other = one.desired->instances[which];
       if (&other == one.instance || position_in(other, one.launch->role) == 0) continue;
       const Copies copies = index_.copies(one.resource, which);
-      if (is_healthy(one, other, copies.right()) && !(copies.launch && copies.launch->interrupted))
+      if (is_healthy(one, other, copies.current_vm()) &&
+          !(copies.launch && copies.launch->interrupted))
         return false;
     }
     return true;
@@ -192,7 +193,7 @@ class ReturnReviewer {
           cluster_.ensure_of(desired, other.name) != Ensure::running)
         continue;
       const Copies copies = index_.copies(one.resource, which);
-      const Observed* vm = copies.right();
+      const Observed* vm = copies.current_vm();
       if (cluster_.cloud.returning.contains(other.name)) {
         if (is_idle_worker && vm && role_of(*vm, one.launch->role).draining == Draining::asked)
           continue;
@@ -213,7 +214,7 @@ class ReturnReviewer {
   // True when the predicate holds for an instance of the same resource and its VM.
   [[nodiscard]] bool any_vm(const Borrowed& one, const auto& predicate) const {
     for (std::size_t which = 0; which < one.desired->instances.size(); ++which) {
-      const Observed* vm = index_.copies(one.resource, which).right();
+      const Observed* vm = index_.copies(one.resource, which).current_vm();
       if (vm && predicate(one.desired->instances[which], *vm)) return true;
     }
     return false;

@@ -73,7 +73,7 @@ void read_warm_pool(const StateIndex& index, const DesiredResource& desired, con
   for (const InstanceName& name : desired.warm) {
     const auto instance = desired.surplus.find(name);
     if (instance == desired.surplus.end() || position_in(instance->second, role) == 0) continue;
-    const Observed* vm = index.copies(instance->second).right();
+    const Observed* vm = index.copies(instance->second).current_vm();
     if (!vm || !reconciler::is_in_warm_pool(desired, *vm)) {
       reading.warm.push_back(name.value + (vm ? ": being replaced" : ": not started"));
       continue;
@@ -90,7 +90,7 @@ void read_warm_pool(const StateIndex& index, const DesiredResource& desired, con
 
 bool is_serving(const RoleType& role, const Observed& vm) {
   const bool started = !role.start || !role_of(vm, role.name).configured_digest.empty();
-  return vm.run == RunState::running && started && serves(role, vm);
+  return vm.run == RunState::running && started && is_role_serving(role, vm);
 }
 
 RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& index,
@@ -104,7 +104,7 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& instance = desired.instances[which];
     const Copies copies = index.copies(resource, which);
-    const Observed* vm = copies.right();
+    const Observed* vm = copies.current_vm();
     const bool is_unreachable =
         vm && !reconciler::describe_network_fault(cluster, index, instance, *vm).empty();
     for (const RoleName& name : instance.roles) {

@@ -57,7 +57,7 @@ void rank_unready_last(const ClusterState& cluster, std::size_t resource, const 
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& instance = desired.instances[which];
     if (position_in(instance, role) == 0) continue;
-    const Observed* vm = index.copies(resource, which).right();
+    const Observed* vm = index.copies(resource, which).current_vm();
     if (is_queue && (!vm || role_of(*vm, role).load != 0)) continue;
     const bool serves_now =
         vm && is_serving(type, *vm) &&

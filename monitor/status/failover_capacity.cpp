@@ -249,8 +249,8 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   std::optional<HostId> on;
   if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
     on = start->on;
-  } else if (const Observed* copy = copies.right()) {
-    if (reconciler::gives_way_to_cloud(*desired.resource, instance, *copy)) {
+  } else if (const Observed* copy = copies.current_vm()) {
+    if (reconciler::is_displaced_by_cloud(*desired.resource, instance, *copy)) {
       ledger_.give_back(copy->host, instance);
       return missing.push_back(placed);
     }

@@ -86,7 +86,7 @@ class Reporter {
                                                  ? "the leader is in safe mode"
                                                  : resource.name.value + " is quarantined"};
       const Copies copies = index_.copies(instance);
-      if (const Observed* vm = copies.right()) {
+      if (const Observed* vm = copies.current_vm()) {
         if (vm->host != HostId{}) row.host = vm->host;
         row.incarnation = vm->incarnation;
         row.state = vm->run == RunState::running    ? InstanceState::running
@@ -221,7 +221,7 @@ class Reporter {
     InstanceStatus status{instance.name, instance.roles, instance.address};
     status.seat = instance.seat;
     const Ensure ensure = cluster_.ensure_of(desired, instance.name);
-    const Observed* copy = copies.right();
+    const Observed* copy = copies.current_vm();
     status.interfaces = interface_status(instance, copy);
     // The recorded lease of a VM that does not run may be another system's by now.
     status.address =
@@ -295,8 +295,9 @@ class Reporter {
       status.load += (status.load.empty() ? "" : " ") + role.value + "=" + std::to_string(*load);
     }
     for (std::size_t i = 0; copy && i < instance.roles.size(); ++i) {
-      const CircuitBreaker* open = open_breaker(cluster_, instance.name, instance.roles[i], *copy,
-                                                desired.wanted[which].start_digests[i]);
+      const CircuitBreaker* open =
+          find_breaker_for_vm(cluster_, instance.name, instance.roles[i], *copy,
+                              desired.wanted[which].start_digests[i]);
       if (open) status.breakers.push_back(*open);
     }
     const Instance* joiner =
@@ -308,7 +309,7 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
-    status.is_empty_after_failover = may_be_replaced(instance);
+    status.is_empty_after_failover = may_restart_on_empty_disk(instance);
     if (!status.host) status.bound_to = find_binding_host(instance, copies);
     if (needs_replica_host(instance)) add_redundancy(copy, status);
     if (const StandbyStatus* standby = find_value(standbys_, instance.name))
@@ -426,7 +427,7 @@ class Reporter {
       if (is_started(role, copy, wanted.start_digests[i])) continue;
       started = false;
       // The circuit breaker counts even if the host has lost its failure counts.
-      if (open_breaker(cluster_, instance.name, role.name, copy, wanted.start_digests[i])) {
+      if (find_breaker_for_vm(cluster_, instance.name, role.name, copy, wanted.start_digests[i])) {
         return InstanceState::failed;
       }
       if (role_of(copy, role.name).start.count >= failures_before_failed)
@@ -492,7 +493,7 @@ class Reporter {
                            seen.health != Health::failing;
       if (seen.unchecked && !index_.in_flight(instance.name)) {
         add(ReasonCode::health_check_unknown,
-            "the " + check_of(name) + " has no result: " + seen.error);
+            "the " + describe_health_check(name) + " has no result: " + seen.error);
       }
       if (healthy && reason.code == ReasonCode::none &&
           is_check_overdue(*desired.type->role(name), *copy)) {
@@ -503,7 +504,8 @@ class Reporter {
       if (healthy) continue;
       if (!add_failure("start script of " + name.value, seen.start) &&
           seen.health == Health::failing && !std::exchange(check_described, false)) {
-        add(ReasonCode::health_check_failed, check_of(name) + " is failing: " + brief(seen.error));
+        add(ReasonCode::health_check_failed,
+            describe_health_check(name) + " is failing: " + brief(seen.error));
       }
     }
     const std::string differs = outdated_settings(cluster_, desired, instance, *copy);

@@ -139,7 +139,7 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         const Instance& instance = desired.instances[which];
         if (position_in(instance, role.name) == 0) continue;
         const Copies copies = index.copies(i, which);
-        const Observed* vm = copies.right();
+        const Observed* vm = copies.current_vm();
         if (!role.metrics) known[instance.name] = 0;
         if (!vm && !copies.is_awaited()) known[instance.name] = load_of_absent;
         if (!vm) continue;

@@ -41,7 +41,9 @@ struct Copies {
   // are in none of the other lists.
   std::vector<const Observed*> predecessors;
 
-  [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
+  [[nodiscard]] const Observed* current_vm() const {
+    return newest_is_live ? live.front() : nullptr;
+  }
   // True when other instances should wait to learn its state. A released VM on a lost host is no
   // such case, because it stays unknown until an administrator acts.
   [[nodiscard]] bool is_awaited() const { return !unknown.empty() && !released_on; }

@@ -22,8 +22,9 @@ inline constexpr Backoff action_backoff{std::chrono::milliseconds(500), std::chr
   return {instance, on, ActionSpec(StopStandby{}).index(), "failed"};
 }
 
-// The key of that count once a standby is ready. It delays nothing, but the next failure continues
-// it, so that a standby that keeps dying after its boot backs off too.
+// The key that holds the count of failed standbys once a standby is ready. The count then delays
+// nothing, but the next failure continues it, so that a standby that keeps dying after its boot
+// backs off too.
 [[nodiscard]] inline ActionKey recovered_standby_key(const InstanceName& instance, HostId on) {
   return {instance, on, ActionSpec(StopStandby{}).index(), "recovered"};
 }
@@ -42,9 +43,9 @@ inline void note_ready_standby(std::map<ActionKey, Failure>& failures, const Ins
     failures[recovered_standby_key(instance, on)] = {failed.mapped().count, now, {}};
 }
 
-// Forgets the failures of actions that have not failed for twice the longest delay. That of a
-// resize lasts for two days, because a replicated disk waits for up to one before its next attempt.
-// That of a standby must outlast the boot of the next one.
+// Forgets the failures of actions that have not failed for twice the longest delay. A failed resize
+// is remembered for two days, because a replicated disk waits for up to a day before its next
+// attempt. A failed standby is remembered until the next one has had time to boot.
 inline void expire_failures(std::map<ActionKey, Failure>& failures, Time now) {
   std::erase_if(failures, [now](const std::pair<const ActionKey, Failure>& entry) {
     static const std::size_t resize = ActionSpec(ResizeVm{}).index();

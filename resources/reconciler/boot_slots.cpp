@@ -23,7 +23,7 @@ bool boots_guest(const ActionSpec& work) {
 
 BootSlots::BootSlots(const ClusterState& cluster, const StateIndex& index) : cluster_(cluster) {
   for (const InFlight& command : cluster.in_flight) {
-    if (reports_progress(index.host(command.action.on))) take(command.action);
+    if (reports_progress(index.host(command.action.on))) count_boot(command.action);
   }
   const auto note_expiry = [&](Time at) { next_expiry_ = std::min(next_expiry_.value_or(at), at); };
   for (const Observed& seen : cluster.observed) {
@@ -44,7 +44,7 @@ BootSlots::BootSlots(const ClusterState& cluster, const StateIndex& index) : clu
   }
 }
 
-void BootSlots::take(const Action& action) {
+void BootSlots::count_boot(const Action& action) {
   if (!boots_guest(action.work)) return;
   ++in_cluster_;
   on_hosts_[action.on][action.resource].insert(action.instance);

@@ -10,7 +10,7 @@
 
 namespace cierzo::reconciler {
 
-// False for the takeover by a standby, which has booted already.
+// True when the action boots a guest. A takeover does not, because the standby has booted already.
 [[nodiscard]] bool boots_guest(const ActionSpec& work);
 
 class BootSlots {
@@ -19,7 +19,7 @@ class BootSlots {
   BootSlots(const ClusterState& cluster, const StateIndex& index);
 
   // Counts a planned action, if it boots a guest.
-  void take(const Action& action);
+  void count_boot(const Action& action);
   // Returns why a VM of the resource must wait for its boot on the host, or an empty string.
   [[nodiscard]] std::string queue_reason(const HostView& host, const ResourceName& resource) const;
   // The time at which the next slow boot ceases to count.
@@ -27,7 +27,7 @@ class BootSlots {
 
  private:
   const ClusterState& cluster_;
-  int in_cluster_ = 0;  // These two are complete only if they have a limit.
+  int in_cluster_ = 0;  // Each of these two counts is complete only if its limit is set.
   std::map<HostId, std::map<ResourceName, std::set<InstanceName>>> on_hosts_;
   std::optional<Time> next_expiry_;
 };

@@ -75,8 +75,8 @@ Subject Context::subject(std::size_t resource, std::size_t which) const {
           cluster.ensure_of(desired, instance.name)};
 }
 
-Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
-                         bool despite_maintenance) {
+Reason Context::action_obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
+                                bool despite_maintenance) {
   const FreeCapacity* capacity = ledger().of(on);
   const bool fences = std::holds_alternative<FenceVm>(work);  // It needs no hypervisor.
   if (!capacity || (!fences && !StateIndex::answers(*capacity->host))) {
@@ -137,7 +137,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
     // The maintenance of the gateway's host does not concern the instances behind it.
     despite_maintenance = despite_maintenance || !cluster.maintenance;
   }
-  if (Reason why = obstacle(instance, on, work, despite_maintenance); !why.empty()) {
+  if (Reason why = action_obstacle(instance, on, work, despite_maintenance); !why.empty()) {
     return wait(instance, why.code, std::move(why.text));
   }
   if (const auto* start = std::get_if<StartVm>(&work)) reservations.note_start(on, start->instance);
@@ -149,7 +149,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   plan.actions.push_back(
       {instance, on, std::move(work), std::move(reason), index.resource_of(instance)});
   ledger().of(on)->slots.take(plan.actions.back());
-  boots_.take(plan.actions.back());
+  boots_.count_boot(plan.actions.back());
   return Decision(Decision::Kind::act);
 }
 
@@ -166,7 +166,7 @@ Decision Context::wait(const InstanceName& instance, ReasonCode code, std::strin
   return Decision(Decision::Kind::wait);
 }
 
-Decision Context::await(const Action& sent) {
+Decision Context::wait_for_command(const Action& sent) {
   return wait(sent.instance, ReasonCode::action_in_progress, describe_progress(sent));
 }
 
@@ -175,7 +175,7 @@ Decision Context::block(const InstanceName& instance, ReasonCode code, std::stri
   return Decision(Decision::Kind::wait);
 }
 
-Decision Context::hold_failover(const Subject& s) {
+Decision Context::block_in_mass_failure(const Subject& s) {
   if (!mass_failure.on || !s.copies.lost_unconfirmed) return Decision::pass();
   return block(s.name, ReasonCode::mass_failure, mass_failure.reason);
 }

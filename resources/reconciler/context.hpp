@@ -43,8 +43,8 @@ struct Subject {
   const InstanceName& name;
   const DesiredDigests& wanted;
   Copies copies;
-  Ensure ensure;                        // ClusterState::ensure_of()
-  const Observed* vm = copies.right();  // The current VM; nullptr when none is known to exist.
+  Ensure ensure;                             // ClusterState::ensure_of()
+  const Observed* vm = copies.current_vm();  // The current VM; nullptr when none is known to exist.
 
   // Returns the type of the instance's i-th role.
   [[nodiscard]] const RoleType& role(std::size_t i) const {
@@ -69,7 +69,7 @@ class Context {
   [[nodiscard]] CapacityLedger& ledger() { return reservations.ledger(); }
   [[nodiscard]] const CapacityLedger& ledger() const { return reservations.ledger(); }
   // Returns the disk record with the changes of this plan.
-  [[nodiscard]] const DiskRecord& record(const Subject& s) const {
+  [[nodiscard]] const DiskRecord& disk_record(const Subject& s) const {
     return ledger().records().of(s.instance);
   }
   [[nodiscard]] Subject subject(std::size_t resource, std::size_t which) const;
@@ -82,16 +82,16 @@ class Context {
   // Gives up the instance's launch, which must exist.
   Decision terminate(Termination termination);
   // Returns why emit() would make the instance wait; empty when it would not.
-  [[nodiscard]] Reason obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
-                                bool despite_maintenance = false);
+  [[nodiscard]] Reason action_obstacle(const InstanceName& instance, HostId on,
+                                       const ActionSpec& work, bool despite_maintenance = false);
   // Makes the instance wait for something that ends by itself.
   Decision wait(const InstanceName& instance, ReasonCode code, std::string text);
   // Makes the instance of a command in flight wait for its end.
-  Decision await(const Action& sent);
+  Decision wait_for_command(const Action& sent);
   // Makes the instance wait for something that the cluster lacks. Its resource is then degraded.
   Decision block(const InstanceName& instance, ReasonCode code, std::string text);
   // Blocks the instance if mass-failure protection forbids its failover. (rule 19)
-  Decision hold_failover(const Subject& s);
+  Decision block_in_mass_failure(const Subject& s);
   // Makes the instance wait while the failure of `what` is backing off, and passes otherwise.
   Decision back_off(const InstanceName& instance, const std::string& what, const Failure& failure);
 

@@ -80,7 +80,7 @@ bool lacks_storage(const ClusterState& cluster, const Instance& instance, const 
 
 std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
                               const Copies& copies) {
-  if (copies.right()) return "its paused VM on " + index.host_name(copies.right()->host);
+  if (copies.current_vm()) return "its paused VM on " + index.host_name(copies.current_vm()->host);
   for (const Observed* disk : copies.disks) {
     if (is_abandoned(record, *disk) || disk->disk_unused) continue;
     return "its older disk on " + index.host_name(disk->host);
@@ -169,7 +169,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   const Copies copies = index.copies(instance);
   DiskRecord record = DiskRecords(cluster, index).of(instance);
   const auto awaited = find_awaited_disk(cluster, index, *found.desired, instance, record, copies);
-  const Observed* vm = copies.right();
+  const Observed* vm = copies.current_vm();
   const bool is_stale_vm =
       vm && vm->run == RunState::paused && awaited && awaited->host != vm->host;
   if ((vm && !is_stale_vm) || index.in_flight(name)) {
@@ -278,7 +278,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   if (!found.instance) return found.refusal;
   const Instance& instance = *found.instance;
   const StateIndex index(cluster);
-  const Observed* vm = index.copies(instance).right();
+  const Observed* vm = index.copies(instance).current_vm();
   const HostView* host = find_restore_host(cluster, instance, id, vm);
   if (host == nullptr) {
     return {Verdict::unknown_name, name.value + " has no retained disk " + id,
@@ -379,7 +379,7 @@ DiskDecision request_reset(const ClusterState& cluster, const Instance& instance
   return store_record(record, "it gets new disks; its current disks are retained");
 }
 
-std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost) {
+std::vector<std::string> instances_needing_host(const ClusterState& cluster, HostId lost) {
   const StateIndex index(cluster);
   const DiskRecords records(cluster, index);
   std::vector<std::string> names;

@@ -34,7 +34,8 @@ struct DiskDecision {
 [[nodiscard]] DiskDecision request_reset(const ClusterState& cluster, const Instance& instance);
 
 // The stateful instances that cannot start without this lost host.
-[[nodiscard]] std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost);
+[[nodiscard]] std::vector<std::string> instances_needing_host(const ClusterState& cluster,
+                                                              HostId lost);
 
 // The instances whose replica on one host has all acknowledged writes.
 struct HostedReplicas {

@@ -95,7 +95,7 @@ When::Bits situation_of(const Subject& s) {
 
 // An instance that is to leave its host stays in Plan::leaving while its replica is worked on.
 Decision maintain_replica(Steps& steps, const Subject& s) {
-  const Decision decision = steps.redundancy.maintain(s);
+  const Decision decision = steps.redundancy.maintain_replicas(s);
   // No work on a replica ends while QEMU hangs, so a later step would never get its turn.
   if (const Decision reset = reset_hung_process(steps.ctx, s)) return reset;
   if (decision && s.vm &&
@@ -125,7 +125,7 @@ Decision await_command(Context& ctx, const Subject& s) {
   note_evacuation(ctx, s, command->action);
   if (std::holds_alternative<MigrateVm>(command->action.work))
     return follow_sent_migration(ctx, s, command->action);
-  return ctx.await(command->action);
+  return ctx.wait_for_command(command->action);
 }
 
 struct Step {
@@ -144,10 +144,10 @@ constexpr Step step_table[] = {
     // Safety comes first, whatever is desired.
     {When::no_vm, stateless<request_fencing>},
     {When::always, maintain_replica},
-    {When::no_vm, stateless<leave_hung_disk>},
-    {When::unwanted, stateless<cut_shutdown_short>},
+    {When::no_vm, stateless<fail_over_from_hung_disk>},
+    {When::unwanted, stateless<force_pending_shutdown>},
     {When::always, stateless<await_command>},
-    {When::always, stateless<follow_launch>},
+    {When::always, stateless<reconcile_launch>},
     {When::always, stateless<remove_predecessor>},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
@@ -162,12 +162,12 @@ constexpr Step step_table[] = {
     {When::unwanted, stateless<move_stopped_disk>},
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
-    {When::settled, [](Steps& x, auto& s) { return follow_request(x.ctx, x.migrations, s); }},
+    {When::settled, [](Steps& x, auto& s) { return advance_user_request(x.ctx, x.migrations, s); }},
     {When::absent, [](Steps& x, auto& s) { return await_released_addresses(x.ctx, s.instance); }},
-    {When::absent, stateless<await_kept_address>},
-    {When::paused, stateless<await_kept_address>},
+    {When::absent, stateless<await_address_of_undeclared_vm>},
+    {When::paused, stateless<await_address_of_undeclared_vm>},
     {When::absent, stateless<inspect_replica>},
-    {When::absent, [](Steps& x, auto& s) { return x.dependencies.await_boot(s); }},
+    {When::absent, [](Steps& x, auto& s) { return x.dependencies.await_boot_dependencies(s); }},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::settled, [](Steps& x, auto& s) { return leave_host_without_ceph(x.ctx, x.images, s); }},
     {When::paused, stateless<discard_warm_vm>},
@@ -177,19 +177,19 @@ constexpr Step step_table[] = {
     {When::silent_on_host, stateless<reset_hung_guest>},
     // A running VM is moved or restarted on purpose.
     {When::running_on_host,
-     [](Steps& x, auto& s) { return leave_stopping_host(x.ctx, x.migrations, x.shutdown, s); }},
+     [](Steps& x, auto& s) { return evacuate_stopping_host(x.ctx, x.migrations, x.shutdown, s); }},
     {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_degraded_host(x.ctx, x.migrations, s); }},
-    {When::running, stateless<leave_before_interruption>},
+    {When::running, stateless<stop_before_spot_interruption>},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
-    {When::running, stateless<leave_for_hosts>},
+    {When::running, stateless<return_from_cloud>},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     {When::running_on_host, stateless<grow_vm>},
     // A replica is made while the guest boots.
-    {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild_replica(s); }},
     // The guest is provisioned and kept healthy.
     {When::silent, stateless<await_cloud_guest>},
     {When::silent, [](Steps& x, auto& s) { return monitor_from_host(x.ctx, x.dependencies, s); }},
@@ -208,22 +208,23 @@ constexpr Step step_table[] = {
     {When::answering, stateless<report_member_backoff>},
     {When::answering, stateless<report_missing_outputs>},
     // Housekeeping follows once the instance serves.
-    {When::running_on_host, [](Steps& x, auto& s) { return x.images.spread(s); }},
-    {When::running_on_host, [](Steps& x, auto& s) { return x.failover_images.prepare(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.images.ensure_second_copy(s); }},
+    {When::running_on_host,
+     [](Steps& x, auto& s) { return x.failover_images.copy_image_for_failover(s); }},
     {When::running_on_host, remove_unneeded_disk},
     {When::answering, stateless<retain_disk_left_on_host>},
     {When::running_on_host, stateless<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},
     {When::running_on_host, stateless<report_growth>},
-    {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},
+    {When::running, [](Steps& x, auto& s) { return x.update.report_pending_restart(s); }},
     {When::running, stateless<report_pending_join>},
-    {When::running, [](Steps& x, auto& s) { return x.redundancy.report(s); }},
+    {When::running, [](Steps& x, auto& s) { return x.redundancy.report_pending_sync(s); }},
     {When::running_on_host, stateless<report_failed_move>},
 };
 
 Decision stop_before_power_off(Context& ctx, const Subject& s) {
-  if (!s.vm || s.vm->run == RunState::stopping || !is_out_of_time(ctx, s.vm->host))
+  if (!s.vm || s.vm->run == RunState::stopping || !is_past_shutdown_deadline(ctx, s.vm->host))
     return Decision::pass();
   return ctx.emit(s.name, s.vm->host, make_stop(s.instance, *s.vm), "its host is shutting down");
 }
@@ -234,7 +235,7 @@ constexpr Step quarantine_table[] = {
     {When::always,
      [](Steps& x, auto& s) {
        const InFlight* command = x.ctx.index.in_flight(s.name);
-       return command ? x.ctx.await(command->action) : Decision::pass();
+       return command ? x.ctx.wait_for_command(command->action) : Decision::pass();
      }},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
@@ -265,7 +266,8 @@ void plan_quarantined(Steps& steps, const DesiredResource& desired) {
                     ctx.index.copies(instance),
                     ctx.cluster.ensure_of(desired, instance.name)};
     // No VM runs during a promotion. (rule 25.3)
-    if (s.copies.launch || ctx.record(s).replication.state == ReplicationState::promoting) continue;
+    if (s.copies.launch || ctx.disk_record(s).replication.state == ReplicationState::promoting)
+      continue;
     take_first_step(quarantine_table, steps, s);
   }
 }
@@ -284,7 +286,7 @@ void plan_resource(Steps& steps, std::size_t resource) {
   for (const std::size_t which : order) {
     const Subject s = steps.ctx.subject(resource, which);
     take_first_step(step_table, steps, s);
-    steps.redundancy.finish(s);
+    steps.redundancy.record_redundancy(s);
   }
 }
 
@@ -296,14 +298,14 @@ Plan make_plan(const ClusterState& cluster) {
   LiveMigration migrations(ctx, images, redundancy);
   requeue_for_fencing(ctx);
   // An evacuation must not take the capacity of an instance that returns to its host.
-  reserve_homes(ctx, std::nullopt);
+  reserve_restart_capacity(ctx, std::nullopt);
   int evacuating = reserve_evacuations(ctx);
   reserve_ceph_failovers(ctx, images);
   ctx.reservations.release_homes();
   close_breakers(ctx);
   collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
   plan_gateway(ctx);
-  collect_launches(ctx);
+  clean_up_launches(ctx);
   for (const auto& [name, quarantined] : cluster.quarantined) {
     if (quarantined.is_inert || quarantined.desired.resource->ensure == Ensure::absent) continue;
     Steps steps{ctx, images, failover_images, migrations, redundancy, evacuating};
@@ -313,16 +315,16 @@ Plan make_plan(const ClusterState& cluster) {
   for (const std::size_t resource : by_priority(cluster.desired)) {
     if (const int own = cluster.desired[resource].resource->priority; own != priority) {
       priority = own;
-      grant_claims(ctx, images);
-      reserve_homes(ctx, priority);
+      reserve_for_waiting_instances(ctx, images);
+      reserve_restart_capacity(ctx, priority);
     }
     Steps steps{ctx, images, failover_images, migrations, redundancy, evacuating};
     plan_resource(steps, resource);
   }
-  collect_replicas(ctx);
+  clean_up_orphaned_replicas(ctx);
   remove_pooled_disks(ctx);
   plan_warm_pools(ctx);
-  collect_snapshots(ctx);
+  delete_orphaned_snapshots(ctx);
   plan_standbys(ctx, images);
   record_leases(ctx);
   plan_releases(ctx);

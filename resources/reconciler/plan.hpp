@@ -29,18 +29,19 @@ struct Kept {
   ResourceName resource;  // It is empty for a disk that does not name its resource.
   auto operator<=>(const Kept&) const = default;
 };
-// Explains why it is kept and what to do, as the end of a sentence that starts with its name.
+// Explains why the VM or disk is kept and what to do, as the end of a sentence that starts with its
+// name.
 [[nodiscard]] std::string why_kept(const Kept& kept);
 
 // An instance that is to leave its host, because of a drain or of ClusterState::move.
 struct Leaving {
-  // goes: its move is in progress. waits: its turn will come. stays: it cannot move.
+  // A `waiting` instance moves when its turn comes. A `blocked` one cannot move.
   enum class State { in_progress, waiting, blocked };
   InstanceName instance;
   HostId host;
   State state = State::waiting;
   bool loses_disk = false;  // It restarts on an empty disk.
-  std::string reason;       // Why it waits or stays. If it goes, this is at most a remark.
+  std::string reason;       // Why it waits or is blocked. Otherwise at most a remark.
   bool live = false;        // It is live-migrated.
   ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
   bool has_turn = false;  // Its live migration begins once the VM is guarded. (rule 35.5)
@@ -66,10 +67,10 @@ struct DiskRedundancy {
   ScrubRecord scrub{};
 };
 
-// The planner's decision to give a cloud instance back.
+// The planner's decision to terminate a cloud instance.
 struct Termination {
-  // `unhealthy`: the next instance is its one replacement. `silent`: it never served, or no longer.
-  // `interrupted`: the cloud is about to take it back.
+  // An `unhealthy` instance is replaced only once. A `silent` one has never answered, or has ceased
+  // to. An `interrupted` one is about to be reclaimed by the cloud.
   enum class Cause { unwanted, unhealthy, silent, interrupted };
   InstanceName instance;
   Cause cause = Cause::unwanted;

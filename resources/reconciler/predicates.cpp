@@ -40,7 +40,7 @@ bool is_started(const RoleType& role, const Observed& vm, const std::string& inp
   return seen.configured_digest == inputs && seen.stopped_digest.empty();
 }
 
-bool serves(const RoleType& role, const Observed& vm) {
+bool is_role_serving(const RoleType& role, const Observed& vm) {
   if (!role.check) return true;
   const Health health = role_of(vm, role.name).health;
   return health == Health::passing || health == Health::flapping;
@@ -88,9 +88,9 @@ std::string restart_reason(const ClusterState& cluster, const DesiredResource& d
   return differs.empty() ? differs : "outdated: " + differs;
 }
 
-const CircuitBreaker* open_breaker(const ClusterState& cluster, const InstanceName& instance,
-                                   const RoleName& role, const Observed& vm,
-                                   const std::string& inputs) {
+const CircuitBreaker* find_breaker_for_vm(const ClusterState& cluster, const InstanceName& instance,
+                                          const RoleName& role, const Observed& vm,
+                                          const std::string& inputs) {
   if (cluster.breakers.empty()) return nullptr;  // Building the key would allocate.
   const auto found = cluster.breakers.find({instance, role});
   if (found == cluster.breakers.end()) return nullptr;

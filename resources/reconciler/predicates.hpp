@@ -12,13 +12,13 @@ namespace cierzo {
 
 // True when the instance may be restarted on an empty disk: it is stateless, and Cierzo creates its
 // disk on its host.
-[[nodiscard]] inline bool may_be_replaced(const Instance& instance) {
+[[nodiscard]] inline bool may_restart_on_empty_disk(const Instance& instance) {
   return !storage_traits(instance.disk).survives_host_loss && !instance.stateful;
 }
 
 // True when the instance starts elsewhere after the loss of its host, rather than waiting for it.
 [[nodiscard]] inline bool fails_over(const Instance& instance) {
-  return storage_traits(instance.disk).survives_host_loss || may_be_replaced(instance);
+  return storage_traits(instance.disk).survives_host_loss || may_restart_on_empty_disk(instance);
 }
 
 // True when the image may be copied between hosts. An unmanaged disk is the image itself, and an
@@ -33,7 +33,7 @@ namespace cierzo {
 }
 
 // Names a role's health check in a reason.
-[[nodiscard]] inline std::string check_of(const RoleName& role) {
+[[nodiscard]] inline std::string describe_health_check(const RoleName& role) {
   return "health check of " + role.value;
 }
 
@@ -49,7 +49,7 @@ namespace cierzo {
 [[nodiscard]] bool is_started(const RoleType& role, const Observed& vm, const std::string& inputs);
 
 // True when the role has no health check, or one that passes at least some of the time.
-[[nodiscard]] bool serves(const RoleType& role, const Observed& vm);
+[[nodiscard]] bool is_role_serving(const RoleType& role, const Observed& vm);
 
 // True when a role has been drained or stopped in this boot of the guest.
 [[nodiscard]] bool is_taken_down(const Observed& vm);
@@ -79,12 +79,13 @@ namespace cierzo {
                                          const Observed& vm);
 
 // Returns the role's circuit breaker if it is open for this VM and these inputs, or nullptr.
-[[nodiscard]] const CircuitBreaker* open_breaker(const ClusterState& cluster,
-                                                 const InstanceName& instance, const RoleName& role,
-                                                 const Observed& vm, const std::string& inputs);
+[[nodiscard]] const CircuitBreaker* find_breaker_for_vm(const ClusterState& cluster,
+                                                        const InstanceName& instance,
+                                                        const RoleName& role, const Observed& vm,
+                                                        const std::string& inputs);
 
 // True when the VM or disk predates the cluster's recovery, and its resource has not been applied
-// or deleted since. A disk that knows neither its age nor its resource counts as such. (rule 22)
+// or deleted since. That is assumed of a disk whose age and resource are unknown. (rule 22)
 [[nodiscard]] bool predates_recovery(const Observed& seen,
                                      const std::optional<Recovered>& recovered);
 

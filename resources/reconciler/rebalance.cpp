@@ -77,7 +77,7 @@ class Balance {
     return lines;
   }
 
-  [[nodiscard]] std::vector<std::string> bound_by_storage() const {
+  [[nodiscard]] std::vector<std::string> describe_storage_bound_vms() const {
     std::vector<std::string> lines;
     for (const Placed& placed : placed_) {
       const std::string why = ledger_.why_storage_binds(*placed.instance, placed.on);
@@ -96,7 +96,7 @@ class Balance {
     const auto on = current_host(index_, desired, resource, which);
     if (!on || !ledger_.of(*on)) return;
     const Copies copies = index_.copies(resource, which);
-    const Observed* copy = copies.right();
+    const Observed* copy = copies.current_vm();
     Placed placed{&desired, &instance, {}, *on, copies.tried, true};
     ++siblings_[{instance.resource, placed.role()}][*on];
     if (copy) {
@@ -271,8 +271,8 @@ std::vector<RebalanceMove> rebalance(const ClusterState& cluster) {
   return Balance(cluster).make();
 }
 
-std::vector<std::string> bound_by_storage(const ClusterState& cluster) {
-  return Balance(cluster).bound_by_storage();
+std::vector<std::string> describe_storage_bound_vms(const ClusterState& cluster) {
+  return Balance(cluster).describe_storage_bound_vms();
 }
 
 std::vector<std::string> affinity_violations(const ClusterState& cluster) {

@@ -25,7 +25,7 @@ struct RebalanceMove {
 [[nodiscard]] std::vector<RebalanceMove> rebalance(const ClusterState& cluster);
 
 // One line for each VM that cannot leave its host because no other host has its storage.
-[[nodiscard]] std::vector<std::string> bound_by_storage(const ClusterState& cluster);
+[[nodiscard]] std::vector<std::string> describe_storage_bound_vms(const ClusterState& cluster);
 
 // Returns one line for each VM whose host violates an affinity rule.
 [[nodiscard]] std::vector<std::string> affinity_violations(const ClusterState& cluster);

@@ -52,7 +52,7 @@ std::optional<HostId> current_host(const StateIndex& index, const DesiredResourc
   if (const Action* start = index.in_flight<StartVm>(desired.instances[which].name))
     return start->on;
   const Copies copies = index.copies(resource, which);
-  if (const Observed* copy = copies.right()) return copy->host;
+  if (const Observed* copy = copies.current_vm()) return copy->host;
   if (!copies.arrivals.empty()) return copies.arrivals.front()->host;
   if (!copies.disks.empty()) return copies.disks.front()->host;
   return std::nullopt;

@@ -22,7 +22,8 @@ class SeatSimulation {
       : index_(cluster), ledger_(cluster, index_) {}
 
   SeatCapacity add(const DesiredResource& resource) {
-    for (const auto& [name, surplus] : resource.surplus) release(index_.copies(surplus).right());
+    for (const auto& [name, surplus] : resource.surplus)
+      release(index_.copies(surplus).current_vm());
     SeatCapacity result{resource.resource->name};
     if (resource.resource->ensure != Ensure::running) return result;
     siblings_.clear();
@@ -55,7 +56,7 @@ class SeatSimulation {
     static const std::vector<const Observed*> nothing_failed;
     if (index_.in_flight<StartVm>(instance.name)) return {};  // The ledger has counted it.
     const Copies copies = index_.copies(instance);
-    const Observed* vm = copies.right();
+    const Observed* vm = copies.current_vm();
     const Observed* home = vm || copies.disks.empty() ? vm : copies.disks.front();
     std::map<HostId, int>& siblings = siblings_[instance.roles.front()];
     const HostView* host = home ? index_.host(home->host) : nullptr;

@@ -487,7 +487,8 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
   if (after.resource->ensure == Ensure::absent) return;
   const Places places = value_or(request.places, after.resource->name.value);
   for (const Instance& one : after.instances) {
-    if (may_be_replaced(one)) made.changes.back().add_empty_after_failover(one.name.value);
+    if (may_restart_on_empty_disk(one))
+      made.changes.back().add_empty_after_failover(one.name.value);
   }
   for (const RoleDisk& disk : disks) {
     api::RoleDiskRow& row = *made.changes.back().add_disks();

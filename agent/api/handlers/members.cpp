@@ -65,7 +65,7 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
     ties.known = ties.reachable && view.inventory_known;
     ties.reporting = ties.known && view.hypervisor_answers;
     if (!ties.lost) continue;
-    ties.disks = instances_awaiting(cluster, host);
+    ties.disks = instances_needing_host(cluster, host);
     names = unfenced_on(cluster, view);
     ties.instances.assign(names.begin(), names.end());
     return ties;

@@ -128,7 +128,7 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
     api::append(*row.mutable_snapshots_left_behind(),
                 find_snapshots_left_behind(cluster, one.move));
   }
-  api::append(*view.mutable_pinned(), bound_by_storage(cluster));
+  api::append(*view.mutable_pinned(), describe_storage_bound_vms(cluster));
   if (!cluster.move || plan.move_over) return view;
   view.set_current(cluster.move->instance.value);
   view.clear_moves();  // The next moves are unknown until this one has finished.

@@ -125,7 +125,7 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
 // volumes that the backup lacks are there.
 Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
                           CapacityLedger& ledger, const Instance& instance) {
-  const Observed* vm = index.copies(instance).right();
+  const Observed* vm = index.copies(instance).current_vm();
   const HostId home = vm ? vm->host : ledger.records().of(instance).host;
   const FreeCapacity* best = nullptr;
   std::string refusals;
@@ -158,7 +158,7 @@ Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
 // are fetched to `chosen`.
 Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
                            const Instance& instance, HostId chosen) {
-  const Observed* vm = index.copies(instance).right();
+  const Observed* vm = index.copies(instance).current_vm();
   const HostId home = vm ? vm->host : record.abandoned ? HostId{} : record.host;
   if (storage_traits(instance.disk).survives_host_loss || home == HostId{} || home == chosen)
     return {};
@@ -241,7 +241,7 @@ Assignment assign_pruning(const ClusterState& cluster, const StateIndex& index,
   if (desired != nullptr) {
     const std::set<RoleName> roles = covered_roles(*desired);
     for (const Instance& instance : desired->instances) {
-      const Observed* vm = index.copies(instance).right();
+      const Observed* vm = index.copies(instance).current_vm();
       if (vm && is_backed_up(instance, roles) && std::ranges::count(hosts, vm->host) > 0)
         return {{part_on(vm->host)}};
     }
@@ -282,7 +282,7 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
     return wait_for(name + " is " +
                     progress_of(command->action.work, index.host_name(command->action.on)));
   }
-  if (const Observed* vm = copies.right()) {
+  if (const Observed* vm = copies.current_vm()) {
     const bool boots = vm->readiness == Readiness::booting && vm->guest_error.empty() &&
                        cluster.now - vm->since < usual_boot_time;
     if (vm->run != RunState::running) return wait_for(name + " is not running");
@@ -350,7 +350,7 @@ bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired)
   const std::set<RoleName> roles = covered_roles(desired);
   return std::ranges::all_of(desired.instances, [&](const Instance& instance) {
     if (!is_backed_up(instance, roles)) return true;
-    const Observed* vm = index.copies(instance).right();
+    const Observed* vm = index.copies(instance).current_vm();
     return vm && std::ranges::all_of(instance.roles, [&](const RoleName& role) {
              const auto seen = vm->roles.find(role);
              return !desired.type->role(role)->start ||
@@ -382,7 +382,7 @@ int count_outdated_disks(const ClusterState& cluster, const DesiredResource& des
   const StateIndex index(cluster);
   const std::set<RoleName> roles = covered_roles(desired);
   return static_cast<int>(std::ranges::count_if(desired.instances, [&](const Instance& instance) {
-    const Observed* vm = index.copies(instance).right();
+    const Observed* vm = index.copies(instance).current_vm();
     if (!is_backed_up(instance, roles) || !vm || !vm->spec.is_known()) return false;
     return vm->spec.image != instance.image || !has_same_disks(vm->spec, instance.spec) ||
            !has_same_volumes(vm->spec, instance.spec);

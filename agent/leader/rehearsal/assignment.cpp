@@ -43,7 +43,7 @@ Assignment locate_kept_disks(const ClusterState& cluster, const StateIndex& inde
     const Instance* was = stored ? find_instance(*stored, name) : nullptr;
     if (!stored || !(vm.stateful || (was && was->stateful))) continue;
     // With `update: manual`, the VM may still have the root disk of an earlier manifest.
-    const Observed* seen = was ? index.copies(*was).right() : nullptr;
+    const Observed* seen = was ? index.copies(*was).current_vm() : nullptr;
     const bool keeps_root =
         was && vm.image == (seen && seen->spec.is_known() ? seen->spec.image : was->image);
     const auto is_kept = [&](const auto& volume) { return vm.volumes.contains(volume.first); };

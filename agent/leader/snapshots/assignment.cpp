@@ -79,7 +79,7 @@ Assignment assign_instance(const ClusterState& cluster, const StateIndex& index,
   if (!storage_traits(instance.disk).managed) return left_out(instance, "it has disk: shared");
   if (copies.launch) return left_out(instance, "it runs in a cloud");
   // A stateless instance that cannot start must not keep the others from their snapshot.
-  if (!instance.stateful && !stopped && !copies.right() && !index.in_flight(instance.name))
+  if (!instance.stateful && !stopped && !copies.current_vm() && !index.in_flight(instance.name))
     return left_out(instance, "it is not running");
   if (has_interrupted_rollback(cluster, index, instance, record))
     return left_out(instance, "its last rollback was interrupted");

@@ -14,8 +14,8 @@ struct CloudChoice {
 };
 
 // Returns the first cloud that is below its `max`, can be connected and has not failed lately.
-// Without one, the failed clouds take turns as their backoffs end, for which it requeues.
-// `shortage` is why no host can take the instance, and may be empty.
+// If there is none, it retries the failed clouds in turn, and requeues for the end of their
+// backoffs. `shortage` is why no host can take the instance, and may be empty.
 [[nodiscard]] CloudChoice choose_cloud(Context& ctx, const Subject& s, const RoleName& role,
                                        const std::string& shortage);
 

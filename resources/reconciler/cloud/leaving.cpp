@@ -16,7 +16,7 @@ DrainProgress drain_progress(const DesiredResource& desired, const Instance& ins
   return progress;
 }
 
-Decision leave_before_interruption(Context& ctx, const Subject& s) {
+Decision stop_before_spot_interruption(Context& ctx, const Subject& s) {
   if (!s.copies.launch || !s.copies.launch->interrupted) return Decision::pass();
   const std::string why = "the cloud has announced its spot interruption";
   if (const Decision decision = drain_roles(ctx, s.desired, s.instance, *s.vm, why))
@@ -25,7 +25,7 @@ Decision leave_before_interruption(Context& ctx, const Subject& s) {
   return ctx.terminate({s.name, Termination::Cause::interrupted, why});
 }
 
-Decision leave_for_hosts(Context& ctx, const Subject& s) {
+Decision return_from_cloud(Context& ctx, const Subject& s) {
   const bool* may_stop = find_value(ctx.cluster.cloud.returning, s.name);
   if (!s.copies.launch || !may_stop) return Decision::pass();
   // An outdated instance serves again, and then gets its turn in the rolling update.

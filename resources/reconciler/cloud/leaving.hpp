@@ -11,10 +11,10 @@ enum class DrainProgress { busy, overdue, done };
                                            const Observed& vm, Time now);
 
 // Takes a spot instance down at once when its interruption is announced. Its VM must run.
-Decision leave_before_interruption(Context& ctx, const Subject& s);
+Decision stop_before_spot_interruption(Context& ctx, const Subject& s);
 
 // Drains an instance of CloudState::returning, and stops it once the leader has confirmed the
 // return. Unlike a scale-in, it never stops an instance that still has work. Its VM must run.
-Decision leave_for_hosts(Context& ctx, const Subject& s);
+Decision return_from_cloud(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

@@ -78,7 +78,7 @@ Decision order_launch(Context& ctx, const Subject& s, const std::string& shortag
   if (ctx.cluster.maintenance) {
     return ctx.wait(s.name, ReasonCode::maintenance, cluster_maintenance_text);
   }
-  if (const Decision decision = ctx.hold_failover(s)) return decision;
+  if (const Decision decision = ctx.block_in_mass_failure(s)) return decision;
   const CloudChoice choice = choose_cloud(ctx, s, role, shortage);
   if (!choice.overflow) {
     const Reason& why = choice.reason;
@@ -154,7 +154,8 @@ Decision collect_launch(Context& ctx, const CloudLaunch& launch) {
   const Instance& surplus = desired->surplus.at(name);
   const Observed& vm = ctx.cluster.cloud.vms.at(name);
   if (vm.presence == Presence::present) {
-    if (const InFlight* command = ctx.index.in_flight(name)) return ctx.await(command->action);
+    if (const InFlight* command = ctx.index.in_flight(name))
+      return ctx.wait_for_command(command->action);
     if (const Decision decision = terminate_if_silent(ctx, launch, vm)) return decision;
     const auto resource = static_cast<std::size_t>(desired - ctx.cluster.desired.data());
     if (const Decision decision = scale_in(ctx, resource, surplus, vm)) return decision;
@@ -172,17 +173,17 @@ void place_overflow_last(const Context& ctx, std::size_t resource,
   if (!desired.resource->any_role(&RoleSpec::overflows)) return;
   std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     return !find_overflow(*desired.resource, desired.instances[which]) &&
-           !ctx.index.copies(resource, which).right();
+           !ctx.index.copies(resource, which).current_vm();
   });
 }
 
-bool gives_way_to_cloud(const Resource& resource, const Instance& instance, const Observed& vm) {
+bool is_displaced_by_cloud(const Resource& resource, const Instance& instance, const Observed& vm) {
   return resource.in_cloud.contains(instance.name) && vm.host != HostId{} &&
          vm.run != RunState::running && vm.paused_under == 0 && vm.checks_digest.empty();
 }
 
 Decision discard_warm_vm(Context& ctx, const Subject& s) {
-  if (!gives_way_to_cloud(*s.desired.resource, s.instance, *s.vm)) return Decision::pass();
+  if (!is_displaced_by_cloud(*s.desired.resource, s.instance, *s.vm)) return Decision::pass();
   return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), true},
                   "a cloud instance needs the address of this warm VM");
 }
@@ -212,7 +213,7 @@ Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject&
   return order_launch(ctx, s, shortage);
 }
 
-Decision follow_launch(Context& ctx, const Subject& s) {
+Decision reconcile_launch(Context& ctx, const Subject& s) {
   const CloudLaunch* launch = s.copies.launch;
   if (!launch) return Decision::pass();
   if (const Decision decision = stop_replaced_vm(ctx, s)) return decision;
@@ -280,7 +281,7 @@ Decision await_termination(Context& ctx, const InstanceName& name) {
                        : ctx.block(name, ReasonCode::cloud_error, text + ": " + error);
 }
 
-void collect_launches(Context& ctx) {
+void clean_up_launches(Context& ctx) {
   const CloudState& cloud = ctx.cluster.cloud;
   for (const auto& [name, launch] : cloud.launches) {
     if (launch.phase == LaunchPhase::terminated && !cloud.vms.contains(name)) {

@@ -13,10 +13,11 @@ namespace cierzo::reconciler {
 void place_overflow_last(const Context& ctx, std::size_t resource, std::vector<std::size_t>& order);
 
 // True for a warm VM whose address a scale-out has given to the cloud, until that VM has stopped.
-[[nodiscard]] bool gives_way_to_cloud(const Resource& resource, const Instance& instance,
-                                      const Observed& vm);
+[[nodiscard]] bool is_displaced_by_cloud(const Resource& resource, const Instance& instance,
+                                         const Observed& vm);
 
-// Stops such a VM instead of resuming it in the capacity that is reserved for failover.
+// Stops a warm VM that the cloud has displaced, instead of resuming it in the capacity that is
+// reserved for failover.
 Decision discard_warm_vm(Context& ctx, const Subject& s);
 
 // Starts an absent instance on a host or, if none has the capacity, orders its launch.
@@ -24,7 +25,7 @@ Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject&
 
 // Decides on a cloud instance that is not connected or has been silent for too long, and destroys
 // the VMs that it has replaced. Passes for an instance that is not in a cloud.
-Decision follow_launch(Context& ctx, const Subject& s);
+Decision reconcile_launch(Context& ctx, const Subject& s);
 
 // Retains a disk that a cloud instance has left on a host. Its next start would otherwise return to
 // that outdated disk, and take the capacity that the VMs of that host need for their own restart.
@@ -38,6 +39,6 @@ Decision await_termination(Context& ctx, const InstanceName& name);
 
 // Scales in or terminates the launches of instances that are not declared, and lists the finished
 // launches.
-void collect_launches(Context& ctx);
+void clean_up_launches(Context& ctx);
 
 }  // namespace cierzo::reconciler

@@ -36,7 +36,7 @@ std::string why_vm_is_not_drilled(const Context& ctx, const Subject& s) {
 }
 
 DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const HostedReplica* one = find_promotable(ctx, s);
   if (!one || syncing_replica(record) ||
       std::ssize(record.replicas) + 1 < s.instance.replication.copies)
@@ -117,10 +117,10 @@ std::string why_drill_is_called_off(Context& ctx, std::size_t resource) {
 
 // Returns "" if the instance keeps all its disks.
 std::string name_replaced_disks(const Context& ctx, const Subject& s) {
-  if (!may_be_replaced(s.instance) && !find_ready_standby(ctx, s)) return {};
+  if (!may_restart_on_empty_disk(s.instance) && !find_ready_standby(ctx, s)) return {};
   std::string text = "the root disk";
   for (const auto& volume : s.instance.volumes) {
-    if (may_be_replaced(s.instance)) text += " and the volume " + volume.first;
+    if (may_restart_on_empty_disk(s.instance)) text += " and the volume " + volume.first;
   }
   const bool has_snapshots =
       find_by(ctx.index.host(s.vm->host)->snapshot_holders, &SnapshotHolder::instance, s.name);
@@ -130,7 +130,7 @@ std::string name_replaced_disks(const Context& ctx, const Subject& s) {
 // Completes the requests of the plan, which the context has too. Returns the obstacle, if any.
 std::string assign_drill_hosts(Context& ctx, std::size_t resource, DrillPlan& drill) {
   if (std::string why = find_outage_beside_drill(ctx, resource); !why.empty()) return why;
-  reserve_homes(ctx, std::nullopt);
+  reserve_restart_capacity(ctx, std::nullopt);
   (void)reserve_evacuations(ctx);
   Dependencies dependencies(ctx);
   for (const std::size_t which : dependencies.placement_order(ctx.cluster.desired[resource])) {
@@ -186,7 +186,7 @@ DrillPlan plan_drill(ClusterState cluster, const ResourceName& name, HostId from
       return {{"job " + other->id + " is working on " + instance.name.value,
                "run: agentctl job wait " + other->id}};
     }
-    const Observed* vm = index.copies(instance).right();
+    const Observed* vm = index.copies(instance).current_vm();
     if (vm && vm->host == from && cluster.ensure_of(*desired, instance.name) == Ensure::running)
       drill.requests[instance.name] = {
           .kind = InstanceRequest::Kind::drill, .from = from, .vm = to_string(vm->incarnation)};

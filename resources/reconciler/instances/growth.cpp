@@ -71,7 +71,7 @@ bool must_leave_replicas(const Context& ctx, const Subject& s, const ResizeVm& w
   const auto grows = [&](const auto& size) {
     return size.second > value_or(s.vm->primary.layout.sizes, size.first);
   };
-  return has_replica(ctx.record(s).replication) && std::ranges::any_of(work.disk_sizes, grows);
+  return has_replica(ctx.disk_record(s).replication) && std::ranges::any_of(work.disk_sizes, grows);
 }
 
 Reason why_disks_lack_space(Context& ctx, const Subject& s, const ResizeVm& work) {
@@ -103,7 +103,7 @@ Reason why_disks_wait(Context& ctx, const Subject& s, const ResizeVm& work) {
   if (cluster.snapshots && cluster.snapshots->busy.contains(s.instance.resource))
     return pending("waiting for the end of a snapshot");
   if (!storage_traits(s.vm->disk).replicated) return {};
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   if (syncing_replica(record) || !s.vm->primary.is_settled() ||
       ctx.index.replicating(s.name, s.vm->host)) {
     return pending("waiting for the sync of its replica");
@@ -136,7 +136,7 @@ Reason resize_obstacle(Context& ctx, const Subject& s, const ResizeVm& work) {
     return {ReasonCode::resize_blocked,
             shortage + ". Free capacity there, or run: agentctl migrate " + s.name.value};
   }
-  Reason why = ctx.obstacle(s.name, host, work);
+  Reason why = ctx.action_obstacle(s.name, host, work);
   const Failure* failure = ctx.cluster.failure_of(s.name, host, work);
   const bool has_gap = failure && must_leave_replicas(ctx, s, work) &&
                        ctx.cluster.now < failure->last + delay_after_gap(*failure);

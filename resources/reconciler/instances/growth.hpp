@@ -7,8 +7,8 @@
 
 namespace cierzo {
 
-// Returns the spec that a VM on a host is to get while it runs. It is none if the VM has all the
-// sizes that it can get so, or is about to be restarted anyway.
+// Returns the spec that a VM on a host is to get while it runs. It is none if the VM cannot grow
+// any further without a restart, or is about to be restarted anyway.
 [[nodiscard]] std::optional<VmSpec> pending_growth(const ClusterState& cluster,
                                                    const DesiredResource& desired,
                                                    const Instance& instance, const Observed& vm);
@@ -20,7 +20,7 @@ namespace cierzo {
 
 namespace reconciler {
 
-// It passes while the VM has to wait, so that the VM is still maintained.
+// Resizes a running VM. It passes while the VM has to wait, so that the VM is still maintained.
 Decision grow_vm(Context& ctx, const Subject& s);
 
 // Reports what the growth of the VM waits for.

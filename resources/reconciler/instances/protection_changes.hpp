@@ -8,8 +8,9 @@
 
 namespace cierzo {
 
-// Returns an error for each role with a VM that would be fenced otherwise than it is declared.
-// Without `new_disks`, also for each that becomes stateful while nobody knows where its disks are.
+// Returns an error for each role with a VM whose fencing would differ from its declaration. Without
+// `new_disks`, a role also gets an error if it becomes stateful while the location of its disks is
+// unknown.
 [[nodiscard]] std::vector<std::string> find_unsafe_protection_changes(const DesiredResource& before,
                                                                       const DesiredResource& after,
                                                                       const ClusterState& cluster,

@@ -52,7 +52,7 @@ Decision follow_migration(Context& ctx, LiveMigration& migrations, const Subject
 // Returns why the instance cannot start on that host with its data, once it has no VM.
 RequestProblem check_start_on(Context& ctx, const Subject& s, const HostView& to) {
   if (!pool_rank(s.instance, to)) return {to.name + " is not in its pool"};
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const HostId home = s.vm                      ? s.vm->host
                       : !s.copies.disks.empty() ? s.copies.disks.front()->host
                                                 : record.host;
@@ -79,7 +79,7 @@ RequestProblem check_migration(Context& ctx, const Subject& s) {
   ImageDistribution images(ctx);
   Redundancy redundancy(ctx, images);
   LiveMigration migrations(ctx, images, redundancy);
-  reserve_homes(ctx, std::nullopt);
+  reserve_restart_capacity(ctx, std::nullopt);
   Decision decision = Decision::pass();
   std::optional<std::string> obstacle = try_migration(ctx, migrations, s, decision);
   if (!obstacle) return {};
@@ -125,7 +125,7 @@ RequestProblem check_subject(Context& ctx, const Subject& s, InstanceRequest& re
       }
       return to ? check_start_on(ctx, s, *to) : RequestProblem{};
     case RequestKind::restart:
-      if (Dependencies(ctx).await_boot(s)) {
+      if (Dependencies(ctx).await_boot_dependencies(s)) {
         return {"it could not start again: a role that it starts after is not ready",
                 "a reset needs no new start"};
       }
@@ -154,11 +154,11 @@ Decision stop_instance(Context& ctx, const Subject& s) {
     return power_off(ctx, s, "stopped by " + ctx.cluster.stopped.at(s.name),
                      request != nullptr && request->force);
   }
-  return await_unseen_stop(ctx, s);
+  return await_stop_of_unknown_vm(ctx, s);
 }
 
 // This command is sent beside another one. Both destroy the same incarnation.
-Decision cut_shutdown_short(Context& ctx, const Subject& s) {
+Decision force_pending_shutdown(Context& ctx, const Subject& s) {
   const InstanceRequest* request = ctx.cluster.find_request(s.name, RequestKind::stop);
   const Action* shutdown = ctx.index.in_flight<StopVm>(s.name);
   if (!request || !request->force || !s.vm || !shutdown || shutdown->on != s.vm->host)
@@ -184,7 +184,7 @@ Decision reset_hung_process(Context& ctx, const Subject& s) {
                   "requested by " + request->user);
 }
 
-Decision follow_request(Context& ctx, LiveMigration& migrations, const Subject& s) {
+Decision advance_user_request(Context& ctx, LiveMigration& migrations, const Subject& s) {
   const InstanceRequest* request = find_value(ctx.cluster.requests, s.name);
   if (!request || request->kind == RequestKind::start || request->kind == RequestKind::stop)
     return Decision::pass();

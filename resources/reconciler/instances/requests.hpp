@@ -13,8 +13,9 @@ struct RequestProblem {
   std::string text{}, hint{};
 };
 
-// Checks a new request, and fills in its `from` and `failures`. `cluster` need not have it.
-// Precondition: the instance is among the wanted ones, and `to` is zero or a host of `cluster`.
+// Checks a new request, and fills in its `from` and `failures`. `cluster` need not contain the
+// request. Precondition: the instance is among the wanted ones, and `to` is zero or a host of
+// `cluster`.
 [[nodiscard]] RequestProblem check_request(ClusterState cluster, const InstanceName& name,
                                            InstanceRequest& request);
 
@@ -24,7 +25,7 @@ namespace reconciler {
 Decision stop_instance(Context& ctx, const Subject& s);
 
 // Ends the wait for a guest that is being shut down, if a user has asked for a forced stop.
-Decision cut_shutdown_short(Context& ctx, const Subject& s);
+Decision force_pending_shutdown(Context& ctx, const Subject& s);
 
 // Sends a user's reset of a VM whose QEMU hangs, even if it is paused or has a command in flight.
 Decision reset_hung_process(Context& ctx, const Subject& s);
@@ -32,7 +33,7 @@ Decision reset_hung_process(Context& ctx, const Subject& s);
 // Takes the next step of a restart, a reset or a migration, and adds its end to Plan::requests. An
 // instance without a VM is not started until the request has changed, so its job cannot miss that.
 // A drill delays no start.
-Decision follow_request(Context& ctx, LiveMigration& migrations, const Subject& s);
+Decision advance_user_request(Context& ctx, LiveMigration& migrations, const Subject& s);
 
 }  // namespace reconciler
 }  // namespace cierzo

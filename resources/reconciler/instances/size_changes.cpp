@@ -97,7 +97,7 @@ std::vector<std::string> find_resize_errors(const std::vector<DesiredResource>& 
       const Instance* was = find_by(before->instances, &Instance::name, now.name);
       if (!was || cluster.ensure_of(after, now.name) != Ensure::running) continue;
       const Copies copies = index.copies(now);
-      const Observed* vm = copies.right();
+      const Observed* vm = copies.current_vm();
       if (copies.launch || (!vm && copies.unknown.empty())) continue;
       SizeError error;
       if (!may_restart) error = find_needless_restart(*was, now, vm ? vm->spec : was->spec);

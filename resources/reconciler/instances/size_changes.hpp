@@ -16,8 +16,8 @@ namespace cierzo {
                                            std::string path);
 
 // One error for each role whose VMs would grow beyond the capacity of their hosts. Without
-// `allow_restart`, also one for each that declares a maximum, and would be restarted for a size all
-// the same. `changed` are the resources of one request, and `places` is by their names.
+// `allow_restart`, a role also gets an error if it declares a maximum size and the resize would
+// still restart it. `changed` are the resources of one request, and `places` is by their names.
 [[nodiscard]] std::vector<std::string> find_resize_errors(
     const std::vector<DesiredResource>& changed, const ClusterState& cluster,
     const std::map<std::string, Places>& places, bool allow_restart);

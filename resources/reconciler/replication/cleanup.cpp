@@ -19,7 +19,8 @@ Decision try_on_replica(Context& ctx, const HostedReplica& one, Replicate::Step 
   const InstanceName& name = one.replica->instance;
   Replicate work{step, one.replica->generation};
   work.spare = spare;
-  if (ctx.index.replicating(name, one.host->id) || !ctx.obstacle(name, one.host->id, work).empty())
+  if (ctx.index.replicating(name, one.host->id) ||
+      !ctx.action_obstacle(name, one.host->id, work).empty())
     return Decision::pass();
   return ctx.emit(name, one.host->id, work, std::move(reason));
 }
@@ -46,7 +47,7 @@ Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplic
 
 // Returns one of the replicas that are complete and in sync if there are enough, or nullptr.
 const HostedReplica* find_successor(const Context& ctx, const Subject& s) {
-  std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, ctx.record(s));
+  std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, ctx.disk_record(s));
   std::erase_if(found, [](const HostedReplica* one) { return !one->replica->complete; });
   return std::ssize(found) + 1 >= s.instance.replication.copies ? found.front() : nullptr;
 }
@@ -61,7 +62,7 @@ Decision undo_sync(Context& ctx, const HostedReplica& one) {
 }
 
 Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old) {
-  const DiskRecord& disk = ctx.record(s);
+  const DiskRecord& disk = ctx.disk_record(s);
   if (!old.replica->complete) {
     // Its host may have lost power between the end of the sync and the confirmation.
     if (old.replica->generation == generation_with_all_writes(ctx.cluster, disk))
@@ -132,8 +133,8 @@ std::string why_retained(const Context& ctx, const Replica& replica) {
   return "it predates the recovery and may be newer than the disk; check the VM's data";
 }
 
-Decision tidy_replicas(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+Decision remove_unneeded_replicas(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.disk_record(s);
   if (record.replication.state == ReplicationState::promoting) return Decision::pass();
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {
     const RecordedReplica* recorded = replica_on(record.replication, one.host->id);
@@ -162,7 +163,7 @@ Decision erase_replicas(Context& ctx, const InstanceName& name) {
   return Decision::pass();
 }
 
-void collect_replicas(Context& ctx) {
+void clean_up_orphaned_replicas(Context& ctx) {
   const auto has_none = [](const HostView& host) { return host.replicas.empty(); };
   if (std::ranges::all_of(ctx.cluster.hosts, has_none)) return;
   std::set<std::string_view> decided;  // An instance gets at most one action.

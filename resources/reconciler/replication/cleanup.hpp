@@ -7,15 +7,15 @@
 
 namespace cierzo::reconciler {
 
-// For an instance of a resource that is running or stopped.
-Decision tidy_replicas(Context& ctx, const Subject& s);
+// Cleans up the replicas of an instance whose resource is running or stopped.
+Decision remove_unneeded_replicas(Context& ctx, const Subject& s);
 
-// For an instance of a resource that is being deleted. It waits for the end of the VM.
+// Erases the replicas of an instance whose resource is being deleted, once its VM has ended.
 Decision erase_replicas(Context& ctx, const InstanceName& name);
 
-// For the replicas of surplus and undeclared instances. A replica stays as long as its disk record,
-// and then moves to the retention area, because it may be the last copy of the data.
-void collect_replicas(Context& ctx);
+// Cleans up the replicas of surplus and undeclared instances. A replica stays as long as its disk
+// record, and then moves to the retention area, because it may be the last copy of the data.
+void clean_up_orphaned_replicas(Context& ctx);
 
 // Returns the reason for the action that retains an outdated replica.
 [[nodiscard]] std::string why_retained(const Context& ctx, const Replica& replica);

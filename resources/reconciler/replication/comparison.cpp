@@ -61,7 +61,7 @@ Decision await_image_digests(Context& ctx, const Subject& s, const Observed& dis
 Decision inspect_replica(Context& ctx, const Subject& s) {
   if (!storage_traits(s.instance.disk).replicated || s.copies.disks.empty())
     return Decision::pass();
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const Observed& disk = *s.copies.disks.front();
   if (disk.host != record.host || generation_with_all_writes(ctx.cluster, record) == 0) {
     return Decision::pass();
@@ -93,14 +93,15 @@ Decision inspect_replica(Context& ctx, const Subject& s) {
   const Replicate step{Replicate::Step::inspect, one->replica->generation};
   const Failure* failure = ctx.cluster.failure_of(s.name, one->host->id, step);
   if (failure && failure->count >= inspections_max) return Decision::pass();
-  if (const Action* sent = ctx.index.replicating(s.name, one->host->id)) return ctx.await(*sent);
+  if (const Action* sent = ctx.index.replicating(s.name, one->host->id))
+    return ctx.wait_for_command(*sent);
   return ctx.emit(s.name, one->host->id, step, "the disk is compared with it before the start");
 }
 
 // A small difference is no proof, because unacknowledged writes may have reached only the replica.
 // It must therefore not keep the VM down when the replica cannot take over.
 DiskSamples samples_for_start(Context& ctx, const Subject& s, const Observed& disk) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const HostedReplica* one = find_replica_with_all_writes(ctx.cluster, ctx.index, record);
   if (!one || disk.host != record.host) return {};
   DiskSamples samples = one->replica->samples;

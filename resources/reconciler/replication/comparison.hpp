@@ -9,7 +9,8 @@
 
 namespace cierzo::reconciler {
 
-// Has the replica inspected for an instance without a VM, and makes the start wait for that.
+// Orders the inspection of the replica of an instance without a VM, and makes the start wait for
+// the result.
 Decision inspect_replica(Context& ctx, const Subject& s);
 
 // Returns the samples that a start on this disk is to be compared with; possibly none.

@@ -43,7 +43,7 @@ const HostedReplica* choose_replica(Context& ctx, const Subject& s,
 
 // True when nothing is known against the content of the instance's disk on the primary.
 bool is_disk_sound(const Context& ctx, const Subject& s) {
-  const HostId primary = ctx.record(s).host;
+  const HostId primary = ctx.disk_record(s).host;
   return std::ranges::none_of(ctx.index.observed(s.name), [&](const Observed* seen) {
     return seen->host == primary && (seen->disk_unfit || seen->primary.own_disk_fails);
   });
@@ -51,7 +51,7 @@ bool is_disk_sound(const Context& ctx, const Subject& s) {
 
 // Returns why the instance must leave its disk for the replica; empty when it need not.
 std::string promotion_reason(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const std::string name = ctx.index.host_name(record.host);
   if (s.vm && !has_superseded_vm(ctx, s)) {
     if (s.vm->awaits_space) return "host " + name + " has no space for its disk";
@@ -105,7 +105,7 @@ bool must_wait_for_space(Context& ctx, const Subject& s, const HostedReplica& to
 // Returns the replica that was in sync before starts that have all failed, or nullptr. A host
 // records each VM in the disk's owner file before it runs, so none has written since. (rule 25.8)
 const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (record.replication.state != ReplicationState::degraded || !s.copies.live.empty() ||
       !s.copies.unknown.empty() || s.copies.disks.empty() || s.ensure != Ensure::running) {
     return nullptr;
@@ -121,7 +121,7 @@ const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const 
 // True when the promotion cannot end, and the former disk is the better choice. That disk has every
 // acknowledged write unless it is unfit, because no VM runs while the record is `promoting`.
 bool must_cancel_promotion(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const HostView* host = ctx.index.host(record.next_host);
   if (!host) return true;
   const auto on_primary = [&](const Observed* seen) {
@@ -142,7 +142,7 @@ bool must_cancel_promotion(const Context& ctx, const Subject& s) {
 }
 
 Decision continue_promotion(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (!s.copies.live.empty()) {
     const Observed& vm = *s.copies.live.front();
     return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
@@ -174,7 +174,7 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
 }  // namespace
 
 const HostedReplica* find_promotable(Context& ctx, const Subject& s) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   std::vector<const HostedReplica*> found;
   for (const RecordedReplica& recorded : record.replicas) {
     const HostedReplica* one = find_replica(ctx.index, s.name, recorded);
@@ -200,7 +200,7 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
   if (!pool_rank(s.instance, host)) return "is not in its pool";
   // After a larger failure than the reserve covers, only as many replicas are promoted as can run.
   FreeCapacity capacity = for_return(*ctx.ledger().of(host.id));
-  if (const DiskRecord& record = ctx.record(s);
+  if (const DiskRecord& record = ctx.disk_record(s);
       host.id != record.host && host.id != record.next_host)
     capacity.hold(ctx.ledger().reserve(host.id).promoting());
   const Reason why = cannot_take(capacity, s.instance);
@@ -208,13 +208,13 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
 }
 
 bool has_superseded_vm(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   return s.vm && record.host != HostId{} && s.vm->host != record.host &&
          s.vm->host != record.next_host;
 }
 
 bool can_restart_on_replica(Context& ctx, const Subject& s) {
-  if (!is_in_sync(ctx, ctx.record(s).replication)) return false;
+  if (!is_in_sync(ctx, ctx.disk_record(s).replication)) return false;
   const HostedReplica* replica = find_promotable(ctx, s);
   return replica && replica->host->drain == HostDrain::no &&
          why_cannot_start(ctx, s, *replica->host).empty();
@@ -228,7 +228,7 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
     // No VM has run since the other replicas were in sync, so any of them can take over instead.
     const HostView* host = ctx.index.host(replication.replica);
     if (!host || host->state == HostState::lost ||
-        promotion_keeps_failing(ctx.cluster, ctx.record(s))) {
+        promotion_keeps_failing(ctx.cluster, ctx.disk_record(s))) {
       if (const HostedReplica* other = find_promotable(ctx, s))
         begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *other);
     }
@@ -247,7 +247,7 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
   if (!is_in_sync(ctx, replication)) return Decision::pass();
   const std::string why = promotion_reason(ctx, s);
   if (why.empty()) return Decision::pass();
-  if (const Decision decision = ctx.hold_failover(s)) return decision;
+  if (const Decision decision = ctx.block_in_mass_failure(s)) return decision;
   const HostedReplica* replica = find_promotable(ctx, s);
   if (!replica) return Decision::pass();  // The instance waits for whichever host returns first.
   if (s.vm && must_wait_for_space(ctx, s, *replica)) return Decision::pass();

@@ -34,7 +34,7 @@ std::string why_not_fenced(const Context& ctx, const Subject& s, const Observed&
 
 // Makes the record `promoting`, or returns why no replica can take over. (rule 37.2)
 std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (record.replication.state == ReplicationState::promoting) {
     const HostView* next = ctx.index.host(record.next_host);
     if (next && StateIndex::answers(*next)) return {};
@@ -94,9 +94,10 @@ std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& 
 
 }  // namespace
 
-Decision leave_hung_disk(Context& ctx, const Subject& s) {
+Decision fail_over_from_hung_disk(Context& ctx, const Subject& s) {
   const bool is_replicated = storage_traits(s.instance.disk).replicated;
-  const bool is_replaced = !is_replicated && may_be_replaced(s.instance) && !s.copies.launch;
+  const bool is_replaced =
+      !is_replicated && may_restart_on_empty_disk(s.instance) && !s.copies.launch;
   if ((!is_replicated && (!is_replaced || s.copies.unknown.empty())) || s.ensure != Ensure::running)
     return Decision::pass();
   for (const Observed* seen : ctx.index.observed(s.name)) {
@@ -107,7 +108,7 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
       continue;
     }
     // An older VM or disk on such a host would keep the instance from starting too.
-    const DiskRecord& record = ctx.record(s);
+    const DiskRecord& record = ctx.disk_record(s);
     const bool has_left =
         seen == s.copies.left &&
         (seen->leave.to == record.host || !replicas_handed_over(record, seen->leave.to).empty());
@@ -125,7 +126,7 @@ Decision leave_hung_disk(Context& ctx, const Subject& s) {
         is_suspended ? describe_suspension(host, *seen) : why_unreachable(host);
     std::string why = why_not_fenced(ctx, s, *seen);
     if (why.empty() && is_replaced) why = reserve_replacement(ctx, s, *seen);
-    if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.await(*sent);
+    if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.wait_for_command(*sent);
     if (why.empty() && is_replicated && is_primary) why = promote_from_hung_disk(ctx, s);
     if (why.empty() && ignores_clause(ctx.cluster, 3, 37)) continue;
     if (why.empty()) return ctx.emit(s.name, host.id, FenceVm{seen->incarnation}, fault);

@@ -7,6 +7,6 @@ namespace cierzo::reconciler {
 // Begins the promotion and has the VM fenced. promote_replica() continues from there, or start_vm()
 // for a stateless VM. The step comes before the wait for commands in flight, because those may hang
 // with the disk.
-Decision leave_hung_disk(Context& ctx, const Subject& s);
+Decision fail_over_from_hung_disk(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

@@ -26,7 +26,7 @@ bool awaits_reboot(const HostView& host) {
 Reason await_former_primary(Context& ctx, const Subject& s) {
   const Time until = s.vm->primary.since + former_primary_report_time;
   if (until <= ctx.cluster.now) return {};
-  for (const FormerCopy& copy : ctx.record(s).replication.former) {
+  for (const FormerCopy& copy : ctx.disk_record(s).replication.former) {
     const HostView* host = ctx.index.host(copy.host);
     if (!copy.is_disk || !host || !host->drained_for_reboot || !StateIndex::answers(*host))
       continue;
@@ -38,7 +38,7 @@ Reason await_former_primary(Context& ctx, const Subject& s) {
 
 std::optional<Leaving> wait_for_replica_host(const Context& ctx, const Subject& s) {
   std::optional<Leaving> blocked;
-  for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
+  for (const RecordedReplica& replica : ctx.disk_record(s).replication.replicas) {
     const HostView* host = ctx.index.host(replica.host);
     if (!host || gives_up_replicas(*host) || host->degraded || !pool_rank(s.instance, *host))
       continue;

@@ -11,7 +11,8 @@
 namespace cierzo::reconciler {
 
 // True when disks wait for the host whatever their size: it is drained for a reboot, or it is back
-// and about to be ready. A shutdown alone may be for good, and nobody has accepted a single copy.
+// and about to be ready. A shutdown without such a drain may be permanent, and no administrator has
+// then agreed to run with a single copy.
 [[nodiscard]] bool awaits_reboot(const HostView& host);
 
 // Returns why no other host gets a replica just after the VM has left a host that is drained for a

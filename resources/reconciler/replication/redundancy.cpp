@@ -80,7 +80,7 @@ bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& repl
 // The next step of a sync would cancel the backup. A move that only improves the placement waits.
 bool sync_awaits_backup(const Context& ctx, const Subject& s) {
   if (!ctx.cluster.backing_up.contains(s.instance.resource)) return false;
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const auto moves = [&](const RecordedReplica& one) { return must_move(ctx, s, one); };
   return !s.vm->primary.has_link(Link::hashing) && !s.vm->primary.has_link(Link::copying) &&
          !lacks_current_copies(record, s.instance) && !is_leaving(ctx, s) &&
@@ -104,7 +104,7 @@ Duration replica_timeout_of(const Subject& s) {
 // Returns the hosts with a former copy that are away, and may be back soon.
 std::vector<const HostView*> find_awaited_hosts(const Context& ctx, const Subject& s) {
   std::vector<const HostView*> hosts;
-  for (const FormerCopy& copy : ctx.record(s).replication.former) {
+  for (const FormerCopy& copy : ctx.disk_record(s).replication.former) {
     const HostView* host = ctx.index.host(copy.host);
     if (!host || host->id == s.vm->host || !pool_rank(s.instance, *host)) continue;
     if (is_poor_sync_target(s, *host)) continue;
@@ -198,7 +198,7 @@ const ReplicaLink* find_unrecorded_link(const ReplicationRecord& record, const O
 }
 
 bool is_ready_for_sync(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   return s.vm->primary.is_settled() && !find_unrecorded_link(record.replication, *s.vm) &&
          record.host == s.vm->host && record.next_host == HostId{} && record.restore.empty() &&
          !record.abandoned && !(s.copies.disks.empty() && is_finishing_takeover(ctx, s));
@@ -224,7 +224,7 @@ std::string why_replica_is_gone(const Context& ctx, const InstanceName& name,
 }
 
 DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const Reason& pending) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   DiskRedundancy entry{s.name, record.replication.state, record.host, {}, 0, 0, pending.text};
   entry.blocked = pending.code == ReasonCode::replica_missing;
   entry.copies = s.instance.replication.copies;
@@ -288,13 +288,13 @@ std::vector<Subject> find_failovers(const Context& ctx) {
 
 }  // namespace
 
-Decision Redundancy::pause(ReasonCode code, std::string text) {
+Decision Redundancy::postpone_sync(ReasonCode code, std::string text) {
   current_.pending = {code, std::move(text)};
   return Decision::pass();
 }
 
 // Takes the capacity for the failovers of this priority that the plan has not yet started.
-// The caller gives it back. Higher priorities already have theirs (grant_claims).
+// The caller gives it back. Higher priorities already have theirs (reserve_for_waiting_instances).
 std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(int priority) {
   if (!failovers_) failovers_.emplace(find_failovers(ctx_));
   const std::map<HostId, int> no_siblings;
@@ -320,8 +320,9 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
 }
 
 // `relocates` is the host of a misplaced replica that the new one is to replace.
-ReplicaPlacement Redundancy::place(const Subject& s, HostId primary, const HostView* relocates) {
-  const ReplicationRecord& record = ctx_.record(s).replication;
+ReplicaPlacement Redundancy::choose_replica_host(const Subject& s, HostId primary,
+                                                 const HostView* relocates) {
+  const ReplicationRecord& record = ctx_.disk_record(s).replication;
   const std::string image = s.vm ? s.vm->spec.image : s.instance.image;
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
   request.only = current_.destination;
@@ -333,7 +334,7 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary, const HostV
       request.zones.insert(host->zone);
   }
   for (const HostView& host : ctx_.cluster.hosts) {
-    if (relocates && !relocations_.allows(s, *relocates, host)) request.taken.insert(host.id);
+    if (relocates && !relocations_.allows_move(s, *relocates, host)) request.taken.insert(host.id);
   }
   std::set<HostId> with_bitmap;
   const auto note_copy = [&](HostId host) {
@@ -381,11 +382,11 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary, const HostV
 // Counts the replicas that the disk lacks, and those that must move. A sync counts as a replica.
 int Redundancy::missing_replicas(const Subject& s) const {
   const auto stays = [&](const RecordedReplica& one) { return !must_move(ctx_, s, one); };
-  const auto staying = std::ranges::count_if(ctx_.record(s).replication.replicas, stays);
+  const auto staying = std::ranges::count_if(ctx_.disk_record(s).replication.replicas, stays);
   return s.instance.replication.copies - 1 - static_cast<int>(staying);
 }
 
-void Redundancy::drop(const Subject& s, HostId host) {
+void Redundancy::drop_recorded_replica(const Subject& s, HostId host) {
   drop_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host);
   current_.has_dropped = true;
 }
@@ -395,23 +396,25 @@ bool Redundancy::has_faster_host(const Subject& s, const RecordedReplica& syncin
   const ReplicaLink* link = s.vm->primary.link(syncing.generation);
   const HostedReplica* replica = find_replica(ctx_.index, s.name, syncing);
   if (!link || !replica || replica->replica->method == SyncMethod::bitmap ||
-      link->bytes < link->done + small_disk_bytes || ctx_.record(s).replication.former.empty() ||
-      s.vm->replication.count > 1 || is_leaving(ctx_, s)) {
+      link->bytes < link->done + small_disk_bytes ||
+      ctx_.disk_record(s).replication.former.empty() || s.vm->replication.count > 1 ||
+      is_leaving(ctx_, s)) {
     return false;
   }
-  const HostView* other = place(s, s.vm->host).host;
+  const HostView* other = choose_replica_host(s, s.vm->host).host;
   return other && other->drain == HostDrain::no && !is_poor_sync_target(s, *other) &&
          find_reusable_copy(ctx_, s, other->id).has_bitmap;
 }
 
 // True when a sync should start over on another host, because its own is to be left or is unfit.
 bool Redundancy::has_better_host(const Subject& s, const RecordedReplica& syncing) {
-  const ReplicationRecord& record = ctx_.record(s).replication;
+  const ReplicationRecord& record = ctx_.disk_record(s).replication;
   const HostView& host = *ctx_.index.host(syncing.host);
   const bool lacks_copies = lacks_current_copies(record, s.instance);
   const bool is_stuck = host.misses_commands && !s.vm->primary.link(syncing.generation);
   if (is_stuck || (host.degraded && lacks_copies)) {
-    const HostView* other = is_poor_sync_target(s, host) ? place(s, s.vm->host).host : nullptr;
+    const HostView* other =
+        is_poor_sync_target(s, host) ? choose_replica_host(s, s.vm->host).host : nullptr;
     // The sync may be here because the other host has failed. They must not take turns forever.
     return other && !is_poor_sync_target(s, *other) &&
            (other->id != record.failed || is_stuck || stalls_transfers(host));
@@ -419,17 +422,18 @@ bool Redundancy::has_better_host(const Subject& s, const RecordedReplica& syncin
   // A copy on a drained host may catch up first, because that is the fastest way to redundancy.
   const HostedReplica* replica = find_replica(ctx_.index, s.name, syncing);
   const bool is_urgent = lacks_copies && (!replica || replica->replica->method != SyncMethod::full);
-  return must_move(ctx_, s, syncing) && !is_urgent && place(s, s.vm->host).host;
+  return must_move(ctx_, s, syncing) && !is_urgent && choose_replica_host(s, s.vm->host).host;
 }
 
 void Redundancy::drop_surplus(const Subject& s) {
-  const ReplicationRecord& record = ctx_.record(s).replication;
+  const ReplicationRecord& record = ctx_.disk_record(s).replication;
   if (ctx_.index.in_flight<MigrateVm>(s.name)) return;  // A detach would end the migration.
   if (const RecordedReplica* syncing = syncing_replica(record)) {
     const HostId host = syncing->host;
     const bool is_unneeded =
         !is_leaving(ctx_, s) && missing_replicas(s) < 0 && !find_replaced_replica(ctx_, s);
-    if (has_better_host(s, *syncing) || is_unneeded || has_faster_host(s, *syncing)) drop(s, host);
+    if (has_better_host(s, *syncing) || is_unneeded || has_faster_host(s, *syncing))
+      drop_recorded_replica(s, host);
     return;
   }
   const auto moves = [&](const RecordedReplica& one) { return must_move(ctx_, s, one); };
@@ -437,14 +441,14 @@ void Redundancy::drop_surplus(const Subject& s) {
     // The newest replica of a VM that is to leave is its destination.
     if (const auto old = std::ranges::find_if(record.replicas, moves);
         old != record.replicas.end()) {
-      drop(s, old->host);
+      drop_recorded_replica(s, old->host);
     } else if (!is_leaving(ctx_, s)) {
       const HostView* replaced = find_replaced_replica(ctx_, s);
       const HostView& newest = *ctx_.index.host(record.replicas.back().host);
       if (!replaced)
-        drop(s, newest.id);
+        drop_recorded_replica(s, newest.id);
       else if (replaced->inventory_known && StateIndex::answers(newest))
-        drop(s, replaced->id);
+        drop_recorded_replica(s, replaced->id);
     }
   }
   if (!record.former.empty() && missing_replicas(s) <= 0)
@@ -462,7 +466,8 @@ void Redundancy::update_record(const Subject& s) {
     // A lost host may return and continue the sync. A catch-up is undone all the same, so that an
     // administrator can promote the outdated replica.
     const HostedReplica* replica = find_replica(ctx_.index, s.name, *syncing);
-    if (!s.copies.lost || (replica && replica->replica->reverts)) drop(s, syncing->host);
+    if (!s.copies.lost || (replica && replica->replica->reverts))
+      drop_recorded_replica(s, syncing->host);
     return;
   }
   const PrimaryState& primary = s.vm->primary;
@@ -479,7 +484,7 @@ void Redundancy::update_record(const Subject& s) {
     return degrade(ctx_.cluster, ctx_.index, records.edit(s.instance));
   }
   for (const RecordedReplica& replica : before.replicas) {
-    if (!why_replica_is_lost(ctx_, s, replica).empty()) drop(s, replica.host);
+    if (!why_replica_is_lost(ctx_, s, replica).empty()) drop_recorded_replica(s, replica.host);
   }
   if (current_.has_dropped || primary.unknown) return;
   const ReplicaLink* link = syncing ? primary.link(syncing->generation) : nullptr;
@@ -497,10 +502,11 @@ void Redundancy::update_record(const Subject& s) {
 
 // The record has a higher generation than the link, and is stored before the command is sent.
 // (rule 25.2)
-Decision Redundancy::detach(const Subject& s) {
+Decision Redundancy::detach_dropped_replica(const Subject& s) {
   const Observed& vm = *s.vm;
-  if (const Action* sent = ctx_.index.replicating(s.name, vm.host)) return ctx_.await(*sent);
-  const ReplicationRecord& record = ctx_.record(s).replication;
+  if (const Action* sent = ctx_.index.replicating(s.name, vm.host))
+    return ctx_.wait_for_command(*sent);
+  const ReplicationRecord& record = ctx_.disk_record(s).replication;
   const ReplicaLink& link = *find_unrecorded_link(record, vm);
   std::string reason = link.error;
   if (record.failed != HostId{})
@@ -515,7 +521,7 @@ Decision Redundancy::detach(const Subject& s) {
   return ctx_.emit(s.name, vm.host, std::move(step), std::move(reason));
 }
 
-Decision Redundancy::maintain(const Subject& s) {
+Decision Redundancy::maintain_replicas(const Subject& s) {
   current_ = {};
   const DiskRecords& records = ctx_.ledger().records();
   if (!storage_traits(s.instance.disk).replicated && (!s.vm || s.vm->primary.links.empty()) &&
@@ -528,7 +534,7 @@ Decision Redundancy::maintain(const Subject& s) {
   update_record(s);
   const ReplicationRecord& record = records.of(s.instance).replication;
   if (s.vm && record.state != ReplicationState::promoting) {
-    if (must_detach(record, *s.vm)) return detach(s);
+    if (must_detach(record, *s.vm)) return detach_dropped_replica(s);
     const ReplicaLink* outdated = find_unrecorded_link(record, *s.vm);
     if (syncing_replica(record) && !outdated && ctx_.index.host(syncing_replica(record)->host)) {
       if (sync_awaits_backup(ctx_, s)) {
@@ -539,33 +545,35 @@ Decision Redundancy::maintain(const Subject& s) {
     }
   }
   // The guest is paused until its arrival is resumed, so nothing else comes first.
-  return s.copies.arrivals.empty() ? tidy_replicas(ctx_, s) : Decision::pass();
+  return s.copies.arrivals.empty() ? remove_unneeded_replicas(ctx_, s) : Decision::pass();
 }
 
 Decision Redundancy::drop_lost_replicas(const Subject& s) {
   current_ = {};
   if (!s.vm || has_superseded_vm(ctx_, s) ||
-      (s.vm->primary.links.empty() && ctx_.record(s).replication.state == ReplicationState::none)) {
+      (s.vm->primary.links.empty() &&
+       ctx_.disk_record(s).replication.state == ReplicationState::none)) {
     return Decision::pass();
   }
   update_record(s);
-  return must_detach(ctx_.record(s).replication, *s.vm) ? detach(s) : Decision::pass();
+  return must_detach(ctx_.disk_record(s).replication, *s.vm) ? detach_dropped_replica(s)
+                                                             : Decision::pass();
 }
 
 bool Redundancy::restores_replica_first(const Subject& s) {
-  return missing_replicas(s) > 0 && !ctx_.record(s).replication.former.empty() &&
-         place(s, s.vm->host).host;
+  return missing_replicas(s) > 0 && !ctx_.disk_record(s).replication.former.empty() &&
+         choose_replica_host(s, s.vm->host).host;
 }
 
 std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) {
   current_.destination = to.id;
   // The migration would wait for that sync, which may take hours.
-  if (const RecordedReplica* syncing = syncing_replica(ctx_.record(s).replication);
-      syncing && syncing->host != to.id && replica_on(ctx_.record(s).replication, to.id) &&
+  if (const RecordedReplica* syncing = syncing_replica(ctx_.disk_record(s).replication);
+      syncing && syncing->host != to.id && replica_on(ctx_.disk_record(s).replication, to.id) &&
       missing_replicas(s) < 0)
-    drop(s, syncing->host);
-  if (replica_on(ctx_.record(s).replication, to.id)) return {};
-  const ReplicaPlacement there = place(s, s.vm->host);
+    drop_recorded_replica(s, syncing->host);
+  if (replica_on(ctx_.disk_record(s).replication, to.id)) return {};
+  const ReplicaPlacement there = choose_replica_host(s, s.vm->host);
   if (!there.host) current_.destination.reset();
   return there.problem;
 }
@@ -573,7 +581,7 @@ std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) 
 // Returns why no replica is made on that host now; empty if one is.
 Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& there) {
   const bool has_all =
-      std::ssize(ctx_.record(s).replication.replicas) + 1 >= s.instance.replication.copies;
+      std::ssize(ctx_.disk_record(s).replication.replicas) + 1 >= s.instance.replication.copies;
   const bool needs_full_copy =
       !there.host || find_reusable_copy(ctx_, s, there.host->id).generation == 0;
   if (needs_full_copy && !has_all) {
@@ -587,7 +595,7 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
   Time until = s.vm->primary.since + replica_timeout_of(s);
   if (!s.instance.replication.timeout) {  // Not even a small disk is copied for a glitch. (rule 33)
     for (const HostView* host : awaited) {
-      until = std::max(until, awaited_until(ctx_, s, *host));
+      until = std::max(until, failover_delay_end(ctx_, s, *host));
       if (awaits_reboot(*host)) until = std::max(until, s.vm->primary.since + replica_timeout_max);
     }
   }
@@ -622,8 +630,9 @@ Decision Redundancy::prepare_host(const Subject& s, const ReplicaPlacement& ther
   if (!host.images.contains(image)) {
     const auto delay = images_.check_transfer(s.instance.image, host);
     if (!delay) return images_.transfer(s, s.instance.image, host, need);
-    return pause(delay->waiting ? ReasonCode::replica_sync : ReasonCode::replica_missing,
-                 delay->why.empty() ? host.name + " has no image " + s.instance.image : delay->why);
+    return postpone_sync(
+        delay->waiting ? ReasonCode::replica_sync : ReasonCode::replica_missing,
+        delay->why.empty() ? host.name + " has no image " + s.instance.image : delay->why);
   }
   // A full copy leaves out the image only if both hosts are known to have the same.
   const ReusableCopy reusable = find_reusable_copy(ctx_, s, host.id);
@@ -632,13 +641,13 @@ Decision Redundancy::prepare_host(const Subject& s, const ReplicaPlacement& ther
         !one->images.contains(image)) {
       continue;
     }
-    return pause(ReasonCode::replica_sync, one->name + " has not read " + image + " yet");
+    return postpone_sync(ReasonCode::replica_sync, one->name + " has not read " + image + " yet");
   }
-  const ReplicationRecord& record = ctx_.record(s).replication;
+  const ReplicationRecord& record = ctx_.disk_record(s).replication;
   for (const HostedReplica& old : ctx_.index.replicas(s.name)) {
     if (old.host != &host) continue;
     if (old.replica->reverts)
-      return pause(ReasonCode::replica_sync, "undoing an unfinished sync on " + host.name);
+      return postpone_sync(ReasonCode::replica_sync, "undoing an unfinished sync on " + host.name);
     if (!there.lacks_space || reusable.generation != 0) continue;
     if (may_be_last_copy(ctx_.cluster, record, *old.replica, s.vm->primary.layout.id)) {
       return sync_.try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
@@ -654,8 +663,8 @@ Decision Redundancy::prepare_host(const Subject& s, const ReplicaPlacement& ther
   return Decision::pass();
 }
 
-Decision Redundancy::rebuild(const Subject& s) {
-  const DiskRecord& record = ctx_.record(s);
+Decision Redundancy::rebuild_replica(const Subject& s) {
+  const DiskRecord& record = ctx_.disk_record(s);
   const ReplicationState state = record.replication.state;
   const bool is_needed = current_.destination
                              ? !replica_on(record.replication, *current_.destination)
@@ -664,37 +673,39 @@ Decision Redundancy::rebuild(const Subject& s) {
       !wants_replica(s) || syncing_replica(record.replication)) {
     return Decision::pass();
   }
-  if (!is_needed) return relocate(s);
+  if (!is_needed) return relocate_replica(s);
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
   if (!primary.supports(Capability::replication)) {
-    return pause(ReasonCode::replica_missing, primary.name + " cannot replicate disks: " +
-                                                  primary.problem_with(Capability::replication));
+    return postpone_sync(
+        ReasonCode::replica_missing,
+        primary.name + " cannot replicate disks: " + primary.problem_with(Capability::replication));
   }
   if (current_.has_dropped || !is_ready_for_sync(ctx_, s)) {
-    return pause(ReasonCode::replica_sync, "preparing a replica");
+    return postpone_sync(ReasonCode::replica_sync, "preparing a replica");
   }
-  const ReplicaPlacement there = place(s, vm.host);
+  const ReplicaPlacement there = choose_replica_host(s, vm.host);
   if (Reason why = why_not_placed(s, there); !there.host || !why.empty())
-    return why.code == ReasonCode::none ? Decision::pass() : pause(why.code, std::move(why.text));
+    return why.code == ReasonCode::none ? Decision::pass()
+                                        : postpone_sync(why.code, std::move(why.text));
   return begin_sync(s, there);
 }
 
-Decision Redundancy::relocate(const Subject& s) {
-  const HostView* from = relocations_.find_due(s, replica_timeout_of(s));
+Decision Redundancy::relocate_replica(const Subject& s) {
+  const HostView* from = relocations_.find_replica_to_move(s, replica_timeout_of(s));
   if (!from || current_.has_dropped || is_leaving(ctx_, s) || !is_ready_for_sync(ctx_, s) ||
-      std::ssize(ctx_.record(s).replication.replicas) >= s.instance.replication.copies)
+      std::ssize(ctx_.disk_record(s).replication.replicas) >= s.instance.replication.copies)
     return Decision::pass();
-  const ReplicaPlacement there = place(s, s.vm->host, from);
+  const ReplicaPlacement there = choose_replica_host(s, s.vm->host, from);
   if (!there.host) return Decision::pass();
   const Decision decision = begin_sync(s, there);
   // The disk has all its copies, so an obstacle is no problem of the instance.
-  if (!syncing_replica(ctx_.record(s).replication)) current_.pending = {};
+  if (!syncing_replica(ctx_.disk_record(s).replication)) current_.pending = {};
   return decision;
 }
 
 Decision Redundancy::begin_sync(const Subject& s, const ReplicaPlacement& there) {
-  const DiskRecord& record = ctx_.record(s);
+  const DiskRecord& record = ctx_.disk_record(s);
   const Observed& vm = *s.vm;
   const HostView& host = *there.host;
   // The first failure is retried at once, because it is usually the end of the replica's host.
@@ -703,7 +714,7 @@ Decision Redundancy::begin_sync(const Subject& s, const ReplicaPlacement& there)
   const int free_failures = host.id == record.replication.failed ? 1 : step_failures_max;
   if (!failure && vm.replication.count > free_failures) failure = &vm.replication;
   if (failure && ctx_.requeue_retry(*failure)) {
-    return pause(ReasonCode::replica_missing, ctx_.describe_retry("replication", *failure));
+    return postpone_sync(ReasonCode::replica_missing, ctx_.describe_retry("replication", *failure));
   }
   if (const Decision decision = prepare_host(s, there); decision || !current_.pending.empty())
     return decision;
@@ -715,7 +726,7 @@ Decision Redundancy::begin_sync(const Subject& s, const ReplicaPlacement& there)
 }
 
 bool Redundancy::needs_disk_on(const Subject& s, HostId host) const {
-  const ReplicationRecord& record = ctx_.record(s).replication;
+  const ReplicationRecord& record = ctx_.disk_record(s).replication;
   const FormerCopy* copy = find_by(record.former, &FormerCopy::host, host);
   if (!copy || !copy->is_disk) return false;
   const RecordedReplica* syncing = syncing_replica(record);
@@ -728,10 +739,10 @@ bool Redundancy::needs_disk_on(const Subject& s, HostId host) const {
           std::ranges::count(find_awaited_hosts(ctx_, s), &view) > 0);
 }
 
-Decision Redundancy::report(const Subject& s) {
+Decision Redundancy::report_pending_sync(const Subject& s) {
   const Reason& pending = current_.pending;
   if (pending.empty()) return Decision::pass();
-  const auto copies = 1 + std::ssize(ctx_.record(s).replication.replicas);
+  const auto copies = 1 + std::ssize(ctx_.disk_record(s).replication.replicas);
   if (pending.code == ReasonCode::replica_sync || copies >= s.instance.replication.copies)
     return ctx_.wait(s.name, ReasonCode::replica_sync, pending.text);
   return ctx_.block(s.name, pending.code,
@@ -740,19 +751,20 @@ Decision Redundancy::report(const Subject& s) {
                         pending.text);
 }
 
-void Redundancy::finish(const Subject& s) {
+void Redundancy::record_redundancy(const Subject& s) {
   if (!storage_traits(s.instance.disk).replicated) return;
   if (s.desired.resource->ensure == Ensure::absent) return;
-  const DiskRecord& record = ctx_.record(s);
+  const DiskRecord& record = ctx_.disk_record(s);
   const ReplicationRecord& replication = record.replication;
   const bool lacks_replica = replication.state != ReplicationState::promoting &&
                              !syncing_replica(replication) && missing_replicas(s) > 0 &&
                              s.ensure == Ensure::running;
-  // Another step may have come before rebuild(). The status must not change with every command.
+  // Another step may have come before rebuild_replica(). The status must not change with every
+  // command.
   Reason& pending = current_.pending;
   if (pending.empty() && lacks_replica && s.vm && wants_replica(s) &&
       evacuation_reason(ctx_, s, *s.vm).empty()) {
-    const ReplicaPlacement there = place(s, s.vm->host);
+    const ReplicaPlacement there = choose_replica_host(s, s.vm->host);
     pending = why_not_placed(s, there);
     if (pending.code == ReasonCode::none) pending = {};
     if (there.host && pending.empty() && has_replica(replication))
@@ -766,7 +778,7 @@ void Redundancy::finish(const Subject& s) {
   const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;
   if (!lacks_replica || !ctx_.index.host(primary)) return;
   if (ctx_.index.host(primary)->state == HostState::lost) return;
-  if (const HostView* host = place(s, primary).host) {
+  if (const HostView* host = choose_replica_host(s, primary).host) {
     ctx_.ledger().reserve_for_promotion(host->id, s.instance, ctx_.index.host(primary));
   }
 }

@@ -5,7 +5,7 @@
 //
 // A replica that must move is surplus only once its successor is in sync. Only `detach` holds up
 // the instance. The other steps run beside its provisioning, so they pass when they have to wait,
-// and report() gives their reason once nothing else is left to do.
+// and report_pending_sync() gives their reason once nothing else is left to do.
 #pragma once
 #include <optional>
 #include <string>
@@ -26,28 +26,28 @@ class Redundancy {
 
   // Brings the record up to date with the hosts' reports, and takes the next step that it calls
   // for. It comes before all other steps, because their commands may hang on a failed replica.
-  Decision maintain(const Subject& s);
-  // The part of maintain() without which the VM could not write. It is all that a quarantined
-  // instance gets.
+  Decision maintain_replicas(const Subject& s);
+  // The part of maintain_replicas() without which the VM could not write. It is all that a
+  // quarantined instance gets.
   Decision drop_lost_replicas(const Subject& s);
-  // True when the disk lacks a replica, and a former copy is to get its chance before the VM
-  // chooses the destination of its live migration.
+  // True when the disk lacks a replica, and a former copy should catch up before the VM chooses the
+  // destination of its live migration.
   [[nodiscard]] bool restores_replica_first(const Subject& s);
-  // Makes rebuild() provide a replica on the destination of a live migration, and no other.
+  // Makes rebuild_replica() provide a replica on the destination of a live migration, and no other.
   // Returns why that host cannot keep one; empty if it can, or has one.
   [[nodiscard]] std::string prepare_migration(const Subject& s, const HostView& to);
   // Begins a sync for a running VM that lacks a replica, or has a misplaced one.
-  Decision rebuild(const Subject& s);
+  Decision rebuild_replica(const Subject& s);
   // True when the instance's older disk on that host may yet become its replica.
   [[nodiscard]] bool needs_disk_on(const Subject& s, HostId host) const;
   // Reports what keeps the disk of a running VM from being in sync.
-  Decision report(const Subject& s);
+  Decision report_pending_sync(const Subject& s);
   // Adds the instance to Plan::redundancy, and reserves capacity for a replica that is yet to come.
   // Call it after the instance's last step.
-  void finish(const Subject& s);
+  void record_redundancy(const Subject& s);
 
  private:
-  // What the steps of the current instance tell each other.
+  // The state that the steps of the current instance share.
   struct Current {
     Reason pending{};                     // What its next replica waits for.
     bool has_dropped = false;             // This plan has dropped a replica.
@@ -56,18 +56,19 @@ class Redundancy {
 
   void update_record(const Subject& s);
   void drop_surplus(const Subject& s);
-  void drop(const Subject& s, HostId host);
+  void drop_recorded_replica(const Subject& s, HostId host);
   [[nodiscard]] bool has_faster_host(const Subject& s, const RecordedReplica& syncing);
   [[nodiscard]] bool has_better_host(const Subject& s, const RecordedReplica& syncing);
   [[nodiscard]] int missing_replicas(const Subject& s) const;
   std::vector<std::pair<HostId, const Instance*>> reserve_failovers(int priority);
-  ReplicaPlacement place(const Subject& s, HostId primary, const HostView* relocates = nullptr);
-  Decision relocate(const Subject& s);
+  ReplicaPlacement choose_replica_host(const Subject& s, HostId primary,
+                                       const HostView* relocates = nullptr);
+  Decision relocate_replica(const Subject& s);
   Decision begin_sync(const Subject& s, const ReplicaPlacement& there);
   [[nodiscard]] Reason why_not_placed(const Subject& s, const ReplicaPlacement& there);
-  Decision detach(const Subject& s);
+  Decision detach_dropped_replica(const Subject& s);
   Decision prepare_host(const Subject& s, const ReplicaPlacement& there);
-  Decision pause(ReasonCode code, std::string text);
+  Decision postpone_sync(ReasonCode code, std::string text);
 
   Context& ctx_;
   ImageDistribution& images_;

@@ -17,7 +17,7 @@ constexpr std::uint64_t relocation_spare_percent = 10;  // Of the new host's dis
 
 // Leaves out the surplus replica of a move.
 std::span<const RecordedReplica> regular_replicas(const Context& ctx, const Subject& s) {
-  const auto& all = ctx.record(s).replication.replicas;
+  const auto& all = ctx.disk_record(s).replication.replicas;
   return {all.data(),
           std::min(all.size(), static_cast<std::size_t>(s.instance.replication.copies - 1))};
 }
@@ -80,7 +80,7 @@ bool needs_disk_without_sync(const Context& ctx, const Subject& s) {
 }  // namespace
 
 const HostView* find_replaced_replica(const Context& ctx, const Subject& s) {
-  const RecordedReplica& surplus = ctx.record(s).replication.replicas.back();
+  const RecordedReplica& surplus = ctx.disk_record(s).replication.replicas.back();
   const HostView& to = *ctx.index.host(surplus.host);
   if (lacks_reserve(ctx, s, to) || (!surplus.in_sync && needs_disk_without_sync(ctx, s)))
     return nullptr;
@@ -99,7 +99,7 @@ const HostView* find_replaced_replica(const Context& ctx, const Subject& s) {
   return found;
 }
 
-const HostView* Relocations::find_due(const Subject& s, Duration delay) {
+const HostView* Relocations::find_replica_to_move(const Subject& s, Duration delay) {
   const HostView* found = nullptr;
   for (const RecordedReplica& replica : regular_replicas(ctx_, s)) {
     const HostView* host = ctx_.index.host(replica.host);
@@ -115,17 +115,18 @@ const HostView* Relocations::find_due(const Subject& s, Duration delay) {
   return found && may_begin(s, delay) ? found : nullptr;
 }
 
-bool Relocations::allows(const Subject& s, const HostView& from, const HostView& to) {
+bool Relocations::allows_move(const Subject& s, const HostView& from, const HostView& to) {
   const std::string& storage = s.instance.storage_class;
   const std::uint64_t spare =
       to.capacity.space_of(storage).total_bytes / 100 * relocation_spare_percent;
-  return !busy().contains(to.id) && !to.misses_commands && !find_shortage(to, s.instance) &&
+  return !syncing_hosts().contains(to.id) && !to.misses_commands &&
+         !find_shortage(to, s.instance) &&
          disk_space_problem(*ctx_.ledger().of(to.id), storage, replica_bytes(s) + spare).empty() &&
          is_worth_a_move(ctx_, s, from, to, true) &&
          (!has_copy_in_zone(ctx_, s, to, from.id) || lacks_reserve(ctx_, s, from));
 }
 
-std::set<HostId>& Relocations::busy() {
+std::set<HostId>& Relocations::syncing_hosts() {
   if (busy_) return *busy_;
   busy_.emplace();
   for (const auto& [name, record] : ctx_.cluster.disk_records) {
@@ -152,7 +153,7 @@ bool Relocations::may_begin(const Subject& s, Duration delay) {
   const auto is_in_transition = [](const HostView& host) {
     return host.drained_for_reboot || host.shutdown_at || host.state == HostState::unreachable;
   };
-  if (busy().contains(primary.id) || primary.degraded || primary.maintenance ||
+  if (syncing_hosts().contains(primary.id) || primary.degraded || primary.maintenance ||
       cluster.maintenance || cluster.network_maintenance || cluster.move ||
       cluster.backing_up.contains(s.instance.resource) ||
       (cluster.snapshots && cluster.snapshots->busy.contains(s.instance.resource)) ||

@@ -10,7 +10,7 @@
 
 namespace cierzo::reconciler {
 
-// Returns the host of the replica that the disk's surplus one is to replace, or nullptr.
+// Returns the host of the replica that is being replaced by an additional one, or nullptr.
 [[nodiscard]] const HostView* find_replaced_replica(const Context& ctx, const Subject& s);
 
 // Begins moves, and keeps them out of the way of more important work. An object lasts for one plan.
@@ -20,14 +20,14 @@ class Relocations {
 
   // Returns the host of a replica that should begin to move now, or nullptr. A shortage of memory
   // must have lasted for `delay`, and the disk's last sync must be as old.
-  [[nodiscard]] const HostView* find_due(const Subject& s, Duration delay);
-  // True when that replica would be better off on `to`, and that host can receive it now.
-  [[nodiscard]] bool allows(const Subject& s, const HostView& from, const HostView& to);
-  void note_sync(HostId primary, HostId replica) { busy().insert({primary, replica}); }
+  [[nodiscard]] const HostView* find_replica_to_move(const Subject& s, Duration delay);
+  // True when `to` is a better host for the replica on `from`, and can receive it now.
+  [[nodiscard]] bool allows_move(const Subject& s, const HostView& from, const HostView& to);
+  void note_sync(HostId primary, HostId replica) { syncing_hosts().insert({primary, replica}); }
 
  private:
   [[nodiscard]] bool may_begin(const Subject& s, Duration delay);
-  std::set<HostId>& busy();
+  std::set<HostId>& syncing_hosts();
 
   Context& ctx_;
   std::optional<std::set<HostId>> busy_;  // The hosts that send or receive a sync.

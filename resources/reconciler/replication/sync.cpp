@@ -39,7 +39,7 @@ bool is_too_slow_for_audit(const HostView& host) {
 // Returns the replicas that the disk is compared with, because a copy of it is about to replace
 // one. The move does not wait for a host that is unfit or about to go. (rule 25.15)
 std::vector<const HostedReplica*> find_references(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (std::ssize(record.replication.replicas) < s.instance.replication.copies) return {};
   std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, record);
   std::erase_if(found, [&](const HostedReplica* one) {
@@ -54,7 +54,7 @@ std::vector<const HostedReplica*> find_references(const Context& ctx, const Subj
 // Two outdated copies agree too, so only one that was given up for a start is audited.
 void order_audit(const Context& ctx, const Subject& s, const HostedReplica& target,
                  Replicate& copy) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const FormerCopy* former = find_by(record.former, &FormerCopy::host, target.host->id);
   // A damaged VM often ends again before its resync. Two copies can still show the difference.
   const bool may_agree = copy.method == SyncMethod::comparison && s.instance.replication.copies > 2;
@@ -79,7 +79,7 @@ std::uint64_t replica_bytes(const Subject& s) {
 }
 
 ReusableCopy find_reusable_copy(const Context& ctx, const Subject& s, HostId host) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const auto has_bitmap = [&](std::uint64_t base) {
     return s.vm && s.vm->primary.bitmaps.contains(base);
   };
@@ -115,13 +115,15 @@ ReplicaSync::ReplicaSync(Context& ctx, Reason& pending) : ctx_(ctx), pending_(pe
 
 Decision ReplicaSync::try_step(const Subject& s, HostId on, Replicate step, std::string reason) {
   const Action* sent = ctx_.index.replicating(s.name, on);
-  std::string why = sent ? ctx_.describe_progress(*sent) : ctx_.obstacle(s.name, on, step).text;
+  std::string why =
+      sent ? ctx_.describe_progress(*sent) : ctx_.action_obstacle(s.name, on, step).text;
   if (why.empty()) return ctx_.emit(s.name, on, std::move(step), std::move(reason));
   pending_ = {ReasonCode::replica_sync, std::move(why)};
   return Decision::pass();
 }
 
-Decision ReplicaSync::take_turn(const Subject& s, Replicate step, std::string reason) {
+Decision ReplicaSync::try_step_within_sync_limit(const Subject& s, Replicate step,
+                                                 std::string reason) {
   const HostId primary = s.vm->host;
   if (syncs_[primary] >= syncs_per_host_max) {
     pending_.text =
@@ -133,11 +135,11 @@ Decision ReplicaSync::take_turn(const Subject& s, Replicate step, std::string re
   return decision;
 }
 
-Decision ReplicaSync::serve(const Subject& s, const RecordedReplica& recorded) {
+Decision ReplicaSync::start_replica_server(const Subject& s, const RecordedReplica& recorded) {
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
   const HostView& host = *ctx_.index.host(recorded.host);
-  const bool has_others = ctx_.record(s).replication.state == ReplicationState::in_sync;
+  const bool has_others = ctx_.disk_record(s).replication.state == ReplicationState::in_sync;
   const ReusableCopy copy = find_reusable_copy(ctx_, s, host.id);
   Replicate step{Replicate::Step::serve, recorded.generation, s.instance.resource,
                  vm.spec.image,          vm.primary.layout,   primary.address};
@@ -159,7 +161,7 @@ Decision ReplicaSync::serve(const Subject& s, const RecordedReplica& recorded) {
 }
 
 Decision ReplicaSync::advance(const Subject& s) {
-  const RecordedReplica& recorded = *syncing_replica(ctx_.record(s).replication);
+  const RecordedReplica& recorded = *syncing_replica(ctx_.disk_record(s).replication);
   const Observed& vm = *s.vm;
   const HostView& host = *ctx_.index.host(recorded.host);
   const HostedReplica* found = find_replica(ctx_.index, s.name, recorded);
@@ -193,12 +195,12 @@ Decision ReplicaSync::advance(const Subject& s) {
     if (step.generations.size() < references.size()) return Decision::pass();
   }
   if (link && link->state != SyncState::hashed) return Decision::pass();
-  if (!replica) return serve(s, recorded);
+  if (!replica) return start_replica_server(s, recorded);
   if (!StateIndex::answers(host) || (replica->port == 0 && !replica->preparing))
     return Decision::pass();
   if (replica->method == SyncMethod::comparison && !link) {
     step.step = Replicate::Step::hash;
-    return take_turn(s, step, host.name + " needs only the blocks that it lacks");
+    return try_step_within_sync_limit(s, step, host.name + " needs only the blocks that it lacks");
   }
   if (replica->preparing) return Decision::pass();
   step.step = Replicate::Step::copy;
@@ -209,8 +211,9 @@ Decision ReplicaSync::advance(const Subject& s) {
   step.method = replica->method;
   order_audit(ctx_, s, *found, step);
   std::string reason = why_sent(host, step.method);
-  return step.method == SyncMethod::full ? take_turn(s, std::move(step), std::move(reason))
-                                         : try_step(s, vm.host, std::move(step), std::move(reason));
+  return step.method == SyncMethod::full
+             ? try_step_within_sync_limit(s, std::move(step), std::move(reason))
+             : try_step(s, vm.host, std::move(step), std::move(reason));
 }
 
 }  // namespace cierzo::reconciler

@@ -21,7 +21,7 @@ inline constexpr int syncs_per_host_max = 2;
 // The space that a replica of the instance needs.
 [[nodiscard]] std::uint64_t replica_bytes(const Subject& s);
 
-// The copy on a host that the instance's next replica there may use up.
+// The copy on a host that the instance's next replica there may overwrite to avoid a full sync.
 struct ReusableCopy {
   std::uint64_t generation = 0;  // Replicate::reuses; 0 if the host has none.
   bool is_disk = false;
@@ -40,8 +40,8 @@ class ReplicaSync {
   Decision try_step(const Subject& s, HostId on, Replicate step, std::string reason);
 
  private:
-  Decision serve(const Subject& s, const RecordedReplica& recorded);
-  Decision take_turn(const Subject& s, Replicate step, std::string reason);
+  Decision start_replica_server(const Subject& s, const RecordedReplica& recorded);
+  Decision try_step_within_sync_limit(const Subject& s, Replicate step, std::string reason);
 
   Context& ctx_;
   Reason& pending_;

@@ -13,7 +13,7 @@ using CopyPlace = SnapshotCopy::Place;
 // Returns the host with the instance's local disk, or zero.
 HostId find_disk_host(const StateIndex& index, const Instance& instance, const DiskRecord& record) {
   const Copies copies = index.copies(instance);
-  if (const Observed* vm = copies.right()) return vm->host;
+  if (const Observed* vm = copies.current_vm()) return vm->host;
   if (record.abandoned) return {};
   if (has_local_data(instance) && record.host != HostId{}) return record.host;
   return copies.disks.empty() ? HostId{} : copies.disks.front()->host;

@@ -24,7 +24,7 @@ struct SnapshotCopy {
     return files != nullptr && files->volumes.contains("");
   }
 };
-// By place. Each host with Ceph adds a copy for a disk in the pool.
+// The copies, ordered by Place. Each host with Ceph adds a copy for a disk in the pool.
 using SnapshotCopies = std::vector<SnapshotCopy>;
 
 // `record` is the instance's, as DiskRecords derives it.

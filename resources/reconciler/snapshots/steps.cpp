@@ -9,7 +9,7 @@ namespace cierzo::reconciler {
 namespace {
 
 SnapshotCopies snapshot_copies_of(const Context& ctx, const Subject& s) {
-  return find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.record(s));
+  return find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.disk_record(s));
 }
 
 // A rollback can use an older disk once it is retained. No VM may become healthy to bring that
@@ -49,7 +49,7 @@ Decision roll_back_disk_on(Context& ctx, const Subject& s, HostId host, const Ro
 
 // True when nothing else is about to happen to the instance's disk and replicas.
 bool is_disk_at_ease(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (ctx.index.in_flight(s.name) || !s.copies.unknown.empty() || !s.copies.arrivals.empty() ||
       !record.restore.empty() || record.replication.state == ReplicationState::promoting ||
       syncing_replica(record.replication)) {
@@ -78,7 +78,7 @@ void delete_one_snapshot(Context& ctx, const Subject& s) {
     for (const auto& [id, files] : copy.holder->snapshots) {
       const DeleteSnapshot work{id, copy.holder->replica, copy.holder->pooled};
       if (ctx.cluster.snapshots->names.contains(id) ||
-          !ctx.obstacle(s.name, copy.host->id, work).empty()) {
+          !ctx.action_obstacle(s.name, copy.host->id, work).empty()) {
         continue;
       }
       (void)ctx.emit(s.name, copy.host->id, work, "it was deleted, or never completed");
@@ -103,8 +103,8 @@ Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s) 
   if (const Decision decision = shutdown.stop(s, why)) return decision;
   if (const Decision decision = retain_older_disk(ctx, s)) return decision;
   if (rollback->instances.contains(s.name)) {
-    const RollbackProgress progress =
-        check_rollback(ctx.cluster, ctx.index, s.desired, s.instance, ctx.record(s), *rollback);
+    const RollbackProgress progress = check_rollback(ctx.cluster, ctx.index, s.desired, s.instance,
+                                                     ctx.disk_record(s), *rollback);
     if (progress.state == RollbackProgress::State::due)
       return roll_back_disk_on(ctx, s, progress.host, *rollback, why);
     if (!progress.text.empty())
@@ -118,7 +118,7 @@ bool is_needed_for_snapshots(const Context& ctx, const Subject& s, HostId host,
   return has_last_snapshot_copy(ctx.cluster, snapshot_copies_of(ctx, s), host, replica);
 }
 
-void collect_snapshots(Context& ctx) {
+void delete_orphaned_snapshots(Context& ctx) {
   const ClusterState& cluster = ctx.cluster;
   if (!cluster.snapshots) return;
   std::set<InstanceName> littered;

@@ -15,7 +15,8 @@ Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s);
 [[nodiscard]] bool is_needed_for_snapshots(const Context& ctx, const Subject& s, HostId host,
                                            std::uint64_t replica = 0);
 
-// Call it after the steps of all instances. It never makes an instance wait.
-void collect_snapshots(Context& ctx);
+// Deletes the snapshots that the catalog does not list. Call it after the steps of all instances.
+// It never makes an instance wait.
+void delete_orphaned_snapshots(Context& ctx);
 
 }  // namespace cierzo::reconciler

@@ -143,7 +143,7 @@ class StandbyProvisioning {
     const Standby& standby = *one.standby;
     const StopStandby stop{standby.incarnation, standby.state == Standby::State::failed};
     if (!find_standby_command(ctx_, standby.instance, one.host->id) &&
-        ctx_.obstacle(standby.instance, one.host->id, stop).empty()) {
+        ctx_.action_obstacle(standby.instance, one.host->id, stop).empty()) {
       (void)ctx_.emit(standby.instance, one.host->id, stop, std::move(why));
     }
   }
@@ -273,7 +273,7 @@ class StandbyProvisioning {
   StandbyStatus fetch_image(const Subject& s, const std::string& image, const HostView& host) {
     const auto delay = images_.check_transfer(image, host);
     if (!delay && !find_by(ctx_.plan.actions, &Action::instance, s.name) &&
-        ctx_.obstacle(s.name, host.id, CopyImage{image, {}, {}, {}}).empty()) {
+        ctx_.action_obstacle(s.name, host.id, CopyImage{image, {}, {}, {}}).empty()) {
       (void)images_.transfer(s, image, host, "needed for the standby of " + s.name.value);
     }
     return missing_standby(
@@ -301,7 +301,7 @@ class StandbyProvisioning {
       return missing_standby(status.reason, status.blocked);
     }
     const StartStandby start{s.instance, {}};
-    if (const Reason why = ctx_.obstacle(s.name, host.id, start); !why.empty())
+    if (const Reason why = ctx_.action_obstacle(s.name, host.id, start); !why.empty())
       return missing_standby(why.text);
     (void)ctx_.emit(s.name, host.id, start, std::move(reason));
     ctx_.ledger().reserve_for_standby(host.id, s.instance.spec);
@@ -343,7 +343,7 @@ void plan_standbys(Context& ctx, ImageDistribution& images) {
 
 bool is_standby_coming(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (!may_restart_on_standby(ctx, s) || !why_no_standby(ctx, s).empty()) return false;
-  if (s.instance.stateful && ctx.record(s).replication.state != ReplicationState::in_sync)
+  if (s.instance.stateful && ctx.disk_record(s).replication.state != ReplicationState::in_sync)
     return false;
   for (const auto& [host, standby] : ctx.index.standbys(s.name)) {
     if (!StateIndex::answers(*host)) continue;

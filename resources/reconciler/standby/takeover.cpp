@@ -15,7 +15,7 @@ namespace {
 bool may_replace_root_disk(const Context& ctx, const Subject& s) {
   if (!s.instance.stateful || ignores_clause(ctx.cluster, 4, 29)) return true;
   return std::ranges::all_of(s.instance.volumes, [&](const auto& volume) {
-    return ctx.record(s).volumes.contains(volume.first);
+    return ctx.disk_record(s).volumes.contains(volume.first);
   });
 }
 
@@ -41,7 +41,7 @@ std::string why_no_standby(const Context& ctx, const Subject& s) {
   if (std::string why = standby_conflict(s.instance); !why.empty()) return why;
   if (std::string why = standby_storage_obstacle(s.instance); !why.empty()) return why;
   // The next VM must boot from the root disk that the administrator has asked for.
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const auto& snapshots = ctx.cluster.snapshots;
   const Rollback* rollback =
       snapshots ? find_value(snapshots->rollbacks, s.instance.resource) : nullptr;
@@ -71,7 +71,7 @@ std::string why_unusable(const Context& ctx, const Subject& s, const HostedStand
     return why.empty() ? why : host.name + " " + why;
   }
   // A restart or a resize drops the replicas for a moment, and they usually return to their hosts.
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const bool has_moved = has_replica(record) && !replica_on(record, host.id);
   return has_moved ? "the replica is on another host" : "";
 }
@@ -124,7 +124,8 @@ bool is_finishing_takeover(Context& ctx, const Subject& s) {
 }
 
 Decision start_on_standby(Context& ctx, const Subject& s) {
-  const HostedStandby* ready = may_be_replaced(s.instance) ? find_ready_standby(ctx, s) : nullptr;
+  const HostedStandby* ready =
+      may_restart_on_empty_disk(s.instance) ? find_ready_standby(ctx, s) : nullptr;
   if (!ready) return Decision::pass();
   std::string reason = "not running";
   if (!s.copies.disks.empty()) {

@@ -34,8 +34,8 @@ void use_standby(const Context& ctx, const Subject& s, HostId on, StartVm& start
                  std::string& reason);
 
 // True for a few seconds while the VM that has replaced another one does not serve yet. Clients are
-// waiting, so work that can wait leaves the CPUs to it. It requeues for their end. Precondition:
-// the instance has a VM.
+// waiting, so less urgent work leaves the CPUs to that VM. It requeues for the end of this period.
+// Precondition: the instance has a VM.
 [[nodiscard]] bool is_finishing_takeover(Context& ctx, const Subject& s);
 
 // Starts a stateless instance without a VM on its standby. Passes if none can take over.

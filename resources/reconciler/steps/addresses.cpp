@@ -64,7 +64,7 @@ class LeaseRecorder {
 
  private:
   Lease next_record(const Instance& instance, const std::string& mac, const Lease& recorded) {
-    const Observed* vm = ctx_.index.copies(instance).right();
+    const Observed* vm = ctx_.index.copies(instance).current_vm();
     const ObservedInterface* seen =
         vm ? find_by(vm->interfaces, &ObservedInterface::mac, mac) : nullptr;
     if (seen && parse_ipv4(seen->lease.address)) {

@@ -30,7 +30,8 @@ Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& 
 }
 
 const CircuitBreaker* find_open_breaker(const Context& ctx, const Subject& s, std::size_t i) {
-  return open_breaker(ctx.cluster, s.name, s.instance.roles[i], *s.vm, s.wanted.start_digests[i]);
+  return find_breaker_for_vm(ctx.cluster, s.name, s.instance.roles[i], *s.vm,
+                             s.wanted.start_digests[i]);
 }
 
 bool has_breaker(const Context& ctx, const InstanceName& instance) {
@@ -129,7 +130,7 @@ std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
       const Instance& instance = desired.instances[which];
       if (!only.value.empty() && instance.name != only) continue;
       const Copies copies = index.copies(i, which);
-      const Observed* vm = copies.right();
+      const Observed* vm = copies.current_vm();
       for (std::size_t role = 0; role < instance.roles.size(); ++role) {
         const RoleName& name = instance.roles[role];
         const auto known = cluster.breakers.find({instance.name, name});

@@ -15,8 +15,8 @@ bool is_ready(const Subject& s, std::size_t i) {
   const RoleType& role = s.role(i);
   const bool configured =
       s.vm->network_digest == s.wanted.network_digest || !needs_guest(s.desired, s.instance);
-  return configured && is_started(role, *s.vm, s.wanted.start_digests[i]) && serves(role, *s.vm) &&
-         are_outputs_recorded(s, role);
+  return configured && is_started(role, *s.vm, s.wanted.start_digests[i]) &&
+         is_role_serving(role, *s.vm) && are_outputs_recorded(s, role);
 }
 
 bool is_ready(const Subject& s) {
@@ -71,7 +71,7 @@ bool has_starting_instance(const Context& ctx, std::size_t resource) {
   return false;
 }
 
-Decision Dependencies::await(const Subject& s, const RoleType& role) {
+Decision Dependencies::await_dependencies(const Subject& s, const RoleType& role) {
   // A VM that has failed over must not wait for the boot of one that was lost with the same host.
   const auto is_lost = [](const HostView& host) { return host.state == HostState::lost; };
   const bool is_urgent = s.vm && role_of(*s.vm, role.name).configured_digest.empty() &&
@@ -88,7 +88,7 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
 }
 
 // Only its shallowest roles count. A deeper one may wait for a VM that waits for this one.
-Decision Dependencies::await_boot(const Subject& s) {
+Decision Dependencies::await_boot_dependencies(const Subject& s) {
   if (!starts_by_booting(s.desired, s.instance)) return Decision::pass();
   // A role that must share a host with this VM cannot be placed before it.
   const auto follows_it = [&](const auto& entry) {
@@ -101,7 +101,7 @@ Decision Dependencies::await_boot(const Subject& s) {
   const int shallowest = depth(s.desired, s.instance);
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     if (depth(s.desired, s.instance.roles[i]) != shallowest) continue;
-    if (const Decision decision = await(s, s.role(i))) return decision;
+    if (const Decision decision = await_dependencies(s, s.role(i))) return decision;
   }
   return Decision::pass();
 }

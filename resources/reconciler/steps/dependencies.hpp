@@ -29,10 +29,10 @@ class Dependencies {
   explicit Dependencies(Context& ctx) : ctx_(ctx) {}
 
   // Makes the instance wait until the roles that `role` starts after are ready.
-  Decision await(const Subject& s, const RoleType& role);
-  // Makes an instance without a VM wait likewise if its boot is what starts its services: it has no
-  // scripts, and has `channel: none` or a check from the host.
-  Decision await_boot(const Subject& s);
+  Decision await_dependencies(const Subject& s, const RoleType& role);
+  // Makes an instance without a VM wait for its dependencies if its boot starts its services: it
+  // has no scripts, and has `channel: none` or a check from the host.
+  Decision await_boot_dependencies(const Subject& s);
   // Returns the index of the instance that the dependents of `role` wait for, if any. In a lab,
   // only the instances of their own seat count. With `is_urgent`, one ready instance of an
   // `allow_partial` role is enough.

@@ -9,7 +9,7 @@ bool may_resume_on(const Context& ctx, const Subject& s, const HostView& lost) {
   const bool shares_disks =
       storage_traits(s.instance.disk).needs_fencing || fails_over_with_external_disks(s.instance);
   if (shares_disks && !may_run_on(lost, s.instance)) return false;  // The guard has killed it.
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const bool is_recorded = record.host == lost.id || record.next_host == lost.id;
   if (record.host != HostId{} && !is_recorded) return false;
   const auto& disks = s.copies.disks;
@@ -29,7 +29,7 @@ Time quorum_grace_end(const Context& ctx, const Subject& s, const HostView& host
 
 }  // namespace
 
-Time awaited_until(const Context& ctx, const Subject& s, const HostView& host) {
+Time failover_delay_end(const Context& ctx, const Subject& s, const HostView& host) {
   if (host.fencing_status == FencingStatus::proven || host.boot_grace_end != Time{}) return {};
   const Duration delay = s.instance.failover_delay.value_or(ctx.cluster.failover_delay);
   return std::max(host.lost_at ? *host.lost_at + delay : Time{}, quorum_grace_end(ctx, s, host));
@@ -39,7 +39,7 @@ Decision delay_failover(Context& ctx, const Subject& s) {
   if (s.vm || !s.copies.lost) return Decision::pass();
   for (const HostView& host : ctx.cluster.hosts) {
     if (host.state != HostState::lost) continue;
-    const Time until = awaited_until(ctx, s, host);
+    const Time until = failover_delay_end(ctx, s, host);
     if (until <= ctx.cluster.now || !may_resume_on(ctx, s, host)) continue;
     ctx.requeue(until);
     const bool is_grace = until == quorum_grace_end(ctx, s, host);

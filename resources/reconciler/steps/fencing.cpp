@@ -31,7 +31,7 @@ Decision request_fencing(Context& ctx, const Subject& s) {
   const auto& outage = ctx.cluster.outage;
   if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unfenced->id)) {
     ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
-  } else if (const Time until = awaited_until(ctx, s, *unfenced);
+  } else if (const Time until = failover_delay_end(ctx, s, *unfenced);
              ctx.cluster.now < until && !find_ready_standby(ctx, s)) {
     ctx.requeue(until);  // rule 33
   } else if (unfenced->fencing_due <= ctx.cluster.now && !unfenced->maintenance &&

@@ -55,7 +55,7 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
     if (is_vm) {
       if (is_kept_warm(ctx, ctx.cluster.desired[resource], seen)) return Decision::pass();
       const Decision decision =
-          is_out_of_time(ctx, seen.host)
+          is_past_shutdown_deadline(ctx, seen.host)
               ? stop_roles(ctx, ctx.cluster.desired[resource], *surplus, seen, why)
               : scale_in(ctx, resource, *surplus, seen);
       if (decision) return decision;
@@ -74,7 +74,7 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
     stop.disposal = disposal;
     return ctx.emit(seen.name, seen.host, stop, std::move(why));
   }
-  if (reader) return keep_data(ctx, *surplus, *reader);
+  if (reader) return block_removal_of_needed_data(ctx, *surplus, *reader);
   return ctx.emit(seen.name, seen.host, RemoveDisk{disposal}, std::move(why));
 }
 
@@ -98,7 +98,7 @@ void collect_garbage(Context& ctx) {
         !command ? remove_garbage(ctx, *seen)
         : std::holds_alternative<MigrateVm>(command->action.work)
             ? cancel_migration(ctx, command->action, "the VM is to be removed")
-            : ctx.await(command->action);
+            : ctx.wait_for_command(command->action);
     if (decision) decided = &name;
   }
 }

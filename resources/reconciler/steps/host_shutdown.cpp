@@ -28,13 +28,13 @@ bool awaits_resume(const ClusterState& cluster, const Observed& source) {
 
 }  // namespace
 
-bool is_out_of_time(const Context& ctx, HostId id) {
+bool is_past_shutdown_deadline(const Context& ctx, HostId id) {
   const HostView* host = ctx.index.host(id);
   return host != nullptr && host->shutdown_at && *host->shutdown_at <= ctx.cluster.now;
 }
 
-Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& shutdown,
-                             const Subject& s) {
+Decision evacuate_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& shutdown,
+                                const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& host = *ctx.index.host(vm.host);
   if (!host.shutdown_at) return Decision::pass();
@@ -45,7 +45,7 @@ Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& 
     ctx.requeue(*host.shutdown_at);
     const LiveMigration::Attempt live = migrations.migrate(s, why);
     if (live.decision) return *live.decision;
-    const ReplicationState replication = ctx.record(s).replication.state;
+    const ReplicationState replication = ctx.disk_record(s).replication.state;
     if (replication == ReplicationState::syncing && !is_taken_down(vm)) {
       ctx.plan.leaving.push_back(
           {s.name, vm.host, Leaving::State::waiting, false, "waiting for the sync of its replica"});
@@ -53,7 +53,7 @@ Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& 
     }
   }
   ctx.plan.leaving.push_back({s.name, vm.host, Leaving::State::in_progress, false, {}});
-  if (time_left > Duration::zero()) return take_down(ctx, s, why);
+  if (time_left > Duration::zero()) return drain_and_shut_down(ctx, s, why);
   if (const Decision decision = stop_roles(ctx, s.desired, s.instance, vm, why)) return decision;
   return ctx.emit(s.name, vm.host, make_stop(s.instance, vm), why);
 }

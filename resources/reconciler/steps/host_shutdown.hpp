@@ -13,11 +13,12 @@
 namespace cierzo::reconciler {
 
 // True when the host is shutting down, and its VMs can no longer wait for anything.
-[[nodiscard]] bool is_out_of_time(const Context& ctx, HostId host);
+[[nodiscard]] bool is_past_shutdown_deadline(const Context& ctx, HostId host);
 
-// Moves or stops a running VM of such a host. It passes while the VM waits for its migration.
-Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& shutdown,
-                             const Subject& s);
+// Moves or stops a running VM of a host that is shutting down. It passes while the VM waits for its
+// migration.
+Decision evacuate_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& shutdown,
+                                const Subject& s);
 
 // Returns the instances that have a VM on the host, or that a command in flight may give one.
 [[nodiscard]] std::set<InstanceName> instances_using(const ClusterState& cluster, HostId host);

@@ -44,7 +44,7 @@ std::string describe_hang(const Context& ctx, const Subject& s) {
 
 Decision reset_hung_guest(Context& ctx, const Subject& s) {
   const std::optional<Time> at = reset_time(ctx, s);
-  if (!at || is_out_of_time(ctx, s.vm->host)) return Decision::pass();
+  if (!at || is_past_shutdown_deadline(ctx, s.vm->host)) return Decision::pass();
   if (const Decision decision = forget_failures(ctx, s)) return decision;
   if (*at > ctx.cluster.now) {
     ctx.requeue(*at);

@@ -6,7 +6,8 @@
 
 namespace cierzo::reconciler {
 
-// Passes unless there is something to do now, so that a hung VM can still be moved or updated.
+// Resets a hung guest when that is due. It passes otherwise, so that a hung VM can still be moved
+// or updated.
 Decision reset_hung_guest(Context& ctx, const Subject& s);
 
 // Says when a silent guest will be reset, or why it will not.

@@ -28,7 +28,7 @@ bool is_role_up(const DesiredResource& desired, std::size_t which, const Observe
 bool can_run_join(const DesiredResource& desired, std::size_t which, const Observed& vm,
                   const RoleName& on) {
   const RoleType& role = *desired.type->role(on);
-  return is_role_up(desired, which, vm, role) && serves(role, vm);
+  return is_role_up(desired, which, vm, role) && is_role_serving(role, vm);
 }
 
 // Identifies the inputs of `join` together with the member's VM.
@@ -99,7 +99,7 @@ const Instance* find_pending_joiner(const StateIndex& index, const DesiredResour
     const auto& [role, on] = edge;
     for (std::size_t other = 0; other < desired.instances.size(); ++other) {
       if (position_in(desired.instances[other], on) == 0) continue;
-      const Observed* joiner = index.copies(resource, other).right();
+      const Observed* joiner = index.copies(resource, other).current_vm();
       if (!joiner || !can_run_join(desired, other, *joiner, on)) continue;
       const Joined* known = find_joined(*joiner, on, desired.instances[which].name, role);
       if (!known || known->digest != join_digest(wanted, role, on, vm))
@@ -158,7 +158,7 @@ Decision report_pending_join(Context& ctx, const Subject& s) {
       for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
         if (!owed_join(ctx, s, edge.on, role, which)) continue;
         return ctx.wait(s.name, ReasonCode::health_check_pending,
-                        "waiting for the first " + check_of(edge.on) + " before " +
+                        "waiting for the first " + describe_health_check(edge.on) + " before " +
                             s.desired.instances[which].name.value + " can join");
       }
     }

@@ -41,7 +41,7 @@ void record_outputs(Context& ctx, std::size_t resource) {
       if (role.outputs.empty()) continue;
       const RoleKey key{instance.name, role.name};
       wanted.insert(key);
-      const Observed* vm = ctx.index.copies(resource, which).right();
+      const Observed* vm = ctx.index.copies(resource, which).current_vm();
       if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) continue;
       Outputs outputs = published_outputs(role, *vm);
       if (!outputs.empty() && outputs != value_or(desired.outputs, key)) {

@@ -50,7 +50,7 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
   if (const Decision decision =
           ctx.back_off(s.name, "start script of " + role.name.value, seen.start))
     return decision;
-  if (const Decision decision = dependencies.await(s, role)) return decision;
+  if (const Decision decision = dependencies.await_dependencies(s, role)) return decision;
   return ctx.emit(
       s.name, s.vm->host,
       make_run_script(s.desired, s.instance, role.name, ScriptKind::start, s.vm->incarnation),
@@ -61,9 +61,9 @@ Decision await_first_check(Context& ctx, const Subject& s) {
   const RoleType* role = find_booting_role(s.desired, s.instance, *s.vm);
   if (!role) return Decision::pass();
   const std::string error = brief(role_of(*s.vm, role->name).error);
-  return ctx.wait(
-      s.name, ReasonCode::guest_booting,
-      "the " + check_of(role->name) + " has not passed yet" + (error.empty() ? "" : ": " + error));
+  return ctx.wait(s.name, ReasonCode::guest_booting,
+                  "the " + describe_health_check(role->name) + " has not passed yet" +
+                      (error.empty() ? "" : ": " + error));
 }
 
 // The guest may still be setting its agent up.

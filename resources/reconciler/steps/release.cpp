@@ -111,7 +111,7 @@ class ReleasePlanner {
     const SetGuarding work{released};
     if (busy_.contains(vm.name.value) || ctx_.index.in_flight(vm.name) ||
         changing_.contains({vm.name, vm.host}) ||
-        !ctx_.obstacle(vm.name, vm.host, work, true).empty()) {
+        !ctx_.action_obstacle(vm.name, vm.host, work, true).empty()) {
       return;
     }
     ctx_.plan.guarding.push_back({vm.name, vm.host, work,
@@ -157,7 +157,7 @@ Decision await_released_addresses(Context& ctx, const Instance& instance) {
   return Decision::pass();
 }
 
-Decision await_kept_address(Context& ctx, const Subject& s) {
+Decision await_address_of_undeclared_vm(Context& ctx, const Subject& s) {
   const std::string& address = s.instance.address;
   for (const Kept& kept : ctx.plan.kept) {
     const Observed* vm = ctx.index.may_run(kept.instance);

@@ -19,6 +19,6 @@ Decision await_released_addresses(Context& ctx, const Instance& instance);
 
 // Makes the instance wait while a VM that is kept after a recovery runs with its main address. That
 // VM may never have been paused, and the recovered catalog has no record of it.
-Decision await_kept_address(Context& ctx, const Subject& s);
+Decision await_address_of_undeclared_vm(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

@@ -54,11 +54,12 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   if (const Decision decision = await_migrating_dependency(ctx, s, role)) return decision;
   // Nothing holds back a service that its guest starts, so it may fail for lack of a dependency.
   if (!role.start) {
-    if (const Decision decision = dependencies.await(s, role)) return decision;
+    if (const Decision decision = dependencies.await_dependencies(s, role)) return decision;
   }
   const RoleObserved& seen = role_of(vm, role.name);
   const std::string detail = brief(seen.error);
-  const std::string failing = check_of(role.name) + " failed " + counted(seen.failures, "time") +
+  const std::string failing = describe_health_check(role.name) + " failed " +
+                              counted(seen.failures, "time") +
                               (detail.empty() ? "" : ": " + detail);
   if (const Decision decision = await_network(ctx, s, failing, role.has_host_check()))
     return decision;
@@ -74,7 +75,7 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   }
   // A VM is replaced only once, or it would lose one disk after another. The old disk stays for
   // now, which shows the next plan the host to avoid.
-  if (!restarts_left && may_be_replaced(s.instance) && !vm.new_disk) {
+  if (!restarts_left && may_restart_on_empty_disk(s.instance) && !vm.new_disk) {
     return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
                     failing + "; the restart policy is exhausted, so the VM is replaced");
   }
@@ -130,7 +131,7 @@ Decision report_flapping(Context& ctx, const Subject& s) {
     const std::string detail = brief(seen.error);
     return ctx.block(
         s.name, ReasonCode::health_check_flapping,
-        check_of(role) + " is flapping" +
+        describe_health_check(role) + " is flapping" +
             (seen.restarts > 0 ? "; restarted " + counted(seen.restarts, "time") : "") +
             (detail.empty() ? "" : "; last error: " + detail));
   }

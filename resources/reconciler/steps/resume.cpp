@@ -65,14 +65,14 @@ Decision resume_vm(Context& ctx, const Subject& s) {
   }
   // The host may have paused the VM for a moment to attach or detach its replica.
   if (const Action* step = ctx.index.replicating(s.name, vm.host); step && vm.paused_under == 0)
-    return ctx.await(*step);
+    return ctx.wait_for_command(*step);
   const auto& disks = s.copies.disks;
   if (!disks.empty() && disks.front()->incarnation > vm.incarnation) {
     return stop_superseded(
         ctx, s, vm, "superseded by a newer disk on " + ctx.index.host_name(disks.front()->host));
   }
   // The VM on the recorded host has the newest data. A VM anywhere else may have been superseded.
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (vm.host != (record.next_host == HostId{} ? record.host : record.next_host)) {
     if (const Decision decision = await_disk(ctx, s)) return decision;
   }
@@ -86,7 +86,7 @@ Decision back_off_resume(Context& ctx, const Observed& vm) {
   // The guard's pause is ended all the same, because a stopped process deletes no snapshot.
   if (vm.awaits_space && vm.paused_under == 0) {
     const HostView& host = *ctx.index.host(vm.host);
-    if (is_out_of_time(ctx, vm.host))
+    if (is_past_shutdown_deadline(ctx, vm.host))
       return ctx.emit(vm.name, vm.host, StopVm{vm.incarnation}, "its host is shutting down");
     if (host.shutdown_at) ctx.requeue(*host.shutdown_at);
     return ctx.block(

@@ -128,7 +128,7 @@ std::string await_health(Context& ctx, const Subject& s) {
     }
     if (!role.check) continue;
     if (seen.health != Health::passing) {
-      return check_of(role.name) + " is not passing" +
+      return describe_health_check(role.name) + " is not passing" +
              (seen.error.empty() ? "" : ": " + brief(seen.error));
     }
     healthy_since = std::max(healthy_since, seen.passing_since);
@@ -154,7 +154,7 @@ std::string restart_obstacle(Context& ctx, const Subject& s) {
   return why.empty() ? why : ctx.index.host_name(s.vm->host) + " " + why;
 }
 
-const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
+const RollingUpdate::Turn& RollingUpdate::choose_next_restart(std::size_t resource) {
   if (turn_) return *turn_;
   Turn& turn = turn_.emplace(Turn{});
   std::optional<std::size_t> first, broken, readdressed;
@@ -202,9 +202,9 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
 
 Decision RollingUpdate::restart_in_turn(const Subject& s) {
   const std::string why = update_reason(ctx_, s);
-  if (why.empty() || choose_turn(s.resource).whose != s.which) return Decision::pass();
+  if (why.empty() || choose_next_restart(s.resource).whose != s.which) return Decision::pass();
   if (awaits_standby(ctx_, images_, s)) return Decision::pass();
-  return take_down(ctx_, s, why);
+  return drain_and_shut_down(ctx_, s, why);
 }
 
 Decision RollingUpdate::fetch_new_image(const Subject& s) {
@@ -214,15 +214,16 @@ Decision RollingUpdate::fetch_new_image(const Subject& s) {
   }
   const HostView& home = *ctx_.index.host(s.vm->host);
   const std::string image = next_image_to_copy(home, s.instance);
-  if (images_.check_transfer(image, home)) return Decision::pass();  // See report().
+  if (images_.check_transfer(image, home))
+    return Decision::pass();  // See report_pending_restart().
   return images_.transfer(s, image, home, "needed for the rolling update of " + s.name.value);
 }
 
-Decision RollingUpdate::report(const Subject& s) {
+Decision RollingUpdate::report_pending_restart(const Subject& s) {
   if (update_reason(ctx_, s).empty()) return Decision::pass();
   std::string why = restart_obstacle(ctx_, s);
   if (why.empty()) {
-    const Turn& turn = choose_turn(s.resource);
+    const Turn& turn = choose_next_restart(s.resource);
     if (turn.whose == s.which)
       return ctx_.wait(s.name, ReasonCode::rolling_update,
                        "rolling update is waiting for its new standby");

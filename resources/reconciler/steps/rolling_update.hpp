@@ -31,10 +31,10 @@ class RollingUpdate {
   // Sends the new image to the host of an outdated VM, which keeps running.
   Decision fetch_new_image(const Subject& s);
   // Reports what an outdated VM waits for.
-  Decision report(const Subject& s);
+  Decision report_pending_restart(const Subject& s);
 
   // Chooses the instance to restart on the first call, and requeues if time alone will allow one.
-  const Turn& choose_turn(std::size_t resource);
+  const Turn& choose_next_restart(std::size_t resource);
 
  private:
   Context& ctx_;

@@ -108,7 +108,7 @@ Decision resume_to_drain(Context& ctx, std::size_t resource, const Instance& sur
 Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus) {
   const DesiredResource& desired = ctx.cluster.desired[resource];
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Observed* vm = ctx.index.copies(resource, which).right();
+    const Observed* vm = ctx.index.copies(resource, which).current_vm();
     if (!vm || vm->run != RunState::running || !vm->takes_commands()) continue;
     for (const Joined& known : vm->joined) {
       const bool hopeless = known.failure.count >= stops_max || vm->configure.count > 0;
@@ -179,9 +179,9 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
       const bool is_up =
           vm->run == RunState::running && vm->takes_commands() && !seen.configured_digest.empty();
       const bool fails = seen.start.count >= failures_before_failed ||
-                         open_breaker(ctx.cluster, reader.name, role.name, *vm, inputs);
+                         find_breaker_for_vm(ctx.cluster, reader.name, role.name, *vm, inputs);
       if (!needed && (!is_up || vm->configure.count > 0 || fails)) continue;
-      if (fails) return keep_data(ctx, surplus, reader.instance);
+      if (fails) return block_removal_of_needed_data(ctx, surplus, reader.instance);
       return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency, waits);
     }
   }
@@ -194,7 +194,7 @@ Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, c
   if (vm.run == RunState::paused) return resume_to_drain(ctx, resource, surplus, vm);
   if (vm.run != RunState::running) return Decision::pass();
   // Only the newer of two VMs drains. (rule 16)
-  const Observed* newest = ctx.index.copies(surplus).right();
+  const Observed* newest = ctx.index.copies(surplus).current_vm();
   if (newest && newest != &vm) return Decision::pass();
   const std::string why = surplus_reason(desired, surplus);
   if (const Decision decision = await_readers(ctx, resource, surplus, vm)) return decision;
@@ -220,14 +220,15 @@ const Instance* find_data_reader(const Context& ctx, std::size_t resource,
     for (std::size_t i = 0; i < reader.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(reader.roles[i]);
       if (!reads(role, surplus) || reader.seat != surplus.seat) continue;
-      const Observed* vm = ctx.index.copies(resource, which).right();
+      const Observed* vm = ctx.index.copies(resource, which).current_vm();
       if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) return &reader;
     }
   }
   return nullptr;
 }
 
-Decision keep_data(Context& ctx, const Instance& surplus, const Instance& reader) {
+Decision block_removal_of_needed_data(Context& ctx, const Instance& surplus,
+                                      const Instance& reader) {
   return ctx.block(surplus.name, ReasonCode::data_in_use,
                    "it is stateful, and " + reader.name.value +
                        " has not started without it. Declare or scale it out again, or release its "
@@ -241,7 +242,7 @@ bool may_still_drain(const Context& ctx, const DesiredResource& desired, const I
   const Instance& surplus = found->second;
   const Time now = ctx.cluster.now;
   const Copies copies = ctx.index.copies(surplus);
-  const Observed* vm = copies.right();
+  const Observed* vm = copies.current_vm();
   if (vm && vm->run == RunState::paused) return paused_drain_deadline(desired, surplus, *vm) > now;
   const bool unseen = !copies.unknown.empty() || (ctx.mass_failure.on && copies.lost_unconfirmed);
   return std::ranges::any_of(surplus.roles, [&](const RoleName& one) {

@@ -32,7 +32,8 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
                                                const Instance& surplus);
 
 // Blocks a surplus instance whose data `reader` may need.
-Decision keep_data(Context& ctx, const Instance& surplus, const Instance& reader);
+Decision block_removal_of_needed_data(Context& ctx, const Instance& surplus,
+                                      const Instance& reader);
 
 // True when the instance is surplus and has time left to finish its work. That includes an instance
 // that cannot be seen, because hosts report to a new leader one after another. (rules 18, 19)

@@ -28,11 +28,11 @@ bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
 
 // A disk with data is kept even if nothing starts on it, because that may be its host's fault.
 bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
-  if (is_abandoned(ctx.record(s), disk)) return true;
+  if (is_abandoned(ctx.disk_record(s), disk)) return true;
   const bool cannot_start = is_unusable(ctx, s, disk) ||
                             !requirement_problem(*ctx.index.host(disk.host), s.instance).empty() ||
                             (s.instance.volumes.empty() && !own_class_problem(ctx, disk).empty());
-  return cannot_start && (disk.disk_unused || may_be_replaced(s.instance));
+  return cannot_start && (disk.disk_unused || may_restart_on_empty_disk(s.instance));
 }
 
 bool can_return_to(const FreeCapacity& capacity, const Instance& instance) {
@@ -121,8 +121,8 @@ void reserve_for_later(Context& ctx, const Subject& s) {
   if (const auto home = find_home_to_reserve(ctx, s))
     return ctx.reservations.reserve_home(*home, s.instance);
   const auto& disks = s.copies.disks;
-  const bool is_new = has_local_data(s.instance) && is_blank(ctx.record(s));
-  const bool returns_with_host = !may_be_replaced(s.instance) && s.copies.lost && !is_new;
+  const bool is_new = has_local_data(s.instance) && is_blank(ctx.disk_record(s));
+  const bool returns_with_host = !may_restart_on_empty_disk(s.instance) && s.copies.lost && !is_new;
   if (disks.empty() && (returns_with_host || find_booting_host(ctx, s))) return;
   const HostView* host = nullptr;
   if (!disks.empty() && !must_give_up(ctx, s, *disks.front())) {
@@ -162,7 +162,7 @@ std::string empty_drive_note(const HostView& host, const Instance& instance) {
 // True when a placement must not wait for the ISO images: the instance has been in service, needs
 // no installation, and has lost its host or cannot get them.
 bool may_go_without_isos(Context& ctx, ImageDistribution& images, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const bool keeps_disk = storage_traits(s.instance.disk).survives_host_loss && !record.abandoned;
   if (s.instance.cdroms.empty() || (s.instance.image == blank_image && !keeps_disk)) return false;
   const auto has_source = [&](const std::string& iso) { return images.has_source(iso); };
@@ -230,7 +230,7 @@ Decision await_image_reports(Context& ctx, const Subject& s) {
 
 // Returns why the instance's former VM or disk is replaced; empty when nothing is replaced.
 std::string replacement_reason(const Context& ctx, const Subject& s, const Observed* old_disk) {
-  if (ctx.record(s).abandoned) return "an administrator abandoned its disk";
+  if (ctx.disk_record(s).abandoned) return "an administrator abandoned its disk";
   if (const InstanceRequest* drill = ctx.cluster.find_drill(s.name);
       drill && storage_traits(s.instance.disk).survives_host_loss)
     return "drill by " + drill->user;
@@ -248,7 +248,7 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
   }
   for (const Observed* seen : ctx.index.observed(s.name)) {
     const HostView& hung = *ctx.index.host(seen->host);
-    if (may_be_replaced(s.instance) && hung.disk_health.fenced.contains(s.name))
+    if (may_restart_on_empty_disk(s.instance) && hung.disk_health.fenced.contains(s.name))
       return "the disk of host " + hung.name + " hangs";
   }
   // A stateful instance gets here with a lost host only if it has never had a disk.
@@ -277,7 +277,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   if (old_disk) request.avoid = request.home = old_disk->host;
   // An instance that may have been in service is worth more than another one's standby.
   request.spares_standbys =
-      !s.copies.lost && s.copies.tried.empty() && ctx.record(s).host == HostId{};
+      !s.copies.lost && s.copies.tried.empty() && ctx.disk_record(s).host == HostId{};
   if (const HostView* host =
           request.spares_standbys ? find_probing_host(s.instance, ctx.cluster.hosts) : nullptr)
     return ctx.wait(s.name, ReasonCode::waiting_for_report,
@@ -319,11 +319,11 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   reason += empty_drive_note(host, s.instance);
   const StorageTraits storage = storage_traits(s.instance.disk);
   const bool new_disk =
-      storage.survives_host_loss ? storage.managed && ctx.record(s).abandoned : replaces;
+      storage.survives_host_loss ? storage.managed && ctx.disk_record(s).abandoned : replaces;
   StartVm start{s.instance, {}, new_disk, replaces};
   // An imported VM must not begin on empty volumes. (take_imported_disks())
   start.existing_disk = storage.pooled && s.instance.stateful && !new_disk &&
-                        ctx.record(s).host == HostId{} &&
+                        ctx.disk_record(s).host == HostId{} &&
                         !s.desired.resource->imported_from.empty();
   return run_vm(ctx, s, host.id, std::move(start), std::move(reason));
 }
@@ -331,7 +331,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
 Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (const Decision decision = await_disk(ctx, s)) return decision;
   if (const Decision decision = await_storage_reports(ctx, s)) return decision;
-  if (const Decision decision = ctx.hold_failover(s)) return decision;
+  if (const Decision decision = ctx.block_in_mass_failure(s)) return decision;
   if (const Decision decision = start_on_standby(ctx, s)) return decision;
   if (const Decision decision = delay_failover(ctx, s)) return decision;
   // A local disk of an instance in the pool is left from an earlier `disk` setting.
@@ -353,7 +353,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   const Observed& disk = choose_disk(ctx, s);
   // The other disk is removed once the VM serves. If it may have data, an administrator decides.
   const Observed* rival = find_rival_disk(s.copies.disks);
-  if (rival && !may_be_replaced(s.instance)) {
+  if (rival && !may_restart_on_empty_disk(s.instance)) {
     return ctx.block(s.name, ReasonCode::disk_conflict,
                      "it has disks on " + ctx.index.host_name(disk.host) + " and " +
                          ctx.index.host_name(rival->host) +
@@ -425,7 +425,7 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   return request;
 }
 
-void reserve_homes(Context& ctx, std::optional<int> priority) {
+void reserve_restart_capacity(Context& ctx, std::optional<int> priority) {
   const auto& returning = ctx.reservations.returning();
   if (returning.empty()) return;
   for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
@@ -442,7 +442,7 @@ void reserve_homes(Context& ctx, std::optional<int> priority) {
   }
 }
 
-void grant_claims(Context& ctx, ImageDistribution& images) {
+void reserve_for_waiting_instances(Context& ctx, ImageDistribution& images) {
   for (const Reservations::Claim& claim : ctx.reservations.take_claims()) {
     const Instance& instance = *claim.instance;
     const bool has_image = ctx.index.host(claim.on)->images.contains(instance.image);

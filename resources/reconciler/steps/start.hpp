@@ -17,11 +17,12 @@ Decision start_vm(Context& ctx, ImageDistribution& images, const Subject& s);
 // Describes the instance to the scheduler. The result refers to `s`.
 [[nodiscard]] PlacementRequest placement_request(Context& ctx, const Subject& s);
 
-// Reserves the home of every returning instance of this priority, or of all priorities. Otherwise a
-// new instance could take that capacity in the moment between a VM's stop and its start.
-void reserve_homes(Context& ctx, std::optional<int> priority);
+// Reserves capacity for every instance that is to restart on its present host, for this priority or
+// for all. Otherwise a new instance could take that capacity in the moment between a VM's stop and
+// its start.
+void reserve_restart_capacity(Context& ctx, std::optional<int> priority);
 
 // Protects the capacity that waiting instances have claimed from the lower priorities that follow.
-void grant_claims(Context& ctx, ImageDistribution& images);
+void reserve_for_waiting_instances(Context& ctx, ImageDistribution& images);
 
 }  // namespace cierzo::reconciler

@@ -93,7 +93,7 @@ Decision stop_roles(Context& ctx, const DesiredResource& desired, const Instance
   return role ? stop_role(ctx, desired, instance, vm, role->name, why, nullptr) : Decision::pass();
 }
 
-Decision take_down(Context& ctx, const Subject& s, const std::string& why) {
+Decision drain_and_shut_down(Context& ctx, const Subject& s, const std::string& why) {
   if (const Decision decision = drain_roles(ctx, s.desired, s.instance, *s.vm, why))
     return decision;
   if (const Decision decision = stop_roles(ctx, s.desired, s.instance, *s.vm, why)) return decision;
@@ -104,11 +104,11 @@ Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool 
   const Observed& vm = *s.vm;
   if (!force && vm.run == RunState::stopping)
     return ctx.wait(s.name, ReasonCode::action_in_progress, "shutting down");
-  if (!force && vm.run == RunState::running) return take_down(ctx, s, why);
+  if (!force && vm.run == RunState::running) return drain_and_shut_down(ctx, s, why);
   return ctx.emit(s.name, vm.host, StopVm{vm.incarnation}, why);
 }
 
-Decision await_unseen_stop(Context& ctx, const Subject& s) {
+Decision await_stop_of_unknown_vm(Context& ctx, const Subject& s) {
   if (s.copies.unknown.empty()) return Decision::pass();
   return ctx.wait(
       s.name, s.copies.released_on ? ReasonCode::disk_unavailable : ReasonCode::host_unreachable,
@@ -127,7 +127,7 @@ Decision Shutdown::stop(const Subject& s, const std::string& why) {
       std::ranges::any_of(ctx_.index.replicas(s.name),
                           [](const HostedReplica& one) { return StateIndex::answers(*one.host); });
   if (!s.vm) {
-    if (const Decision decision = await_unseen_stop(ctx_, s)) return decision;
+    if (const Decision decision = await_stop_of_unknown_vm(ctx_, s)) return decision;
     if (!absent || s.copies.disks.empty()) return Decision::pass();
     if (has_replica_left) {
       return ctx_.wait(s.name, ReasonCode::action_in_progress, "removing its replica");
@@ -141,7 +141,7 @@ Decision Shutdown::stop(const Subject& s, const std::string& why) {
     return stop_role(ctx_, s.desired, s.instance, vm, role->name, why,
                      find_running_dependent(s, role->name));
   }
-  if (dependencies_.depth(s.desired, s.instance) < deepest_vm(s)) {
+  if (dependencies_.depth(s.desired, s.instance) < max_dependency_depth(s)) {
     return ctx_.wait(s.name, ReasonCode::waiting_for_dependency,
                      "waiting for dependent VMs to stop");
   }
@@ -180,7 +180,7 @@ const Instance* Shutdown::find_running_dependent(const Subject& s, const RoleNam
 }
 
 // Returns the greatest depth of the resource's VMs that exist or may exist.
-int Shutdown::deepest_vm(const Subject& s) {
+int Shutdown::max_dependency_depth(const Subject& s) {
   const auto [found, added] = deepest_vms_.try_emplace(s.instance.seat, 0);
   int& deepest = found->second;
   for (std::size_t which = 0; added && which < s.desired.instances.size(); ++which) {

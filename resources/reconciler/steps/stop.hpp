@@ -27,14 +27,14 @@ Decision stop_roles(Context& ctx, const DesiredResource& desired, const Instance
                     const Observed& vm, const std::string& why);
 
 // Drains and stops the roles of a running VM, then shuts it down and keeps its disk. Never passes.
-Decision take_down(Context& ctx, const Subject& s, const std::string& why);
+Decision drain_and_shut_down(Context& ctx, const Subject& s, const std::string& why);
 
 // Ends the instance's VM in any state, regardless of the roles that depend on it. With `force`, the
 // guest does not get to shut down. Never passes.
 Decision power_off(Context& ctx, const Subject& s, const std::string& why, bool force);
 
 // Waits while an instance that is to be stopped may run where the leader cannot see it.
-Decision await_unseen_stop(Context& ctx, const Subject& s);
+Decision await_stop_of_unknown_vm(Context& ctx, const Subject& s);
 
 // Stops one resource, dependent roles first, and removes its disks if it is to be absent.
 //
@@ -46,12 +46,12 @@ class Shutdown {
   Shutdown(Context& ctx, Dependencies& dependencies) : ctx_(ctx), dependencies_(dependencies) {}
 
   Decision stop(const Subject& s);
-  // The same for a resource that is to run. Its disks are kept.
+  // Stops an instance of a resource that is declared as running, and keeps its disks.
   Decision stop(const Subject& s, const std::string& why);
 
  private:
   const Instance* find_running_dependent(const Subject& s, const RoleName& role);
-  int deepest_vm(const Subject& s);
+  int max_dependency_depth(const Subject& s);
 
   Context& ctx_;
   Dependencies& dependencies_;

@@ -174,7 +174,7 @@ void plan_warm_pools(Context& ctx) {
       if (await_released_addresses(ctx, *instance)) continue;
       if (!contested) contested = contested_hosts(ctx);
       const Copies copies = ctx.index.copies(*instance);
-      const Observed* vm = copies.right();
+      const Observed* vm = copies.current_vm();
       if (!vm || !is_kept_warm(ctx, desired, *vm)) {
         (void)start_warm_vm(ctx, resource, *instance, copies, *contested);
       } else if (contested->contains(vm->host) && is_certainly_warm(desired, *instance, *vm)) {

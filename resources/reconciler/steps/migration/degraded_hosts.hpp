@@ -12,7 +12,8 @@ namespace cierzo::reconciler {
 // True when the instance has a VM that is to be live-migrated off a degraded host.
 [[nodiscard]] bool vm_leaves_degraded_host(const Context& ctx, const Subject& s);
 
-// Live-migrates such a VM. It passes while the VM waits or stays, and Plan::leaving says why.
+// Live-migrates a VM off a degraded host. It passes while the VM waits or stays, and Plan::leaving
+// says why.
 Decision leave_degraded_host(Context& ctx, LiveMigration& migrations, const Subject& s);
 
 }  // namespace cierzo::reconciler

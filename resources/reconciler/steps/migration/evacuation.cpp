@@ -33,7 +33,7 @@ bool reserve_evacuation(Context& ctx, const Subject& s) {
   if (!vm && !s.copies.arrivals.empty()) return true;  // The destination counts its capacity.
   const Observed* from = vm ? vm : disks.empty() ? nullptr : disks.front();
   if (!from || !must_leave(from) || !s.copies.unknown.empty() ||
-      !why_disk_binds(ctx, s, *from).empty())
+      !why_disk_prevents_move(ctx, s, *from).empty())
     return false;
   const InFlight* command = ctx.index.in_flight(s.name);
   const bool begun = !vm || is_taken_down(*vm) || (command && ends_service(command->action.work)) ||
@@ -83,7 +83,7 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
   return is_moved ? "rebalancing" : "";
 }
 
-std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {
+std::string why_disk_prevents_move(const Context& ctx, const Subject& s, const Observed& there) {
   if (storage_traits(there.disk).survives_host_loss) return {};
   if (needs_replica_host(s.instance)) return "it has no replica that could take over";
   if (s.instance.stateful) return "it is stateful and has a local disk";
@@ -100,7 +100,7 @@ std::string why_unsafe_to_move(const Context& ctx, const Subject& s) {
 }
 
 bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk) {
-  if (evacuation_reason(ctx, s, disk).empty() || !why_disk_binds(ctx, s, disk).empty())
+  if (evacuation_reason(ctx, s, disk).empty() || !why_disk_prevents_move(ctx, s, disk).empty())
     return false;
   const Placement there = place(placement_request(ctx, s), ctx.ledger());
   const bool can_return = cannot_take(for_return(*ctx.ledger().of(disk.host)), s.instance).empty();
@@ -140,7 +140,7 @@ void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
   } else if (!ends_service(command.work)) {
     leaving.reason = ctx.ledger().why_storage_binds(s.instance, s.vm->host);
     if (leaving.reason.empty() && !storage.redundant) {
-      leaving.reason = why_disk_binds(ctx, s, *s.vm);
+      leaving.reason = why_disk_prevents_move(ctx, s, *s.vm);
     }
     leaving.state = leaving.reason.empty() ? Leaving::State::waiting : Leaving::State::blocked;
     if (leaving.reason.empty()) leaving.reason = ctx.describe_progress(command);
@@ -184,7 +184,7 @@ Decision Evacuation::evacuate(const Subject& s) {
   const LiveMigration::Attempt live = migrations_.migrate(s, why);
   if (live.decision) return *live.decision;
   Leaving leaving{s.name, vm.host, Leaving::State::blocked,
-                  !storage_traits(vm.disk).survives_host_loss, why_disk_binds(ctx_, s, vm)};
+                  !storage_traits(vm.disk).survives_host_loss, why_disk_prevents_move(ctx_, s, vm)};
   Decision decision = Decision::pass();
   const HostView& home = *ctx_.index.host(vm.host);
   const std::string why_not_live =
@@ -202,10 +202,10 @@ Decision Evacuation::evacuate(const Subject& s) {
     // The replica is promoted once the VM has stopped.
     leaving.state = Leaving::State::waiting;
     leaving.loses_disk = false;
-    leaving.reason = is_taken_down(vm) ? "" : await_turn(s);
+    leaving.reason = is_taken_down(vm) ? "" : why_restart_must_wait(s);
     if (leaving.reason.empty()) moving_ = &s.name;
   } else if (home.drain != HostDrain::no &&
-             ctx_.record(s).replication.state == ReplicationState::syncing) {
+             ctx_.disk_record(s).replication.state == ReplicationState::syncing) {
     leaving.state = Leaving::State::waiting;
     leaving.loses_disk = false;
     leaving.reason = "waiting for the sync of its replica";
@@ -234,7 +234,7 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
     leaving.reason = there.reason.text;
     // The advice that belongs to a storage mismatch is given only to a VM that does not run.
     if (!includes_advice(there.reason.code)) leaving.code = there.reason.code;
-    return images_.send_ahead(s, request, leaving);
+    return images_.fetch_for_evacuation(s, request, leaving);
   }
   if (keeps_failing(s, there)) {
     leaving.reason =
@@ -244,7 +244,7 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
     ctx_.requeue(*there.not_before);
     leaving.state = Leaving::State::waiting;
     leaving.reason = "start on " + there.host->name + " failed: " + brief(there.reason.text);
-  } else if (leaving.reason = await_turn(s); !leaving.reason.empty()) {
+  } else if (leaving.reason = why_restart_must_wait(s); !leaving.reason.empty()) {
     leaving.state = Leaving::State::waiting;
   } else {
     ctx_.ledger().take(there.host->id, s.instance);
@@ -256,7 +256,7 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
 
 // Returns what the VM waits for before it is stopped; empty when it may be. A VM that does not
 // serve does not wait for the other instances, which might be waiting for it.
-std::string Evacuation::await_turn(const Subject& s) {
+std::string Evacuation::why_restart_must_wait(const Subject& s) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
   bool serving = s.vm->run == RunState::running;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
@@ -265,7 +265,7 @@ std::string Evacuation::await_turn(const Subject& s) {
   }
   if (serving) {
     if (moving_) return "waiting for " + moving_->value + " to move";
-    const auto& updated = update_.choose_turn(s.resource).whose;
+    const auto& updated = update_.choose_next_restart(s.resource).whose;
     if (updated && *updated != s.which) {
       return "waiting for " + s.desired.instances[*updated].name.value + " to restart";
     }

@@ -24,8 +24,8 @@ namespace cierzo::reconciler {
                                             const Observed& there);
 
 // Returns why the disk rules out a restart on another host; empty when it does not.
-[[nodiscard]] std::string why_disk_binds(const Context& ctx, const Subject& s,
-                                         const Observed& there);
+[[nodiscard]] std::string why_disk_prevents_move(const Context& ctx, const Subject& s,
+                                                 const Observed& there);
 
 // Returns what any move of the running VM must wait for to be safe; empty when there is nothing.
 [[nodiscard]] std::string why_unsafe_to_move(const Context& ctx, const Subject& s);
@@ -68,7 +68,7 @@ class Evacuation {
 
  private:
   Decision prepare_restart(const Subject& s, Leaving& leaving);
-  std::string await_turn(const Subject& s);
+  std::string why_restart_must_wait(const Subject& s);
   const InstanceName* find_other_unready(const Subject& s);
 
   Context& ctx_;

@@ -46,7 +46,7 @@ std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Failure& failure = vm.leave.failure;
   if (failure.count >= migrations_max && !find_migration_request(ctx, s) &&
       !drain_forbids_restart(home, s.name) &&
-      (why_disk_binds(ctx, s, vm).empty() || can_restart_on_replica(ctx, s))) {
+      (why_disk_prevents_move(ctx, s, vm).empty() || can_restart_on_replica(ctx, s))) {
     return "it failed " + counted(failure.count, "time") + ": " + brief(failure.error);
   }
   return std::nullopt;
@@ -96,7 +96,7 @@ Decision await_arrival(Context& ctx, const Subject& s) {
 void prefer_replica(Context& ctx, const Subject& s, PlacementRequest& request) {
   request.may_use_own_reserve = true;
   if (s.vm->leave.failure.count < 2) request.avoid.reset();
-  for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
+  for (const RecordedReplica& replica : ctx.disk_record(s).replication.replicas) {
     const FreeCapacity* capacity = ctx.ledger().of(replica.host);
     if (!request.towards && capacity && !capacity->host->degraded &&
         request.avoid != replica.host && pool_rank(s.instance, *capacity->host) &&
@@ -113,7 +113,7 @@ std::optional<Leaving> avoid_full_copy(Context& ctx, Redundancy& redundancy, con
   const HostView& home = *ctx.index.host(s.vm->host);
   if (!home.drained_for_reboot || home.shutdown_at || vm_leaves_degraded_host(ctx, s) ||
       find_migration_request(ctx, s) || has_lost_uplink(ctx, s) ||
-      replica_on(ctx.record(s).replication, to.id) ||
+      replica_on(ctx.disk_record(s).replication, to.id) ||
       find_reusable_copy(ctx, s, to.id).has_bitmap) {
     return std::nullopt;
   }
@@ -129,7 +129,7 @@ std::optional<Leaving> avoid_full_copy(Context& ctx, Redundancy& redundancy, con
 // Returns what the replica on the destination still lacks; empty when the VM can arrive on it. No
 // other sync may run, because its block job cannot migrate.
 std::string why_replica_is_unready(const Context& ctx, const Subject& s, const HostView& to) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const RecordedReplica* recorded = replica_on(record, to.id);
   const HostedReplica* replica = recorded ? find_replica(ctx.index, s.name, *recorded) : nullptr;
   const bool is_ready = replica && replica->replica->complete && replica->replica->port != 0 &&
@@ -143,7 +143,7 @@ std::string why_replica_is_unready(const Context& ctx, const Subject& s, const H
 // Makes the record name the replica on which the VM has arrived as the next disk. The replica has
 // every write only if it was in sync throughout the migration. (rule 25.13)
 void accept_replica(Context& ctx, const Subject& s, const Observed& arrival) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const RecordedReplica* replica = replica_on(record, arrival.host);
   if (record.state == ReplicationState::in_sync && replica && replica->in_sync &&
       replica->generation == s.copies.left->leave.replica) {
@@ -244,7 +244,7 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   const auto resume = [&](const std::string& why) {
     Resume work{arrival.incarnation, {}, arrival.paused_under};
     work.leases = recorded_leases(*s.desired.resource, s.instance);
-    work.replicas = replicas_handed_over(ctx.record(s), arrival.host);
+    work.replicas = replicas_handed_over(ctx.disk_record(s), arrival.host);
     return run_vm(ctx, s, arrival.host, std::move(work), why, true);
   };
   if (s.vm) return discard(describe_leftover(ctx, *s.vm, arrival));
@@ -261,8 +261,9 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   if (whole && storage_traits(arrival.disk).replicated) {
     if (confirmed && !ignores_clause(ctx.cluster, 9)) accept_replica(ctx, s, arrival);
     const bool is_mutated = ignores_clause(ctx.cluster, 9) || ignores_clause(ctx.cluster, 13);
-    if (!replicas_handed_over(ctx.record(s), arrival.host).empty() || (confirmed && is_mutated))
-      return resume("live-migrated from " + ctx.index.host_name(ctx.record(s).host));
+    if (!replicas_handed_over(ctx.disk_record(s), arrival.host).empty() ||
+        (confirmed && is_mutated))
+      return resume("live-migrated from " + ctx.index.host_name(ctx.disk_record(s).host));
     return discard(confirmed ? "its replica fell out of sync during the live migration"
                              : "the live migration was not confirmed as complete");
   }
@@ -275,14 +276,14 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
   // So is a replica, if the disk has been replicated since.
   if (!whole || !disk_is_copy || !copies.disks.empty() ||
-      ctx.record(s).replication.state != ReplicationState::none)
+      ctx.disk_record(s).replication.state != ReplicationState::none)
     return discard("the live migration was not confirmed as complete");
-  if (const Decision decision = ctx.hold_failover(s)) return decision;
+  if (const Decision decision = ctx.block_in_mass_failure(s)) return decision;
   if (const Decision decision = await_disk(ctx, s)) return decision;
   return resume("the live migration is complete, and no other VM or disk of the instance remains");
 }
 
-std::map<HostId, InstanceName>& LiveMigration::migrating() {
+std::map<HostId, InstanceName>& LiveMigration::migrations_by_host() {
   if (migrating_) return *migrating_;
   migrating_.emplace();
   for (const InFlight& command : ctx_.cluster.in_flight) {
@@ -297,7 +298,7 @@ std::map<HostId, InstanceName>& LiveMigration::migrating() {
 // Returns what the migration waits for; empty when it may begin. A host takes part in one migration
 // at a time, because two would only share its network. The VM keeps serving, so the instances of a
 // resource need not wait for one another.
-std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
+std::string LiveMigration::why_migration_must_wait(const Subject& s, const HostView& to) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
   const Leave& last = s.vm->leave;
   if (!find_migration_request(ctx_, s) && ctx_.requeue_retry(last.failure)) {
@@ -307,8 +308,9 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
     if (std::string why = why_replica_is_unready(ctx_, s, to); !why.empty()) return why;
   }
   for (const HostId host : {s.vm->host, to.id}) {
-    const auto busy = migrating().find(host);
-    if (busy != migrating().end()) return "waiting for the live migration of " + busy->second.value;
+    const auto busy = migrations_by_host().find(host);
+    if (busy != migrations_by_host().end())
+      return "waiting for the live migration of " + busy->second.value;
   }
   return {};
 }
@@ -331,7 +333,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
       ctx_.plan.leaving.push_back(std::move(*held));
       return {Decision::pass()};
     }
-    const ReplicationRecord& record = ctx_.record(s).replication;
+    const ReplicationRecord& record = ctx_.disk_record(s).replication;
     const auto others = std::ssize(record.replicas) - (replica_on(record, there.host->id) ? 1 : 0);
     leaving.replaces_copy = others + 1 >= s.instance.replication.copies;
     if (std::string why = redundancy_.prepare_migration(s, *there.host); !why.empty())
@@ -339,19 +341,19 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   }
   Decision decision = Decision::pass();
   if (!there.host) {
-    decision = images_.send_ahead(s, request, leaving);
+    decision = images_.fetch_for_evacuation(s, request, leaving);
     if (leaving.reason.empty()) leaving.reason = pending_report(ctx_, s, *request.live_from);
     if (leaving.reason.empty()) {
       const bool is_full = there.reason.code == ReasonCode::insufficient_capacity;
       return {std::nullopt, there.reason.text, is_full};
     }
-  } else if (leaving.reason = await_turn(s, *there.host); leaving.reason.empty()) {
+  } else if (leaving.reason = why_migration_must_wait(s, *there.host); leaving.reason.empty()) {
     const HostView& to = *there.host;
     ctx_.ledger().take(to.id, s.instance);
     ctx_.ledger().take_disk_space(to.id, s.instance.storage_class,
                                   ctx_.ledger().data_to_migrate(s.instance, to.id));
-    migrating().emplace(vm.host, s.name);
-    migrating().emplace(to.id, s.name);
+    migrations_by_host().emplace(vm.host, s.name);
+    migrations_by_host().emplace(to.id, s.name);
     leaving.state = Leaving::State::in_progress;
     leaving.reason = "live migration to " + to.name;
     leaving.has_turn = true;
@@ -361,7 +363,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
                         progress_of(SetGuarding{}, request.live_from->name))};
     }
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
-    if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
+    if (const RecordedReplica* replica = replica_on(ctx_.disk_record(s).replication, to.id))
       work.replica = replica->generation;
     work.evacuates = !evacuation_reason(ctx_, s, vm).empty() || vm_leaves_degraded_host(ctx_, s);
     decision = ctx_.emit(s.name, vm.host, std::move(work), reason);

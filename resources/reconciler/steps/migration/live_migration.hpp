@@ -52,12 +52,13 @@ class LiveMigration {
 
   // Tries to migrate a running VM. If it can be migrated, Plan::leaving gets its entry.
   [[nodiscard]] Attempt migrate(const Subject& s, const std::string& reason);
-  // The same for a VM that must not be restarted instead. It always gets an entry.
+  // Like migrate(), for a VM that must not be restarted instead. Plan::leaving always gets an
+  // entry.
   Decision migrate_or_stay(const Subject& s, const std::string& reason);
 
  private:
-  std::map<HostId, InstanceName>& migrating();
-  std::string await_turn(const Subject& s, const HostView& to);
+  std::map<HostId, InstanceName>& migrations_by_host();
+  std::string why_migration_must_wait(const Subject& s, const HostView& to);
 
   Context& ctx_;
   ImageDistribution& images_;

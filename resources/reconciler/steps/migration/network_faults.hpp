@@ -8,7 +8,7 @@
 
 namespace cierzo::reconciler {
 
-// Returns why clients cannot reach the VM, and what to do; empty when nothing is known against it.
+// Returns why clients cannot reach the VM, and what to do; empty when no fault is known.
 [[nodiscard]] std::string describe_network_fault(const ClusterState& cluster,
                                                  const StateIndex& index, const Instance& instance,
                                                  const Observed& vm);
@@ -16,7 +16,7 @@ namespace cierzo::reconciler {
 // True when the host of the instance's VM has lost its network.
 [[nodiscard]] bool has_lost_uplink(const Context& ctx, const Subject& s);
 
-// Live-migrates such a VM. It passes while the VM has to wait or stay.
+// Live-migrates a VM whose host has lost its network. It passes while the VM has to wait or stay.
 Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s);
 
 // Makes a role wait whose health check or start has failed, if the cause may be the network: its

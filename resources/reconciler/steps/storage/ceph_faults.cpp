@@ -66,7 +66,7 @@ void reserve_ceph_failovers(Context& ctx, ImageDistribution& images) {
       if (!storage_traits(desired.instances[which].disk).pooled) continue;
       const Subject s = ctx.subject(resource, which);
       if (s.ensure != Ensure::running) continue;
-      const HostId from = s.vm ? s.vm->host : ctx.record(s).host;
+      const HostId from = s.vm ? s.vm->host : ctx.disk_record(s).host;
       const bool is_moving = s.vm ? ctx.index.in_flight<StopVm>(s.name) != nullptr
                                   : ctx.index.in_flight<StartVm>(s.name) == nullptr;
       if (!is_moving || !ctx.cluster.cut_from_ceph.contains(from)) continue;

@@ -19,7 +19,8 @@ inline constexpr Duration ceph_failover_after = std::chrono::seconds(60);
 // True when the VM has RBD disks, and Ceph does not answer its host.
 [[nodiscard]] bool waits_for_ceph(const StateIndex& index, const Observed& vm);
 
-// Stops such a VM once another host can start it, and blocks it until then. No repair would help.
+// Stops a VM that waits for Ceph once another host can start it, and blocks it until then. No
+// repair would help.
 Decision leave_host_without_ceph(Context& ctx, ImageDistribution& images, const Subject& s);
 
 // Reserves capacity for the VMs that this step has stopped, so that it stops no more than can

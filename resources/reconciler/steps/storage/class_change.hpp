@@ -14,7 +14,7 @@ namespace cierzo::reconciler {
 // Moves a disk without a VM. Passes once it is in the declared class, or if its VM is to run and
 // the move cannot succeed.
 Decision move_to_class(Context& ctx, const Subject& s, const Observed& disk);
-// The same for the newest disk of a stopped instance.
+// Like move_to_class(), for the newest disk of a stopped instance.
 Decision move_stopped_disk(Context& ctx, const Subject& s);
 // Reports a VM that runs although its disk has not moved.
 Decision report_failed_move(Context& ctx, const Subject& s);

@@ -18,7 +18,7 @@ std::string abandon_command(const InstanceName& instance) {
 
 // Describes the replica that could take the place of a missing disk; empty when there is none.
 std::string replica_advice(const Context& ctx, const Subject& s) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   if (record.state == ReplicationState::in_sync) {
     return ". It also starts as soon as its replica on " + ctx.index.host_name(record.replica) +
            " is available";
@@ -32,7 +32,7 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
 
 // Describes the ways to go on without the disk on that host. The one that loses least is first.
 std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId host) {
-  const ReplicationRecord& record = ctx.record(s).replication;
+  const ReplicationRecord& record = ctx.disk_record(s).replication;
   const std::string abandon = abandon_command(s.name), replica = replica_advice(ctx, s);
   if (record.state == ReplicationState::in_sync)
     return ", or give up the data: " + abandon + replica;
@@ -48,7 +48,7 @@ std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId ho
 
 // Ends the VM in whatever state it is, and keeps its disk.
 Decision end_vm(Context& ctx, const Subject& s, const std::string& why) {
-  if (s.vm->run == RunState::running) return take_down(ctx, s, why);
+  if (s.vm->run == RunState::running) return drain_and_shut_down(ctx, s, why);
   if (s.vm->run == RunState::stopping) return ctx.wait(s.name, ReasonCode::action_in_progress, why);
   return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
 }
@@ -82,8 +82,8 @@ std::string storage_advice(const Instance& instance, const Reason& refusal) {
 }
 
 Decision await_disk(Context& ctx, const Subject& s) {
-  const auto disk =
-      find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, ctx.record(s), s.copies);
+  const auto disk = find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance,
+                                      ctx.disk_record(s), s.copies);
   if (!disk) return Decision::pass();
   if (disk->retained) {
     return ctx.emit(s.name, disk->host, RestoreDisk{disk->retained->id, {}},
@@ -95,7 +95,7 @@ Decision await_disk(Context& ctx, const Subject& s) {
 }
 
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const std::string advice = generation_with_all_writes(ctx.cluster, record) == 0
                                  ? replica_advice(ctx, s)
                                  : ". It also starts as soon as " +
@@ -108,7 +108,7 @@ Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk)
 }
 
 Decision restore_disk(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   if (record.restore.empty()) return Decision::pass();
   const std::string why = "restore of disk " + record.restore + " was requested";
   const HostView& host = *ctx.index.host(record.restore_host);
@@ -130,7 +130,7 @@ Decision restore_disk(Context& ctx, const Subject& s) {
 }
 
 Decision reset_disk(Context& ctx, const Subject& s) {
-  const DiskRecord& asked = ctx.record(s);
+  const DiskRecord& asked = ctx.disk_record(s);
   if (!asked.reset || asked.replication.state == ReplicationState::promoting)
     return Decision::pass();
   const std::string why = "a reset of its seat was requested";

@@ -21,13 +21,13 @@ class FailoverImages {
 
   // Sends the image of a running VM to a host that could take the VM over, unless such a host has
   // it. Call it once for each instance, in the order of placement.
-  Decision prepare(const Subject& s);
+  Decision copy_image_for_failover(const Subject& s);
 
  private:
-  const std::vector<const HostView*>& holders(const std::string& image);
-  [[nodiscard]] const FreeCapacity& left_after_loss(HostId lost, HostId on);
+  const std::vector<const HostView*>& image_holders(const std::string& image);
+  [[nodiscard]] const FreeCapacity& capacity_after_loss(HostId lost, HostId on);
   // Sets capacity aside on a host that has the image. Returns false if none could take the VM.
-  bool assign_holder(const PlacementRequest& request);
+  bool reserve_on_host_with_image(const PlacementRequest& request);
 
   Context& ctx_;
   ImageDistribution& images_;

@@ -103,7 +103,7 @@ const ImageDistribution::Sources& ImageDistribution::sources(const std::string& 
   return from;
 }
 
-const HostView& ImageDistribution::least_busy(const Sources& from) {
+const HostView& ImageDistribution::least_busy_source(const Sources& from) {
   std::map<HostId, int>& sending = transfers().sending;
   return **std::ranges::min_element(from.hosts, [&](const HostView* a, const HostView* b) {
     return sending[a->id] < sending[b->id];
@@ -129,7 +129,7 @@ std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const 
     return Delay{true,
                  "copying " + image + " to " + to.name + " is queued behind " + other->second};
   }
-  const HostView& host = least_busy(from);
+  const HostView& host = least_busy_source(from);
   const int sent = transfers().sending[host.id];
   if (sent < sent_by_host_max) return std::nullopt;
   return Delay{true, "copying " + image + " to " + to.name + " is queued: " + host.name +
@@ -138,7 +138,7 @@ std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const 
 
 Decision ImageDistribution::transfer(const Subject& s, const std::string& image, const HostView& to,
                                      std::string reason) {
-  const HostView& from = least_busy(sources(image));
+  const HostView& from = least_busy_source(sources(image));
   const Decision decision =
       ctx_.emit(s.name, to.id, CopyImage{image, from.id, from.name, from.contents.at(image)},
                 std::move(reason));
@@ -210,7 +210,7 @@ Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to)
   const std::string image = next_image_to_copy(to, s.instance);
   Reason lack = cannot_take(capacity, s.instance);
   // A VM that has been in service waits for no ISO image after a host loss or a failed transfer.
-  const bool is_urgent = ctx_.record(s).host != HostId{} &&
+  const bool is_urgent = ctx_.disk_record(s).host != HostId{} &&
                          (s.copies.lost_seen || has_transfer_failed(ctx_, s, image, to));
   if (lack.empty() && !is_urgent) lack = iso_problem(to, s.instance);
   const bool lacks_only_image = lack.code == ReasonCode::image_missing &&
@@ -224,8 +224,8 @@ Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to)
                         : Decision::pass();
 }
 
-Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest& request,
-                                       Leaving& leaving) {
+Decision ImageDistribution::fetch_for_evacuation(const Subject& s, const PlacementRequest& request,
+                                                 Leaving& leaving) {
   const HostView* to = place_copy(request, ctx_.ledger());
   if (!to) return Decision::pass();
   const std::string image = next_image_to_copy(*to, s.instance);
@@ -240,17 +240,17 @@ Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest&
       "needed to evacuate " + s.name.value + " from " + ctx_.index.host_name(leaving.host));
 }
 
-Decision ImageDistribution::spread(const Subject& s) {
+Decision ImageDistribution::ensure_second_copy(const Subject& s) {
   for (const std::string& image : copied_images(s.instance)) {
-    if (const Decision decision = spread(s, image)) return decision;
+    if (const Decision decision = ensure_second_copy(s, image)) return decision;
   }
   return Decision::pass();
 }
 
-Decision ImageDistribution::spread(const Subject& s, const std::string& image) {
+Decision ImageDistribution::ensure_second_copy(const Subject& s, const std::string& image) {
   if (needs_replica_host(s.instance)) {
     // A failover starts the declared image, which may be newer than that of the replica.
-    for (const RecordedReplica& replica : ctx_.record(s).replication.replicas) {
+    for (const RecordedReplica& replica : ctx_.disk_record(s).replication.replicas) {
       const HostView* to = ctx_.index.host(replica.host);
       if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
           unusable_image(*to, image).empty() && !check_transfer(image, *to)) {

@@ -66,12 +66,13 @@ class ImageDistribution {
   // start there.
   Decision fetch_for_disk(const Subject& s, const HostView& to);
   // Sends the image to a host that could take an evacuated instance, and notes that in `leaving`.
-  Decision send_ahead(const Subject& s, const PlacementRequest& request, Leaving& leaving);
+  Decision fetch_for_evacuation(const Subject& s, const PlacementRequest& request,
+                                Leaving& leaving);
   // Sends an image that only one host has to a second host, and a new image to the replica's host.
-  Decision spread(const Subject& s);
+  Decision ensure_second_copy(const Subject& s);
 
  private:
-  Decision spread(const Subject& s, const std::string& image);
+  Decision ensure_second_copy(const Subject& s, const std::string& image);
 
   // The transfers in progress, including those of commands in flight and of this plan.
   struct Transfers {
@@ -86,7 +87,7 @@ class ImageDistribution {
 
   Transfers& transfers();
   const Sources& sources(const std::string& image);
-  const HostView& least_busy(const Sources& from);
+  const HostView& least_busy_source(const Sources& from);
   bool is_receiving(HostId host, const std::string& image);
 
   Context& ctx_;

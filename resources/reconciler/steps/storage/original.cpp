@@ -11,7 +11,7 @@ namespace cierzo::reconciler {
 Decision take_imported_disks(Context& ctx, const Subject& s) {
   const Resource& resource = *s.desired.resource;
   if (resource.imported_from.empty() || s.ensure == Ensure::absent) return Decision::pass();
-  const DiskRecord& record = ctx.record(s);
+  const DiskRecord& record = ctx.disk_record(s);
   const auto is_used = [](const Observed* disk) { return !disk->disk_unused; };
   if (record.host != HostId{} || record.next_host != HostId{} || record.abandoned ||
       !s.copies.live.empty() || !s.copies.unknown.empty() ||

@@ -7,7 +7,7 @@
 
 namespace cierzo::reconciler {
 
-// It comes after all other steps, and skips the instances that they have decided on. A disk whose
+// Call it after all other steps. It skips the instances that they have decided on. A disk whose
 // instance the catalog does not know is left alone: the catalog may be the outdated part.
 void remove_pooled_disks(Context& ctx);
 

@@ -26,8 +26,8 @@ ActionSpec removal_of_predecessor(const Instance& instance, const Observed& old)
 // After a recovery, the catalog may not know that it has run. (rule 25.6)
 Decision remove_predecessor_replica(Context& ctx, const Subject& s) {
   const std::vector<HostedReplica>& replicas = ctx.index.replicas(s.name);
-  if (replicas.empty() || s.vm || s.instance.since == Incarnation{} || !is_blank(ctx.record(s)) ||
-      !s.copies.unknown.empty()) {
+  if (replicas.empty() || s.vm || s.instance.since == Incarnation{} ||
+      !is_blank(ctx.disk_record(s)) || !s.copies.unknown.empty()) {
     return Decision::pass();
   }
   for (const HostedReplica& one : replicas) {
@@ -36,7 +36,8 @@ Decision remove_predecessor_replica(Context& ctx, const Subject& s) {
         replica.generation < first_trusted_generation(ctx.cluster)) {
       continue;
     }
-    if (const Action* sent = ctx.index.replicating(s.name, one.host->id)) return ctx.await(*sent);
+    if (const Action* sent = ctx.index.replicating(s.name, one.host->id))
+      return ctx.wait_for_command(*sent);
     const auto step = replica.complete ? Replicate::Step::retain : Replicate::Step::erase;
     return ctx.emit(s.name, one.host->id, Replicate{step, replica.generation}, predecessor_reason);
   }
@@ -49,7 +50,7 @@ Decision remove_predecessor(Context& ctx, const Subject& s) {
   for (const Observed* old : s.copies.predecessors) {
     const ActionSpec work = removal_of_predecessor(s.instance, *old);
     const bool is_stopping = old->presence == Presence::present && old->run == RunState::stopping;
-    if (s.vm && (is_stopping || !ctx.obstacle(s.name, old->host, work).empty())) continue;
+    if (s.vm && (is_stopping || !ctx.action_obstacle(s.name, old->host, work).empty())) continue;
     if (is_stopping) {
       return ctx.wait(s.name, ReasonCode::action_in_progress,
                       "the VM of a deleted resource is shutting down");

@@ -7,7 +7,8 @@
 
 namespace cierzo::reconciler {
 
-// Stops such a VM, and retains such a disk or replica. An instance without a VM waits for that.
+// Stops a deleted resource's VM, and retains its disk or replica. An instance without a VM waits
+// for that.
 Decision remove_predecessor(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler
