@@ -205,12 +205,12 @@ void Agent::tick() {
   publish_health();
   paths_.tick(now());
   succession_.tick();
-  if (const auto relief = leadership_.find_relief()) election_.hand_over(*relief);
+  if (const auto relief = leadership_.find_safe_mode_successor()) election_.hand_over(*relief);
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {
       if (host.seen && host.liveness == election::Liveness::online) check_report(host);
     }
-    leader->want_report(config_.self, reports_.digest());
+    leader->request_report_if_outdated(config_.self, reports_.digest());
     leader->tick();
   }
   leader_events_.tick();
@@ -266,14 +266,14 @@ void Agent::received(HostId from, PeerMessage message) {
     // the current run.
     const std::string run = from == config_.self ? process_ : node_.host(from, now()).run;
     const bool of_this_run = run.empty() || run == report->process;
-    if (leader != nullptr && of_this_run) leader->report(*report);
+    if (leader != nullptr && of_this_run) leader->handle_report(*report);
   } else if (auto* command = std::get_if<Command>(&message)) {
     // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
     deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
     // Only the owner of a term may send its commands.
     if (command->id.term.owner == from) worker_.command(*command);
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
-    if (leader != nullptr) leader->result(from, *result);
+    if (leader != nullptr) leader->handle_command_result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
     if (node_.leader() && node_.leader()->owner == from) take_shared_state(request->shared);
     worker_.ask_originals(request->originals);
@@ -394,13 +394,13 @@ void Agent::handle(const election::LeaderChanged& fact) {
 }
 
 void Agent::handle(const election::LeadershipReady& fact) {
-  leadership_.begin(fact.term, [this] { reports_.send_to(config_.self); });
+  leadership_.begin_term(fact.term, [this] { reports_.send_to(config_.self); });
   telemetry_.elected();
 }
 
 void Agent::handle(const election::LeaderLeaseEnded&) {
   if (leadership_.leader() != nullptr) telemetry_.demoted();
-  leadership_.end();
+  leadership_.end_term();
   leader_events_.forget_events();
 }
 
@@ -418,7 +418,7 @@ void Agent::handle(const election::HostOnline& fact) {
 
 void Agent::handle(const election::HostUnreachable& fact) {
   host_changed(fact.host, HostState::unreachable, "is unreachable");
-  succession_.investigate();
+  succession_.ask_about_missing_hosts();
 }
 
 void Agent::handle(const election::HostStopped& fact) {
@@ -509,7 +509,7 @@ void Agent::check_report(const election::HostStatus& host) {
   leader->host_acknowledged(host.id, host.stamp.boot, host.state_id, host.run);
   // Asking for a report that the acknowledgment has overtaken would add to a busy leader's work.
   if (!deps_.network.has_waiting_report(host.id))
-    leader->want_report(host.id, host.inventory_digest);
+    leader->request_report_if_outdated(host.id, host.inventory_digest);
 }
 
 }  // namespace cierzo

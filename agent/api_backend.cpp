@@ -97,7 +97,9 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     }
     if (parts_.refused_peers->contains(facts.id))
       add(api::HostReason::incompatible_version, parts_.refused_peers->at(facts.id));
-    if (leader) add(api::HostReason::undeclared_vms, describe_kept_vms(facts.id, leader->kept()));
+    if (leader)
+      add(api::HostReason::undeclared_vms,
+          describe_kept_vms(facts.id, leader->kept_after_recovery()));
     if (report != nullptr && facts.state == HostState::online) {
       for (const NetworkState& state : leader->network_states(facts.id, all)) {
         add(api::HostReason::network_fault, describe_network(state));

@@ -65,7 +65,8 @@ void run_guarded(const Route* route, const Answer& answer, const std::function<v
 
 bool Call::awaits_catalog() const {
   const Leader* leader = cluster.active_leader();
-  return mutates() && (catalog.is_writing() || (leader != nullptr && leader->is_starved()));
+  return mutates() &&
+         (catalog.is_writing() || (leader != nullptr && leader->is_planning_starved()));
 }
 
 void Call::reply(const google::protobuf::Message& view) const {

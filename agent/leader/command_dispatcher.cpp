@@ -33,20 +33,21 @@ bool CommandDispatcher::dispatch(const Plan& plan) {
   for (const Action& action : plan.actions) {
     if (taken >= actions_per_plan_min && deps_.executor.now() >= until) break;
     ++taken;
-    if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue(action);
+    if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue_command(action);
   }
   for (const Action& action : plan.guarding) {
     if (taken >= actions_per_plan_min && deps_.executor.now() >= until) break;
     ++taken;
     // A pending write may delete the record that the plan has seen. (rule 35.1)
-    if (!std::get<SetGuarding>(action.work).released || !deps_.catalog.is_writing()) issue(action);
+    if (!std::get<SetGuarding>(action.work).released || !deps_.catalog.is_writing())
+      issue_command(action);
   }
   write_records(plan);
-  resend();
+  resend_lost_commands();
   return taken == plan.actions.size() + plan.guarding.size();
 }
 
-void CommandDispatcher::issue(const Action& action) {
+void CommandDispatcher::issue_command(const Action& action) {
   const Report* report = leader_.report_of(action.on);
   const std::uint64_t epoch = deps_.election.lease_epoch(action.on);
   if (report == nullptr || awaits_report(action.on) || !deps_.election.may_act()) return;
@@ -112,7 +113,7 @@ void CommandDispatcher::issue(const Action& action) {
   if (awaits_lock) failed->second = {1, deps_.executor.now(), failed->second.error};
   // A drain script is polled every few seconds, and "not drained yet" is no failure.
   const bool polls = awaits_lock || (script != nullptr && script->kind == ScriptKind::drain);
-  if (!polls) remember(action.on, header.number, command.action);
+  if (!polls) record_issued_command(action.on, header.number, command.action);
   if (!polls && !sets_checks && !std::holds_alternative<SetGuarding>(action.work)) {
     deps_.events.add(starts ? "start" : "action", action.instance.value,
                      to_string(action, leader_.host_name(action.on)));
@@ -154,12 +155,12 @@ bool CommandDispatcher::assign_incarnation(const InstanceName& instance, Resume&
   return false;
 }
 
-bool CommandDispatcher::is_renewal(const CircuitBreaker& breaker) const {
+bool CommandDispatcher::is_breaker_renewal(const CircuitBreaker& breaker) const {
   const auto renewed = renewed_.find(breaker.instance);
   return renewed != renewed_.end() && renewed->second == breaker.incarnation;
 }
 
-void CommandDispatcher::remember(HostId host, std::uint64_t number, Action action) {
+void CommandDispatcher::record_issued_command(HostId host, std::uint64_t number, Action action) {
   action.reason.clear();  // The reason of a retry would repeat the previous error.
   auto& issued = issued_[host];
   issued[number] = {action.instance.value, to_string(action, leader_.host_name(host)),
@@ -176,7 +177,7 @@ void CommandDispatcher::write_records(const Plan& plan) {
 }
 
 // A command keeps its number, so a host that has seen it recognizes the duplicate. (rule 17)
-void CommandDispatcher::resend() {
+void CommandDispatcher::resend_lost_commands() {
   const Time now = deps_.executor.now();
   for (auto& [host, commands] : pending_) {
     if (is_lost(host)) continue;
@@ -222,7 +223,7 @@ void CommandDispatcher::observe(ClusterState& cluster) const {
 
 void CommandDispatcher::expire_old_failures() { expire_failures(failures_, deps_.executor.now()); }
 
-void CommandDispatcher::acknowledge(const Report& report) {
+void CommandDispatcher::drop_finished_commands(const Report& report) {
   awaiting_report_.erase(report.host);
   for (const Standby& standby : report.standbys) {
     if (standby.state == Standby::State::ready)
@@ -234,7 +235,7 @@ void CommandDispatcher::acknowledge(const Report& report) {
                 [&open](const auto& entry) { return !open.contains(entry.first); });
 }
 
-void CommandDispatcher::take_result(HostId host, const CommandResult& result) {
+void CommandDispatcher::record_result(HostId host, const CommandResult& result) {
   auto& issued = issued_[host];
   const auto found = issued.find(result.id.sequence);
   if (result.ok) {

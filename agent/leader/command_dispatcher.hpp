@@ -32,9 +32,9 @@ class CommandDispatcher {
   void expire_old_failures();
 
   // Drops the commands that the report shows as finished.
-  void acknowledge(const Report& report);
+  void drop_finished_commands(const Report& report);
   // Records the result of a command of this term.
-  void take_result(HostId host, const CommandResult& result);
+  void record_result(HostId host, const CommandResult& result);
   // Stops resending. The commands stay listed, since the host may still run them. (rule 14)
   void host_lost(HostId host);
   void host_returned(HostId host) { lost_.erase(host); }
@@ -53,7 +53,7 @@ class CommandDispatcher {
   [[nodiscard]] bool has_pending() const;
   [[nodiscard]] std::set<InstanceName> pending_instances(HostId host) const;
   // Returns whether the circuit breaker was only stored again for a VM that is to be resumed.
-  [[nodiscard]] bool is_renewal(const CircuitBreaker& breaker) const;
+  [[nodiscard]] bool is_breaker_renewal(const CircuitBreaker& breaker) const;
 
  private:
   struct PendingCommand {
@@ -67,11 +67,11 @@ class CommandDispatcher {
     ActionKey key;
   };
 
-  void issue(const Action& action);
+  void issue_command(const Action& action);
   bool assign_incarnation(const InstanceName& instance, Resume& resume);
-  void remember(HostId host, std::uint64_t number, Action action);
+  void record_issued_command(HostId host, std::uint64_t number, Action action);
   void write_records(const Plan& plan);
-  void resend();
+  void resend_lost_commands();
 
   const Term term_;
   const Leader& leader_;

@@ -78,13 +78,14 @@ std::any Computation::poll_any(const SharedCluster& cluster, const std::string& 
   executor_.compute(
       Lane::jobs, computation_limit,
       [attempt, work = std::move(work)] { attempt->result = work(*attempt->cluster); },
-      lifetime_.bind(
-          [this, attempt](const std::optional<InternalError>& error) { finish(attempt, error); }));
+      lifetime_.bind([this, attempt](const std::optional<InternalError>& error) {
+        finish_attempt(attempt, error);
+      }));
   return {};
 }
 
-void Computation::finish(std::shared_ptr<Attempt> attempt,
-                         const std::optional<InternalError>& error) {
+void Computation::finish_attempt(std::shared_ptr<Attempt> attempt,
+                                 const std::optional<InternalError>& error) {
   blocked_until_ = ended_at_ = executor_.now();
   if (!error) {
     ended_ = std::move(attempt);

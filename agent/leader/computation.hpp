@@ -52,7 +52,7 @@ class Computation {
 
   std::any poll_any(const SharedCluster& cluster, const std::string& inputs,
                     std::function<std::any(const ClusterState&)> work);
-  void finish(std::shared_ptr<Attempt> attempt, const std::optional<InternalError>& error);
+  void finish_attempt(std::shared_ptr<Attempt> attempt, const std::optional<InternalError>& error);
   void back_off(const InternalError& error);
 
   Executor& executor_;

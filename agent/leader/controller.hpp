@@ -2,7 +2,7 @@
 // emits events. It lives for one term, so whatever the next leader needs belongs in the catalog.
 //
 // To add one, write a file in controllers/, declare its factory in controllers/controllers.hpp and
-// add it to the list in Leadership::begin().
+// add it to the list in Leadership::begin_term().
 #pragma once
 #include "election/catalog/catalog.hpp"
 #include "resources/reconciler/plan.hpp"

@@ -1,4 +1,4 @@
-// What keeps a drained host from being switched off. Pure.
+// Reports why a drained host cannot be switched off yet. Pure.
 #pragma once
 #include "agent/proto/api.pb.h"
 #include "resources/reconciler/plan.hpp"

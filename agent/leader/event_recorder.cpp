@@ -89,7 +89,7 @@ void EventRecorder::remember_catalog() {
 
 void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {
   record_mass_failure(plan);
-  record_kept(plan);
+  record_kept_after_recovery(plan);
   record_standbys(plan);
   if (std::exchange(images_changed_, false)) record_images(cluster);
 }
@@ -144,7 +144,7 @@ void EventRecorder::record_mass_failure(const Plan& plan) {
 }
 
 // Reports undeclared VMs and disks that date from before a cluster recovery. (rule 22)
-void EventRecorder::record_kept(const Plan& plan) {
+void EventRecorder::record_kept_after_recovery(const Plan& plan) {
   std::set<Kept> now(plan.kept.begin(), plan.kept.end());
   for (const Kept& kept : now) {
     if (kept_.contains(kept)) continue;
@@ -186,7 +186,7 @@ void EventRecorder::record_circuit_breakers() {
     const bool was_open = known != before.end() && !known->second.reset;
     if (breaker.reset && was_open) emit(key, "was reset");
     const bool opens = !was_open || known->second != breaker;
-    if (breaker.reset || !opens || dispatcher_.is_renewal(breaker)) continue;
+    if (breaker.reset || !opens || dispatcher_.is_breaker_renewal(breaker)) continue;
     emit(key, "opened: " + breaker.reason);
     deps_.observer.circuit_breaker_opened(breaker);
   }

@@ -41,14 +41,14 @@ class EventRecorder final : public Controller {
   void record_transitions(const std::vector<ResourceStatus>& status);
 
   // Returns Plan::kept of the last plan.
-  [[nodiscard]] const std::set<Kept>& kept() const { return kept_; }
+  [[nodiscard]] const std::set<Kept>& kept_after_recovery() const { return kept_; }
 
  private:
   void record_maintenance();
   void record_circuit_breakers();
   void record_outputs();
   void record_mass_failure(const Plan& plan);
-  void record_kept(const Plan& plan);
+  void record_kept_after_recovery(const Plan& plan);
   void record_images(const ClusterState& cluster);
   void record_instance(const InstanceStatus& instance);
   void record_disk(const InstanceStatus& instance);

@@ -74,13 +74,14 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
                       [this] { return wall_seconds(); }, random_id, &deps_.election}));
 }
 
-void Leader::prepare(const election::Catalog& catalog, std::function<void()> then) {
-  expand_aside(deps_.executor, desired_.missing(catalog),
-               lifetime_.bind([this](const InternalError& error) { contain(error); }),
-               lifetime_.bind([this, then = std::move(then)](Expansions expansions) {
-                 desired_.prepare(std::move(expansions));
-                 if (!ended_) then();
-               }));
+void Leader::expand_resources(const election::Catalog& catalog, std::function<void()> then) {
+  expand_in_background(
+      deps_.executor, desired_.missing(catalog),
+      lifetime_.bind([this](const InternalError& error) { contain_planning_error(error); }),
+      lifetime_.bind([this, then = std::move(then)](Expansions expansions) {
+        desired_.prepare(std::move(expansions));
+        if (!ended_) then();
+      }));
 }
 
 void Leader::start(const election::Catalog& catalog) {
@@ -107,12 +108,13 @@ void Leader::tick() {
 void Leader::call_controllers(const std::function<void(Controller&)>& call, bool in_safe_mode) {
   for (const auto& entry : controllers_) {
     if (in_safe_mode && entry.second == InSafeMode::rests) continue;
-    if (const auto error = catch_internal_error([&] { call(*entry.first); })) contain(*error);
+    if (const auto error = catch_internal_error([&] { call(*entry.first); }))
+      contain_planning_error(*error);
   }
 }
 
 // Quarantines the resource that is to blame, or enters safe mode if there is none. (rules 31, 32)
-void Leader::contain(const InternalError& error) {
+void Leader::contain_planning_error(const InternalError& error) {
   using Level = QuarantineRecord::Level;
   const std::string what = "its planning has failed (" + error.text + ")";
   if (error.cause != InternalError::Cause::busy)
@@ -158,7 +160,7 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   for (const HostFacts& host : deps_.election.all_hosts()) names_[host.id] = host.name;
   for (const HostFacts& host : deps_.election.usable_hosts())
-    want_report(host.id, inventory_.digest(host.id));
+    request_report_if_outdated(host.id, inventory_.digest(host.id));
   converge_soon();
 }
 
@@ -177,13 +179,13 @@ void Leader::update_images_wanted() {
   std::erase_if(images_awaited_, [&](const auto& entry) { return !images.contains(entry.first); });
 }
 
-// want_report() passes it on.
+// request_report_if_outdated() passes it on.
 void Leader::publish_shared_state() {
   shared_text_ = encode_shared_state(shared_);
   shared_digest_ = shared_state_digest(shared_text_);
 }
 
-void Leader::report(const Report& report) {
+void Leader::handle_report(const Report& report) {
   // A report from an earlier lease epoch may miss commands that were sent in that epoch.
   if (report.term != term_ || report.lease_epoch < deps_.election.lease_epoch(report.host)) return;
   NewestReport& newest = newest_[report.host];
@@ -200,7 +202,7 @@ void Leader::report(const Report& report) {
   }
   clock_.take(report.host, report.wall_seconds, now());
   // A host that has not polled its hypervisor may not see the effects of its commands yet.
-  if (report.polled) dispatcher_.acknowledge(report);
+  if (report.polled) dispatcher_.drop_finished_commands(report);
   if (const ResourceName name{report.crashed_for}; is_new_run && !name.value.empty()) {
     const DesiredResource* active = desired_.find(name);
     const bool despite_quarantine = report.crashed_again && (!active || active->is_outline);
@@ -211,12 +213,12 @@ void Leader::report(const Report& report) {
   converge_soon();
 }
 
-void Leader::want_report(HostId host, const std::string& digest) {
+void Leader::request_report_if_outdated(HostId host, const std::string& digest) {
   const Report* report = inventory_.of(host);
   // The request that follows a refused command may have been lost, so it is repeated here.
   const bool current =
       report != nullptr && inventory_.digest(host) == digest &&
-      report->images_asked == images_wanted_ && storage_->is_covered_by(*report) &&
+      report->images_asked == images_wanted_ && storage_->is_answered_by(*report) &&
       std::ranges::equal(report->originals, originals_wanted_, {}, &OriginalVm::uuid) &&
       has_shared_state(host) && !dispatcher_.awaits_report(host);
   if (!current) request_report(host);
@@ -232,21 +234,21 @@ void Leader::request_report(HostId host) {
 
 bool Leader::probe_storage(const HostQuestions& questions) {
   const ReportRequest before = storage_->make_request();
-  const bool in_time = storage_->probe(questions);
+  const bool in_time = storage_->add_temporary_questions(questions);
   const bool is_new = storage_->make_request() != before;
   bool awaited = false;
   for (const HostFacts& host : deps_.election.usable_hosts()) {
     if (host.state != HostState::online) continue;
     if (is_new) request_report(host.id);
     const Report* report = inventory_.of(host.id);
-    awaited = awaited || report == nullptr || !storage_->is_covered_by(*report);
+    awaited = awaited || report == nullptr || !storage_->is_answered_by(*report);
   }
   return in_time && awaited;
 }
 
-void Leader::result(HostId host, const CommandResult& result) {
+void Leader::handle_command_result(HostId host, const CommandResult& result) {
   if (result.id.term != term_) return;
-  dispatcher_.take_result(host, result);
+  dispatcher_.record_result(host, result);
   if (result.ok || !result.refused) return;
   request_report(host);
   converge_soon();
@@ -310,7 +312,9 @@ Duration Leader::maintenance_left(HostId host) const { return maintenance_->time
 
 BackupCoordinator& Leader::backups() const { return jobs_->backups(); }
 
-const std::set<Kept>& Leader::kept() const { return recorder_->kept(); }
+const std::set<Kept>& Leader::kept_after_recovery() const {
+  return recorder_->kept_after_recovery();
+}
 
 ClusterState Leader::cluster() const {
   ClusterState cluster;
@@ -389,8 +393,8 @@ void Leader::converge() {
   dispatcher_.expire_old_failures();
   planned_in_safe_mode_ = is_in_safe_mode();
   planning_ = {host_premises()};
-  plan_aside(deps_.executor, snapshot(),
-             lifetime_.bind(std::bind_front(&Leader::finish_plan, this)));
+  plan_in_background(deps_.executor, snapshot(),
+                     lifetime_.bind(std::bind_front(&Leader::finish_plan, this)));
 }
 
 void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& error) {
@@ -405,7 +409,8 @@ void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& e
       return planned->resource->name == stored->resource->name &&
              planned->resource->revision == stored->resource->revision;
     };
-    if (!stored || std::ranges::any_of(round.cluster.declared(), is_stored)) contain(*error);
+    if (!stored || std::ranges::any_of(round.cluster.declared(), is_stored))
+      contain_planning_error(*error);
     return converge_soon();
   }
   if (premises.is_void || premises.hosts != host_premises()) {  // rule 30
@@ -416,13 +421,13 @@ void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& e
   const bool has_records = !round.plan.disk_records.empty() || !round.plan.releases.empty();
   setbacks_ = deps_.catalog.is_writing() && has_records ? setbacks_ + 1 : 0;
   unplanned_since_.reset();
-  carry_out(round);
+  execute_plan(round);
   rests_until_ = now() + std::min<Duration>(2 * (now() - converged_at_), rest_after_plan_max);
   if (plans_again_) converge_soon();
   requeue(round.plan);
 }
 
-void Leader::carry_out(PlanRound& round) {
+void Leader::execute_plan(PlanRound& round) {
   cluster_ = std::move(round.cluster);
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   const Plan& planned = round.plan;

@@ -69,23 +69,23 @@ class Leader {
 
   // Expands the resources of a coming catalog, which start() or catalog_changed() would otherwise
   // do on the main loop. Then calls `then`, unless the term has ended.
-  void prepare(const election::Catalog& catalog, std::function<void()> then);
+  void expand_resources(const election::Catalog& catalog, std::function<void()> then);
   // Starts from what earlier leaders have stored, without emitting events about it.
   void start(const election::Catalog& catalog);
   // Notes that the leader lease has ended. The object may still be in the middle of a call.
-  void end() { ended_ = true; }
+  void end_term() { ended_ = true; }
   // Returns whether the term is still running and this host may act in it. (rule 10)
   [[nodiscard]] bool is_active() const { return !ended_ && deps_.election.may_act(); }
   // Calls Controller::tick().
   void tick();
   // Plans again, because something that a controller observes has changed.
   void converge_soon();
-  // True while writes keep the plans from taking effect. Requests must then wait, but not for good,
-  // because the cause may be another one. (rule 30)
-  [[nodiscard]] bool is_starved() const { return setbacks_ % 8 >= 3; }
+  // True while writes keep the plans from taking effect. API requests must then wait. It is false
+  // at intervals, because the requests may not be the cause. (rule 30)
+  [[nodiscard]] bool is_planning_starved() const { return setbacks_ % 8 >= 3; }
   // Returns an incarnation for a VM that no command starts. (rule 16)
   [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }
-  // Returns an incarnation that is above all earlier ones, and below no later one.
+  // Returns what the next call of next_incarnation() will return.
   [[nodiscard]] Incarnation upcoming_incarnation() const {
     return dispatcher_.upcoming_incarnation();
   }
@@ -93,8 +93,8 @@ class Leader {
   void catalog_changed(const election::Catalog& catalog);
   // Takes a host's report. A report of another term or one that a newer report has overtaken is
   // ignored, since it does not show what older commands may still do. (rules 16, 17)
-  void report(const Report& report);
-  void result(HostId host, const CommandResult& result);
+  void handle_report(const Report& report);
+  void handle_command_result(HostId host, const CommandResult& result);
   void host_changed(HostId host, HostState state);
   // Notes which boot, state and agent process answers for the host. If one of them differs from the
   // last report, the host must report again before it is trusted (rules 14, 17). Commands that were
@@ -102,7 +102,7 @@ class Leader {
   void host_acknowledged(HostId host, const std::string& boot, const std::string& state_id,
                          const std::string& run);
   // Requests a report unless the last one has this digest and covers all wanted images and disks.
-  void want_report(HostId host, const std::string& digest);
+  void request_report_if_outdated(HostId host, const std::string& digest);
   // Asks the hosts about the disks and requirements that a request declares. Returns true while
   // their answers are worth waiting for, which is at most 1.5 s.
   bool probe_storage(const HostQuestions& questions);
@@ -147,7 +147,7 @@ class Leader {
   // Returns the clouds and their instances, as of the last plan.
   [[nodiscard]] const CloudState& clouds() const { return cluster_.cloud; }
   // Returns the undeclared VMs and disks that date from before a cluster recovery. (rule 22)
-  [[nodiscard]] const std::set<Kept>& kept() const;
+  [[nodiscard]] const std::set<Kept>& kept_after_recovery() const;
   // Returns the state of the autoscaled roles. Only their controller changes it.
   [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
@@ -171,10 +171,10 @@ class Leader {
   void observe(ClusterState& cluster) const;
   void converge();
   void finish_plan(PlanRound& round, const std::optional<InternalError>& error);
-  void carry_out(PlanRound& round);
+  void execute_plan(PlanRound& round);
   [[nodiscard]] std::vector<HostPremise> host_premises() const;
   void call_controllers(const std::function<void(Controller&)>& call, bool in_safe_mode);
-  void contain(const InternalError& error);
+  void contain_planning_error(const InternalError& error);
   void quarantine(const ResourceName& name, const QuarantineRecord& record);
   void enter_safe_mode(const std::string& reason);
   [[nodiscard]] bool is_in_safe_mode() const { return config_.safe_mode->is_on(now()); }

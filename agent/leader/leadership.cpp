@@ -16,7 +16,7 @@ Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext
       safe_mode_(std::move(safe_mode)),
       disabled_clause_(disabled_clause) {}
 
-void Leadership::begin(Term term, std::function<void()> started) {
+void Leadership::begin_term(Term term, std::function<void()> started) {
   constexpr auto always = Leader::InSafeMode::acts;
   has_started_ = false;
   began_ = deps_.executor.now();
@@ -51,23 +51,23 @@ void Leadership::begin(Term term, std::function<void()> started) {
   leader_->add(make_overdue_controller());
   leader_->add(make_recovery_times_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
-  context_.catalog.prepare_with(std::bind_front(&Leader::prepare, leader_.get()));
-  leader_->prepare(context_.node.committed(), [this, started = std::move(started)] {
+  context_.catalog.prepare_with(std::bind_front(&Leader::expand_resources, leader_.get()));
+  leader_->expand_resources(context_.node.committed(), [this, started = std::move(started)] {
     has_started_ = true;
     leader_->start(context_.node.committed());
     started();
   });
 }
 
-void Leadership::end() {
-  if (leader_) leader_->end();
+void Leadership::end_term() {
+  if (leader_) leader_->end_term();
   fencing_ = nullptr;
   // The leader is destroyed only after its current call has returned.
   deps_.executor.post([ended = std::shared_ptr<Leader>(std::move(leader_))] {});
   context_.catalog.prepare_with({});
 }
 
-std::optional<HostId> Leadership::find_relief() const {
+std::optional<HostId> Leadership::find_safe_mode_successor() const {
   if (!leader_ || !safe_mode_->is_on(deps_.executor.now())) return std::nullopt;
   for (const HostFacts& host : deps_.election.all_hosts()) {
     const Report* report = leader_->report_of(host.id);

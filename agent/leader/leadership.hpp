@@ -22,9 +22,9 @@ class Leadership {
 
   // Begins to lead, once the election has recovered the catalog. (rule 5)
   // leader() is null until its resources are expanded; `started` is called then.
-  void begin(Term term, std::function<void()> started);
+  void begin_term(Term term, std::function<void()> started);
   // Stops leading. It may be called from within the leader, by one of its own writes.
-  void end();
+  void end_term();
   // Call it after each input to the election, also while this host does not lead.
   void watch_quorum() { quorum_.observe(context_.node, context_.now()); }
 
@@ -34,7 +34,7 @@ class Leadership {
   [[nodiscard]] Leader* active_leader() const;
 
   // Returns the voter that is to lead instead, if this host leads in safe mode. (rule 32)
-  [[nodiscard]] std::optional<HostId> find_relief() const;
+  [[nodiscard]] std::optional<HostId> find_safe_mode_successor() const;
 
   // Deletes the fencing records of hosts that answer again, without waiting for the next tick.
   void clear_fencing_records();

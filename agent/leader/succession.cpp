@@ -25,18 +25,18 @@ std::string handover_key(HostId host) { return "handover/" + std::to_string(host
 }  // namespace
 
 void Succession::tick() {
-  deps_.election.set_reluctant(is_unfit(deps_.self) || deps_.paths.suspects_itself() ||
+  deps_.election.set_reluctant(is_unfit_to_lead(deps_.self) || deps_.paths.suspects_itself() ||
                                now() < stands_back_until_);
-  close_incidents();
-  investigate();
+  expire_handover_records();
+  ask_about_missing_hosts();
 }
 
-bool Succession::is_unfit(HostId host) const {
+bool Succession::is_unfit_to_lead(HostId host) const {
   return deps_.paths.faults().contains(host) || is_degraded(node_.local_view(), host);
 }
 
-bool Succession::wants_relief() const {
-  return now() >= stands_back_until_ && is_unfit(deps_.self);
+bool Succession::should_hand_over() const {
+  return now() >= stands_back_until_ && is_unfit_to_lead(deps_.self);
 }
 
 // A host whose own network is faulty would be no better off with another leader.
@@ -47,24 +47,24 @@ bool Succession::is_missing(const election::HostStatus& host) const {
          !node_.committed().entries.contains(handover_key(host.id));
 }
 
-void Succession::investigate() {
+void Succession::ask_about_missing_hosts() {
   if (is_investigating_) return;
   std::set<HostId> hosts;
   if (node_.is_ready_to_lead(now())) {
     for (const election::HostStatus& host : node_.hosts(now()))
       if (is_missing(host)) hosts.insert(host.id);
-    if (wants_relief()) hosts.insert(deps_.self);
+    if (should_hand_over()) hosts.insert(deps_.self);
   }
   if (hosts.empty()) return disputed_since_.clear();
   is_investigating_ = true;
   deps_.survey.ask(hosts);
   deps_.executor.after(node_.timing().heartbeat, [this] {
     is_investigating_ = false;
-    if (review()) investigate();
+    if (consider_handover()) ask_about_missing_hosts();
   });
 }
 
-bool Succession::review() {
+bool Succession::consider_handover() {
   const std::map<HostId, Time> before = std::exchange(disputed_since_, {});
   if (!node_.is_ready_to_lead(now()) || is_handing_over_) return false;
   const election::Timing& timing = node_.timing();
@@ -75,10 +75,10 @@ bool Succession::review() {
   for (const auto& [voter, hosts] : deps_.survey.answers()) {
     const election::HostStatus status = node_.host(voter, now());
     if (status.liveness == election::Liveness::online && status.has_state)
-      voters.push_back({voter, hosts, is_unfit(voter)});
+      voters.push_back({voter, hosts, is_unfit_to_lead(voter)});
   }
   // A host that answers pings but no heartbeats has no network fault, so it counts as reached.
-  election::VoterReach own{deps_.self, deps_.survey.reached(), wants_relief()};
+  election::VoterReach own{deps_.self, deps_.survey.reached(), should_hand_over()};
   std::set<HostId> missing;
   bool is_urgent = false;
   for (const election::HostStatus& host : node_.hosts(now())) {
@@ -130,7 +130,7 @@ void Succession::hand_over(HostId successor, const std::set<HostId>& missing) {
   deps_.catalog.write(std::move(records), finish);
 }
 
-void Succession::close_incidents() {
+void Succession::expire_handover_records() {
   const std::map<HostId, Time> before = std::exchange(online_since_, {});
   if (!node_.is_ready_to_lead(now())) return;
   std::vector<election::CatalogChange> closed;

@@ -29,16 +29,17 @@ class Succession {
   // Call it twice a second.
   void tick();
   // Asks the voters about the missing hosts. Call it when a host has become unreachable.
-  void investigate();
+  void ask_about_missing_hosts();
 
  private:
-  // Returns true if the next question should follow at once.
-  bool review();
+  // Hands over if another voter would be a better leader. Returns true if the voters should be
+  // asked again at once.
+  bool consider_handover();
   void hand_over(HostId successor, const std::set<HostId>& missing);
-  void close_incidents();
+  void expire_handover_records();
   [[nodiscard]] bool is_missing(const election::HostStatus& host) const;
-  [[nodiscard]] bool is_unfit(HostId host) const;
-  [[nodiscard]] bool wants_relief() const;
+  [[nodiscard]] bool is_unfit_to_lead(HostId host) const;
+  [[nodiscard]] bool should_hand_over() const;
   [[nodiscard]] Time now() const { return deps_.executor.now(); }
 
   const Dependencies deps_;

@@ -112,7 +112,7 @@ std::optional<jobs::Status> await_query(const Call& call, Leader& leader, jobs::
   std::map<std::string, std::vector<std::string>> failed;  // The hosts, by their error.
   for (const HostId host : hosts) {
     task.set_id(id + "-" + std::to_string(host.value));
-    const jobs::Status* result = leader.jobs().query(host, task);
+    const jobs::Status* result = leader.jobs().run_query_task(host, task);
     if (result == nullptr) {
       answer_pending(call);
       return std::nullopt;
@@ -245,7 +245,7 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
   // The first host has opened a new repository, but any host may have opened a stored one.
   for (std::size_t i = stored ? 0 : 1; i < hosts.size(); ++i) {
     const std::string name = leader.host_name(hosts[i]);
-    const jobs::Status* seen = leader.jobs().query(
+    const jobs::Status* seen = leader.jobs().run_query_task(
         hosts[i], make_query(jobs::LIST, repository, change.request_id() + name));
     pending = pending || seen == nullptr;
     if (seen && seen->state() == jobs::FAILED)

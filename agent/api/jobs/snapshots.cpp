@@ -261,7 +261,7 @@ void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
   }
   auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT, request.instance());
   if (!job) return;
-  if (const std::string problem = leader.jobs().snapshots().check_new(job->resource(), name);
+  if (const std::string problem = leader.jobs().snapshots().check_new_name(job->resource(), name);
       !problem.empty()) {
     return call.answer(refused(problem, {},
                                "delete one first: agentctl snapshot delete " + job->resource() +

@@ -45,7 +45,7 @@ UpgradeView preview_upgrade(const upgrade::Facts& facts, const jobs::Upgrade& wa
     return host.state == cierzo::HostState::online && !host.report;
   }));
   for (const std::uint32_t id : wanted.hosts()) {
-    const upgrade::Findings found = upgrade::preview(facts, wanted, *facts.find(id));
+    const upgrade::Findings found = upgrade::preview_host_upgrade(facts, wanted, *facts.find(id));
     UpgradeRow& row = *view.add_hosts();
     row.set_host(facts.find(id)->name);
     row.set_vms(found.vms);

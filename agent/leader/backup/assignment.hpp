@@ -32,7 +32,8 @@ struct Assignment {
                                       const DesiredResource& desired, const Instance& instance,
                                       bool is_backup = false);
 
-// A restore has its parts already, and gets their hosts and images.
+// Splits the job into parts and chooses their hosts. A restore has its parts already, and gets only
+// their hosts and images.
 [[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job);
 
 // Returns the memory that a verification may use on the host.

@@ -300,17 +300,17 @@ void BackupCoordinator::put_history(JobRound& round, const std::string& resource
 void BackupCoordinator::begin_round(JobRound& round) {
   edited_ = records_;
   end_lineages(round);
-  follow_clock(round);
+  compensate_clock_jump(round);
 }
 
 void BackupCoordinator::advance(JobRound& round, jobs::Job job) {
   if (job.state() == jobs::WAITING) return assign_hosts(round, std::move(job));
-  if (job.state() == jobs::RUNNING) return follow_tasks(round, std::move(job));
+  if (job.state() == jobs::RUNNING) return poll_tasks(round, std::move(job));
   await_switch(round, std::move(job));
 }
 
 void BackupCoordinator::end_round(JobRound& round) {
-  schedule(round);
+  create_due_jobs(round);
   for (const auto& [name, history] : records_.histories) {
     if (!deps_.desired.resources().contains({name}) && !deps_.desired.unreadable().contains({name}))
       round.changes[backup_history_key(name)] = std::nullopt;
@@ -331,7 +331,7 @@ void BackupCoordinator::end_lineages(JobRound& round) {
 
 // A jump of the clock must neither start a backup, which would displace an older one, nor delay
 // one.
-void BackupCoordinator::follow_clock(JobRound& round) {
+void BackupCoordinator::compensate_clock_jump(JobRound& round) {
   const std::int64_t offset = deps_.wall_seconds() - deps_.executor.now() / std::chrono::seconds(1);
   const std::int64_t jump = offset - std::exchange(clock_offset_, offset).value_or(offset);
   if (std::abs(jump) <= clock_tolerance) return;
@@ -361,7 +361,7 @@ bool BackupCoordinator::is_backup_due(JobRound& round, const DesiredResource& de
 }
 
 // A job and the time of its run are stored in one write, so that no leader skips or repeats it.
-void BackupCoordinator::schedule(JobRound& round) {
+void BackupCoordinator::create_due_jobs(JobRound& round) {
   const std::int64_t now = deps_.wall_seconds();
   for (const auto& entry : deps_.desired.resources()) {
     const std::string& name = entry.first.value;
@@ -405,11 +405,11 @@ void BackupCoordinator::schedule(JobRound& round) {
 }
 
 void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
-  JobCoordinator::Live& live = jobs_.live(job);
+  JobCoordinator::Live& live = jobs_.transient_state(job);
   if (const std::string reason = jobs_.cancel_reason(job); !reason.empty())
-    return finish(round, job, reason);
+    return finish_job(round, job, reason);
   if (!edited_.repositories.contains(job.backup().repository()))
-    return finish(round, job, "repository " + job.backup().repository() + " was removed");
+    return finish_job(round, job, "repository " + job.backup().repository() + " was removed");
   std::ptrdiff_t backups = 0;
   for (const auto& [id, other] : round.jobs) {
     if (excludes_each_other(job, other) &&
@@ -436,7 +436,7 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   const Assignment& assignment = *assigned;
   if (!assignment.wait_reason.empty()) {
     if (assignment.permanent || jobs_.record_wait(job, assignment.wait_reason, job_begin_limit))
-      finish(round, job, assignment.wait_reason);
+      finish_job(round, job, assignment.wait_reason);
     return;
   }
   live = {};
@@ -456,7 +456,7 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   round.put(job);
 }
 
-void BackupCoordinator::follow_tasks(JobRound& round, jobs::Job job) {
+void BackupCoordinator::poll_tasks(JobRound& round, jobs::Job job) {
   jobs::BackupJob& details = *job.mutable_backup();
   std::string error = jobs_.cancel_reason(job);
   bool all_done = true;
@@ -472,8 +472,9 @@ void BackupCoordinator::follow_tasks(JobRound& round, jobs::Job job) {
     // The other tasks are polled too, because an earlier leader may have started them.
     std::function<jobs::Task()> make_task;
     if (may_start && unusable.empty()) make_task = [&] { return task_of(round, job, i); };
-    result = jobs_.track(task_id(job, i), host, make_task,
-                         job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
+    result = jobs_.start_or_poll_task(
+        task_id(job, i), host, make_task,
+        job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
     if (jobs_.is_unknown_to_host(task_id(job, i))) error = unusable;
     if (may_start && !has_ended(result.state())) running_seats.insert(seat);
     details.set_unfrozen(details.unfrozen() || result.unfrozen());
@@ -493,7 +494,7 @@ void BackupCoordinator::follow_tasks(JobRound& round, jobs::Job job) {
   if (error.empty() && job.kind() == jobs::RESTORE) return switch_disks(round, std::move(job));
   if (!error.empty()) jobs_.cancel_tasks(job);
   if (!error.empty() && job.kind() == jobs::RESTORE) error += ". No disk was replaced";
-  finish(round, std::move(job), error, result);
+  finish_job(round, std::move(job), error, result);
 }
 
 // Several instances are switched while all are stopped, so that none sees another's newer data.
@@ -503,7 +504,7 @@ void BackupCoordinator::switch_disks(JobRound& round, jobs::Job job) {
   if (!switchover) return;
   if (!switchover->wait_reason.empty()) {
     if (jobs_.record_wait(job, switchover->wait_reason, switchover_begin_limit))
-      finish(round, job, switchover->wait_reason + ". No disk was replaced");
+      finish_job(round, job, switchover->wait_reason + ". No disk was replaced");
     return;
   }
   if (round.has_revision()) return;
@@ -523,24 +524,25 @@ void BackupCoordinator::switch_disks(JobRound& round, jobs::Job job) {
 
 void BackupCoordinator::await_switch(JobRound& round, jobs::Job job) {
   const Assignment open = check_switchover(round.cluster(), job);
-  jobs_.live(job).note = open.wait_reason;
+  jobs_.transient_state(job).note = open.wait_reason;
   if (open.permanent && !job.backup().was_running()) {
-    return finish(round, job,
-                  open.wait_reason + (job.backup().start() ? ". The resource stays stopped" : ""));
+    return finish_job(
+        round, job,
+        open.wait_reason + (job.backup().start() ? ". The resource stays stopped" : ""));
   }
   if (round.has_revision()) return;
   if (open.permanent) {  // A failed restore must not leave a service down that it found running.
     const DesiredResource* desired = find_declared(round.cluster(), job.resource());
-    if (desired == nullptr) return finish(round, job, open.wait_reason);
+    if (desired == nullptr) return finish_job(round, job, open.wait_reason);
     set_ensure(round, job, Ensure::running);
-    return finish(round, job,
-                  open.wait_reason +
-                      ". The resource starts again, and only some of its VMs may have the "
-                      "restored data. Run the restore again");
+    return finish_job(round, job,
+                      open.wait_reason +
+                          ". The resource starts again, and only some of its VMs may have the "
+                          "restored data. Run the restore again");
   }
   if (!open.wait_reason.empty()) return;
   if (job.backup().start()) set_ensure(round, job, Ensure::running);
-  finish(round, std::move(job), "");
+  finish_job(round, std::move(job), "");
 }
 
 void BackupCoordinator::set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const {
@@ -556,8 +558,8 @@ void BackupCoordinator::set_ensure(JobRound& round, const jobs::Job& job, Ensure
   for (const auto& change : revise(catalog_, {revision})) round.changes[change.key] = change.value;
 }
 
-void BackupCoordinator::finish(JobRound& round, jobs::Job job, const std::string& error,
-                               const jobs::Status& result) {
+void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::string& error,
+                                   const jobs::Status& result) {
   job.set_state(error.empty() ? jobs::SUCCEEDED : jobs::FAILED);
   job.set_message(error.empty() ? describe_success(job, result)
                                 : describe_job(job) + " failed: " + error);

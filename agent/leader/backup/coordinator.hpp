@@ -34,16 +34,16 @@ class BackupCoordinator final : public JobKind {
  private:
   void put_history(JobRound& round, const std::string& resource, const backup::History& history);
   void end_lineages(JobRound& round);
-  void follow_clock(JobRound& round);
-  void schedule(JobRound& round);
+  void compensate_clock_jump(JobRound& round);
+  void create_due_jobs(JobRound& round);
   [[nodiscard]] bool is_backup_due(JobRound& round, const DesiredResource& desired,
                                    const backup::History& history, std::int64_t now) const;
   void assign_hosts(JobRound& round, jobs::Job job);
-  void follow_tasks(JobRound& round, jobs::Job job);
+  void poll_tasks(JobRound& round, jobs::Job job);
   void switch_disks(JobRound& round, jobs::Job job);
   void await_switch(JobRound& round, jobs::Job job);
-  void finish(JobRound& round, jobs::Job job, const std::string& error,
-              const jobs::Status& result = {});
+  void finish_job(JobRound& round, jobs::Job job, const std::string& error,
+                  const jobs::Status& result = {});
   void set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const;
   [[nodiscard]] jobs::Task task_of(JobRound& round, const jobs::Job& job, int part) const;
 

@@ -60,7 +60,7 @@ class CloneJobs final : public JobKind {
     if (job.state() == jobs::WAITING) return assign_hosts(round, job);
     if (job.state() == jobs::RUNNING) return follow_tasks(round, job);
     const Assignment open = check_switchover(round.cluster(), job);
-    jobs_.live(job).note = open.wait_reason;
+    jobs_.transient_state(job).note = open.wait_reason;
     if (open.permanent) return fail(round, job, open.wait_reason);
     if (!open.wait_reason.empty() || round.has_revision() || round.cluster().shutting_down) return;
     if (job.clone().start()) set_ensure(round, job, Ensure::running);
@@ -104,7 +104,7 @@ class CloneJobs final : public JobKind {
       if (other.state() == jobs::WAITING || has_ended(other.state()) ||
           !excludes_each_other(job, other))
         continue;
-      jobs_.live(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
+      jobs_.transient_state(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
       return;
     }
     const std::string& snapshot = job.clone().snapshot();
@@ -133,7 +133,7 @@ class CloneJobs final : public JobKind {
         *task.mutable_source() = to_declaration(*deps_.desired.find({job.clone().source()}));
         return task;
       };
-      const jobs::Status& status = jobs_.track(
+      const jobs::Status& status = jobs_.start_or_poll_task(
           task_id(job, i), host, value_or(open, host) < clone_tasks_max ? make : nullptr);
       if (status.state() == jobs::FAILED)
         return fail(round, job,
@@ -183,9 +183,9 @@ class CloneJobs final : public JobKind {
         continue;
       }
       const std::string copying = task_id(job, i), id = copying + "-discard";
-      jobs::State state = jobs_.track(copying, host, nullptr).state();
+      jobs::State state = jobs_.start_or_poll_task(copying, host, nullptr).state();
       if (has_ended(state) || jobs_.is_unknown_to_host(copying))
-        state = jobs_.track(id, host, [&] { return make_task(job, i, id); }).state();
+        state = jobs_.start_or_poll_task(id, host, [&] { return make_task(job, i, id); }).state();
       is_open = is_open || !has_ended(state);
       is_clean = is_clean && state == jobs::SUCCEEDED;
     }
@@ -207,7 +207,7 @@ class CloneJobs final : public JobKind {
   }
 
   void enter(JobRound& round, jobs::Job& job, jobs::State state) {
-    jobs_.live(job) = {};
+    jobs_.transient_state(job) = {};
     job.set_state(state);
     round.put(job);
   }

@@ -114,7 +114,8 @@ struct ControllerContext {
     const ControllerContext& context);
 // Fills in ClusterState::overdue.
 [[nodiscard]] std::unique_ptr<Controller> make_overdue_controller();
-// Fills in ClusterState::recovery_history and the two lengths beside it.
+// Fills in ClusterState::recovery_history and the other durations from which recovery times are
+// predicted.
 [[nodiscard]] std::unique_ptr<Controller> make_recovery_times_controller(
     const ControllerContext& context, const Leader& leader);
 // Stops the labs whose `expires` has passed by the cluster's time.

@@ -61,30 +61,30 @@ FenceResult run_fence(const FenceDevice& device) {
   return {false, failure_message(device, "status", status, password)};
 }
 
-Duration fence_pause(int tries) { return fence_backoff.after(std::max(tries, 1)); }
+Duration fence_retry_delay(int tries) { return fence_backoff.after(std::max(tries, 1)); }
 
 Fencer::Fencer(Executor& executor, FenceTargets& targets, FenceRun run)
     : executor_(executor), targets_(targets), run_(std::move(run)) {}
 
-void Fencer::want(const std::set<HostId>& hosts) {
+void Fencer::set_hosts_to_fence(const std::set<HostId>& hosts) {
   std::erase_if(tries_, [&](const auto& entry) { return !hosts.contains(entry.first); });
   if (!run_) return;
   for (const HostId host : hosts) {
     if (targets_.device_of(host) != nullptr) tries_.try_emplace(host);
   }
-  begin_due();
+  begin_due_attempts();
 }
 
-void Fencer::begin_due() {
+void Fencer::begin_due_attempts() {
   for (auto& [host, tried] : tries_) {
     const bool due = !tried.running && tried.failed < fence_tries_max &&
                      executor_.now() >= tried.next && !running_.contains(host);
     if (!due || running_.size() >= fences_max || !targets_.may_fence(host)) continue;
-    if (const FenceDevice* device = targets_.device_of(host)) begin(host, *device);
+    if (const FenceDevice* device = targets_.device_of(host)) begin_attempt(host, *device);
   }
 }
 
-void Fencer::begin(HostId host, const FenceDevice& device) {
+void Fencer::begin_attempt(HostId host, const FenceDevice& device) {
   tries_[host].running = true;
   running_.insert(host);
   targets_.fencing_began(host);
@@ -92,14 +92,14 @@ void Fencer::begin(HostId host, const FenceDevice& device) {
       executor_, {Pool::fence, "fence " + std::to_string(host.value)}, fence_deadline,
       [run = run_, device] { return run(device); },
       lifetime_.bind([this, host](const std::optional<FenceResult>& how) {
-        end(host, how ? *how : FenceResult{false, "the fence agent timed out"});
+        finish_attempt(host, how ? *how : FenceResult{false, "the fence agent timed out"});
       }));
 }
 
-void Fencer::end(HostId host, const FenceResult& how) {
+void Fencer::finish_attempt(HostId host, const FenceResult& how) {
   running_.erase(host);
   const auto found = tries_.find(host);
-  if (found == tries_.end()) return begin_due();  // The host is no longer wanted.
+  if (found == tries_.end()) return begin_due_attempts();  // The host is no longer wanted.
   Try& tried = found->second;
   tried.running = false;
   if (how.off) {
@@ -110,11 +110,11 @@ void Fencer::end(HostId host, const FenceResult& how) {
   } else {
     ++tried.failed;
     tried.error = how.error;
-    tried.next = executor_.now() + fence_pause(tried.failed);
+    tried.next = executor_.now() + fence_retry_delay(tried.failed);
     targets_.fencing_failed(host, progress(host));
   }
-  executor_.after(tried.next - executor_.now(), lifetime_.bind([this] { begin_due(); }));
-  begin_due();
+  executor_.after(tried.next - executor_.now(), lifetime_.bind([this] { begin_due_attempts(); }));
+  begin_due_attempts();
 }
 
 std::string Fencer::progress(HostId host) const {

@@ -47,7 +47,7 @@ class FenceTargets {
 inline constexpr int fence_tries_max = 6;     // After that an administrator must act.
 inline constexpr std::size_t fences_max = 2;  // The number of fence agents that run at once.
 // Returns the backoff after that many failed attempts.
-[[nodiscard]] Duration fence_pause(int tries);
+[[nodiscard]] Duration fence_retry_delay(int tries);
 
 // Decides when to run which fence agent, with retries and backoff. Main loop only.
 class Fencer {
@@ -56,7 +56,7 @@ class Fencer {
   Fencer(Executor& executor, FenceTargets& targets, FenceRun run);
 
   // Sets the hosts to fence, as of the last plan. The attempts for any other host are forgotten.
-  void want(const std::set<HostId>& hosts);
+  void set_hosts_to_fence(const std::set<HostId>& hosts);
   // Returns a text such as "fence_ipmilan is powering the host off", or an empty one.
   [[nodiscard]] std::string progress(HostId host) const;
 
@@ -67,9 +67,9 @@ class Fencer {
     Time next{};
     std::string error;
   };
-  void begin_due();
-  void begin(HostId host, const FenceDevice& device);
-  void end(HostId host, const FenceResult& how);
+  void begin_due_attempts();
+  void begin_attempt(HostId host, const FenceDevice& device);
+  void finish_attempt(HostId host, const FenceResult& how);
 
   Executor& executor_;
   FenceTargets& targets_;

@@ -12,7 +12,7 @@ FencingController::FencingController(const ControllerContext& context, const Lea
     : context_(context), leader_(leader), fencer_(context.executor, *this, std::move(run)) {}
 
 void FencingController::after_plan(const ClusterState& /*cluster*/, const Plan& plan) {
-  fencer_.want(plan.hosts_to_fence);
+  fencer_.set_hosts_to_fence(plan.hosts_to_fence);
 }
 
 // The key must match too. A replacement host with the same ID has another device, and powering off

@@ -41,11 +41,11 @@ void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
     if (!one.is_inert) resources.push_back(&one.desired);
   }
   declared_ = questions_for_hosts(resources);
-  update_awaited();
+  refresh_questions();
 }
 
 void StorageController::before_plan() {
-  if (!probed_sources_.empty() || !probed_requirements_.empty()) update_awaited();
+  if (!probed_sources_.empty() || !probed_requirements_.empty()) refresh_questions();
 }
 
 void StorageController::observe(ClusterState& cluster) const {
@@ -58,7 +58,7 @@ void StorageController::after_plan(const ClusterState& cluster, const Plan& /*pl
   cut_from_ceph_ = reconciler::find_hosts_cut_from_ceph(cluster);
 }
 
-void StorageController::update_awaited() {
+void StorageController::refresh_questions() {
   update_questions(declared_.sources, probed_sources_, sources_, executor_.now());
   update_questions(declared_.requirements, probed_requirements_, requirements_, executor_.now());
 }
@@ -70,7 +70,7 @@ ReportRequest StorageController::make_request() const {
   return request;
 }
 
-bool StorageController::is_covered_by(const Report& report) const {
+bool StorageController::is_answered_by(const Report& report) const {
   const auto has_same_key = [](const auto& a, const auto& b) { return a.first == b.first; };
   const auto lacks_marker = [&](const auto& entry) {
     return entry.second.starts_with(unmarked_identity) && declared_.disks.contains(entry.first);
@@ -80,7 +80,7 @@ bool StorageController::is_covered_by(const Report& report) const {
          std::ranges::equal(requirements_, report.requirements, has_same_key);
 }
 
-bool StorageController::probe(const HostQuestions& questions) {
+bool StorageController::add_temporary_questions(const HostQuestions& questions) {
   const Time now = executor_.now();
   bool in_time = false;
   const auto add = [&](const auto& all, auto& probed) {
@@ -89,7 +89,7 @@ bool StorageController::probe(const HostQuestions& questions) {
   };
   add(questions.sources, probed_sources_);
   add(questions.requirements, probed_requirements_);
-  update_awaited();
+  refresh_questions();
   return in_time;
 }
 

@@ -25,23 +25,25 @@ class StorageController final : public Controller {
   void observe(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
 
-  // Adds the questions for a minute. Returns true for 1.5 s after one of them was first added.
-  bool probe(const HostQuestions& questions);
+  // Makes the hosts report on these sources and requirements for a minute. Returns true while their
+  // answers are worth waiting for, which is 1.5 s after one of them was first added.
+  bool add_temporary_questions(const HostQuestions& questions);
   // Returns a request with only `storage`, `marked` and `requirements`.
   [[nodiscard]] ReportRequest make_request() const;
   // Returns whether the report answers exactly the current questions.
-  [[nodiscard]] bool is_covered_by(const Report& report) const;
+  [[nodiscard]] bool is_answered_by(const Report& report) const;
 
  private:
-  void update_awaited();
+  void refresh_questions();
 
   const Desired& desired_;
   const Executor& executor_;
   HostQuestions declared_;
-  // When a request first named each.
+  // When a request first named each source and requirement.
   std::map<std::string, Time> probed_sources_;
   std::map<Requirement, Time> probed_requirements_;
-  // The keys of these two are the current questions. The times are those of ClusterState.
+  // The sources and requirements that the hosts must report on now, with the times that observe()
+  // copies to ClusterState.
   std::map<std::string, Time> sources_;
   std::map<Requirement, Time> requirements_;
   std::map<HostId, Time> cut_from_ceph_;  // ClusterState::cut_from_ceph

@@ -47,7 +47,7 @@ void JobRound::put(jobs::Job job) {
   jobs[job.id()] = job;
 }
 
-void JobRound::keep_output(jobs::Job& job) const {
+void JobRound::save_task_output(jobs::Job& job) const {
   const jobs::Output& all = coordinator.output(job);
   *job.mutable_output() = output_after(all, all.end() - std::min(all.end(), stored_lines_max));
 }
@@ -55,7 +55,7 @@ void JobRound::keep_output(jobs::Job& job) const {
 void JobRound::finish(jobs::Job job, jobs::State end, const std::string& message) {
   job.set_state(end);
   job.set_message(message);
-  keep_output(job);
+  save_task_output(job);
   put(job);
   ended.push_back(std::move(job));
 }
@@ -105,7 +105,7 @@ void JobCoordinator::after_status(const ClusterState& cluster, const Plan& plan,
 void JobCoordinator::tick() {
   const Time now = deps_.executor.now();
   std::erase_if(tasks_, [&](const auto& task) { return now - task.second.wanted > task_kept_for; });
-  advance();
+  run_round();
 }
 
 void JobCoordinator::advance_soon() {
@@ -113,7 +113,7 @@ void JobCoordinator::advance_soon() {
   deps_.executor.post(lifetime_.bind([this] {
     advance_pending_ = false;
     // The next tick meets the same bug, and the leader contains it there.
-    (void)catch_internal_error([this] { advance(); });
+    (void)catch_internal_error([this] { run_round(); });
   }));
 }
 
@@ -147,9 +147,9 @@ void JobCoordinator::received(HostId from, const JobMessage& bytes) {
 }
 
 // Starts or polls the task, and returns what is known of it. Without `make_task` it only polls.
-const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
-                                          const std::function<jobs::Task()>& make_task,
-                                          std::uint64_t free_memory_kib, bool yields) {
+const jobs::Status& JobCoordinator::start_or_poll_task(const std::string& id, HostId host,
+                                                       const std::function<jobs::Task()>& make_task,
+                                                       std::uint64_t free_memory_kib, bool yields) {
   const Time now = deps_.executor.now();
   Tracked& task = tasks_.try_emplace(id, Tracked{host, {}, now}).first->second;
   // A host is not silent while nobody asks it, as in safe mode.
@@ -173,7 +173,7 @@ const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
   return task.status;
 }
 
-const jobs::Status* JobCoordinator::query(HostId host, jobs::Task task) {
+const jobs::Status* JobCoordinator::run_query_task(HostId host, jobs::Task task) {
   // Readers can ask for a list, and each one costs a process. Only the tasks of jobs have a dot.
   const auto running = std::ranges::count_if(tasks_, [](const auto& entry) {
     return entry.first.find('.') == std::string::npos && !has_ended(entry.second.status.state());
@@ -182,7 +182,7 @@ const jobs::Status* JobCoordinator::query(HostId host, jobs::Task task) {
   task.set_cluster(deps_.cluster_id);
   // No other leader has sent it, so the first poll is not needed.
   tasks_.try_emplace(task.id(), Tracked{host, {}, deps_.executor.now(), {}, true});
-  const jobs::Status& status = track(task.id(), host, [&] { return task; });
+  const jobs::Status& status = start_or_poll_task(task.id(), host, [&] { return task; });
   return has_ended(status.state()) ? &status : nullptr;
 }
 
@@ -259,23 +259,23 @@ Computation& JobCoordinator::computation(const jobs::Job& job) {
 }
 
 void JobCoordinator::cancel(const jobs::Job& job, const std::string& reason) {
-  if (live(job).canceled.empty()) live(job).canceled = reason;
+  if (transient_state(job).canceled.empty()) transient_state(job).canceled = reason;
   advance_soon();
 }
 
 std::string JobCoordinator::cancel_reason(const jobs::Job& job) {
-  return job.canceled().empty() ? live(job).canceled : job.canceled();
+  return job.canceled().empty() ? transient_state(job).canceled : job.canceled();
 }
 
 bool JobCoordinator::record_wait(const jobs::Job& job, const std::string& wait_reason,
                                  Duration limit) {
-  Live& known = live(job);
+  Live& known = transient_state(job);
   known.note = "waiting: " + wait_reason;
   if (!known.waiting_since) known.waiting_since = deps_.executor.now();
   return deps_.executor.now() - *known.waiting_since > limit;
 }
 
-void JobCoordinator::advance() {
+void JobCoordinator::run_round() {
   // Each decision rests on the committed catalog. A commit calls this function again.
   if (!deps_.may_act() || deps_.catalog.is_writing()) return;
   JobRound round{*this, deps_, records_};
@@ -318,8 +318,8 @@ bool JobCoordinator::take_step(JobRound& round, const jobs::Job& job) {
   });
   if (!error) return true;
   failed = {failed.count + 1, deps_.executor.now()};
-  live(job).note = "internal error: " + error->text;
-  if (!must_last) cancel(job, live(job).note);
+  transient_state(job).note = "internal error: " + error->text;
+  if (!must_last) cancel(job, transient_state(job).note);
   return false;
 }
 

@@ -65,7 +65,7 @@ struct JobRound {
   [[nodiscard]] bool has_revision() const;
   void put(jobs::Job job);
   // Copies the last lines of the task's output to the record, which outlasts the task.
-  void keep_output(jobs::Job& job) const;
+  void save_task_output(jobs::Job& job) const;
   // Ends the job with the state SUCCEEDED or FAILED, and with its result or its error.
   void finish(jobs::Job job, jobs::State end, const std::string& message);
 };
@@ -115,13 +115,13 @@ class JobCoordinator final : public Controller {
   [[nodiscard]] const jobs::Output& output(const jobs::Job& job) const;
   // Runs a task that belongs to no job, once for each ID. Returns null until it has ended, so the
   // caller asks again. The result is kept for a minute after the last call.
-  [[nodiscard]] const jobs::Status* query(HostId host, jobs::Task task);
+  [[nodiscard]] const jobs::Status* run_query_task(HostId host, jobs::Task task);
 
   // ---- For the kinds of jobs
 
   // Begins a round without waiting for the next tick.
   void advance_soon();
-  [[nodiscard]] Live& live(const jobs::Job& job) { return live_[job.id()]; }
+  [[nodiscard]] Live& transient_state(const jobs::Job& job) { return live_[job.id()]; }
   [[nodiscard]] Computation& computation(const jobs::Job& job);
   // Makes cancel_reason() return the reason, unless it has one.
   void cancel(const jobs::Job& job, const std::string& reason);
@@ -130,9 +130,9 @@ class JobCoordinator final : public Controller {
   // Notes what the job waits for. Returns true once it has waited for longer than `limit`.
   bool record_wait(const jobs::Job& job, const std::string& wait_reason, Duration limit);
   // Starts or polls the task, and returns what is known of it. Without `make_task` it only polls.
-  const jobs::Status& track(const std::string& id, HostId host,
-                            const std::function<jobs::Task()>& make_task,
-                            std::uint64_t free_memory_kib = 0, bool yields = false);
+  const jobs::Status& start_or_poll_task(const std::string& id, HostId host,
+                                         const std::function<jobs::Task()>& make_task,
+                                         std::uint64_t free_memory_kib = 0, bool yields = false);
   // True if the host of a tracked task has answered that it has no such task.
   [[nodiscard]] bool is_unknown_to_host(const std::string& id) const;
   // Tells the hosts to cancel all tasks of the job.
@@ -144,8 +144,8 @@ class JobCoordinator final : public Controller {
     HostId host;                // No other host's status counts.
     jobs::Status status{};      // It has all lines so far, and never changes once it has ended.
     Time answered{};            // When the host last answered, or else when tracking began.
-    Time wanted{};              // When track() was last called.
-    bool has_answered = false;  // It is not started before its host has said that it lacks it.
+    Time wanted{};              // When start_or_poll_task() was last called.
+    bool has_answered = false;  // The task starts only after its host reports it as unknown.
   };
 
   // The steps of a job that have ended with an exception.
@@ -154,7 +154,7 @@ class JobCoordinator final : public Controller {
     Time last{};
   };
 
-  void advance();
+  void run_round();
   [[nodiscard]] bool take_step(JobRound& round, const jobs::Job& job);
   void expire_jobs(JobRound& round) const;
 

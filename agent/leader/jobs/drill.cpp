@@ -112,7 +112,7 @@ class DrillJobs final : public JobKind {
     if (why.empty() && !deps_.desired.find({job.resource()})) why = "it is no longer declared";
     if (why.empty()) {
       if (seen_.job != job.id()) return;
-      jobs_.live(job).note = why = seen_.progress.text;
+      jobs_.transient_state(job).note = why = seen_.progress.text;
       if (deps_.executor.now() < seen_.since + seen_.progress.limit()) return;
       if (seen_.progress.stage >= Stage::settling) return succeed(round, job);
     }

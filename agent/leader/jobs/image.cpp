@@ -23,11 +23,11 @@ void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
       return host.id.value == job.parts(0).host() && host.state == HostState::lost;
     });
     const bool is_late = round.coordinator.record_wait(job, {}, build_vm_deletion_limit) || is_lost;
-    round.coordinator.live(job).note =
+    round.coordinator.transient_state(job).note =
         "deleting the build VM; a guest that does not shut down delays this by 30 s";
     if (job.state() != jobs::DELETING) {
       job.set_state(jobs::DELETING);
-      round.keep_output(job);
+      round.save_task_output(job);
       return round.put(job);
     }
     if (!is_late) return;
@@ -61,7 +61,7 @@ void advance_image_deletion(JobRound& round, jobs::Job job) {
   for (int i = 0; i < job.parts_size(); ++i) {
     const std::string id = task_id(job, i) + (checks ? "-check" : "");
     const HostId host{job.parts(i).host()};
-    const jobs::Status& status = coordinator.track(id, host, [&] {
+    const jobs::Status& status = coordinator.start_or_poll_task(id, host, [&] {
       jobs::Task task;
       task.set_id(id);
       task.set_kind(job.kind());
@@ -118,11 +118,11 @@ void ImageJobs::advance(JobRound& round, jobs::Job job) {
   for (const auto& [other_id, other] : round.jobs) {
     if (may_start && other.image().name() == job.image().name() && other.number() < job.number() &&
         !has_ended(other.state())) {
-      jobs_.live(job).note = "waiting for the earlier job " + other_id + " to end";
+      jobs_.transient_state(job).note = "waiting for the earlier job " + other_id + " to end";
       return;
     }
   }
-  jobs_.live(job).note.clear();
+  jobs_.transient_state(job).note.clear();
   // A canceled task is followed to its end, because it may have installed the image.
   if (!canceled.empty()) jobs_.cancel_tasks(job);
   const std::function<jobs::Task()> make_task = [&] {
@@ -133,7 +133,8 @@ void ImageJobs::advance(JobRound& round, jobs::Job job) {
     task.set_resource(job.resource());
     return task;
   };
-  jobs::Status status = jobs_.track(id, {job.parts(0).host()}, may_start ? make_task : nullptr);
+  jobs::Status status =
+      jobs_.start_or_poll_task(id, {job.parts(0).host()}, may_start ? make_task : nullptr);
   if (!may_start && jobs_.is_unknown_to_host(id)) {
     status.set_state(jobs::FAILED);
     status.set_message("the agent was restarted");

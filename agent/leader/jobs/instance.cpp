@@ -102,7 +102,7 @@ class RequestJob {
   // Any other request would surprise its user if it took effect much later.
   void await_resource(const std::string& why) {
     if (job_.kind() != jobs::RESTART) return fail(why);
-    round_.coordinator.live(job_) = {"waiting: " + why};
+    round_.coordinator.transient_state(job_) = {"waiting: " + why};
   }
 
   void succeed(const std::string& result) {
@@ -113,7 +113,8 @@ class RequestJob {
   // the VM. A drain keeps the migration going.
   void abandon(const StateIndex& index, const InstanceStatus& vm, const std::string& why) {
     if (is_canceled_restart(job_) && vm.standby && awaits_next_vm(index)) {
-      round_.coordinator.live(job_).note = name_.value + ": it has to start again on its own disk";
+      round_.coordinator.transient_state(job_).note =
+          name_.value + ": it has to start again on its own disk";
       return;
     }
     if (!is_canceled_migration()) return fail(why);
@@ -121,7 +122,8 @@ class RequestJob {
     const bool is_undecided = migration ? index.host(migration->on)->drain == HostDrain::no
                                         : vm.state == InstanceState::paused;
     if (is_undecided && !has_lasted(true)) {
-      round_.coordinator.live(job_).note = name_.value + ": canceling its live migration";
+      round_.coordinator.transient_state(job_).note =
+          name_.value + ": canceling its live migration";
       return;
     }
     fail(why + "; it is " + describe_state(index, vm) +
@@ -156,7 +158,7 @@ class RequestJob {
   }
 
   void note_progress(const StateIndex& index, const InstanceStatus& vm) {
-    JobCoordinator::Live& live = round_.coordinator.live(job_);
+    JobCoordinator::Live& live = round_.coordinator.transient_state(job_);
     live.note = name_.value + ": " + describe_state(index, vm);
     live.progress = vm.reason.text;
     const Action* migration = index.in_flight<MigrateVm>(name_);
@@ -182,7 +184,7 @@ class RequestJob {
 
   // True once `condition` has held for the whole limit.
   bool has_lasted(bool condition) {
-    std::optional<Time>& since = round_.coordinator.live(job_).waiting_since;
+    std::optional<Time>& since = round_.coordinator.transient_state(job_).waiting_since;
     const Time now = round_.deps.executor.now();
     since = condition ? since.value_or(now) : std::optional<Time>();
     return since && now - *since >= request_settle_limit;

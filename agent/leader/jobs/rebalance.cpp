@@ -122,7 +122,7 @@ class RebalanceJobs final : public JobKind {
   void advance(JobRound& round, jobs::Job job) override {
     std::optional<RebalanceStep> step = next_step(round, job);
     if (!step) return;
-    jobs_.live(job).note = step->note;
+    jobs_.transient_state(job).note = step->note;
     if (!step->job) return;
     jobs::Job& next = *step->job;
     if (has_ended(next.state())) return round.finish(next, next.state(), next.message());

@@ -184,7 +184,7 @@ std::string Scrubs::obstacle(const jobs::Scrub& request) const {
   return has_copy ? "" : keep + " has no current copy of its disk";
 }
 
-bool Scrubs::is_busy(const jobs::Scrub& scrub) const {
+bool Scrubs::has_busy_host(const jobs::Scrub& scrub) const {
   return std::ranges::any_of(scrub.copies(), [&](const jobs::Scrub::Copy& copy) {
     return busy_hosts_.contains({copy.host()});
   });
@@ -192,16 +192,16 @@ bool Scrubs::is_busy(const jobs::Scrub& scrub) const {
 
 void Scrubs::advance(JobRound& round, jobs::Job job) {
   if (const std::string why = jobs_.cancel_reason(job); !why.empty())
-    return finish(round, job, why);
+    return finish_job(round, job, why);
   const bool is_preempted = std::ranges::any_of(round.jobs, [&](const auto& entry) {
     const jobs::Scrub& other = entry.second.scrub();
     return is_open_scrub(entry.second) && handles_saved_blocks(other) &&
            other.instance() == job.scrub().instance();
   });
   if (is_preempted && !handles_saved_blocks(job.scrub()))
-    return finish(round, job, "it gave way to disk scrub --saved");
-  if (job.state() == jobs::WAITING) return begin(round, std::move(job));
-  follow(round, std::move(job));
+    return finish_job(round, job, "it gave way to disk scrub --saved");
+  if (job.state() == jobs::WAITING) return begin_job(round, std::move(job));
+  poll_tasks(round, std::move(job));
 }
 
 void Scrubs::end_round(JobRound& round) {
@@ -209,7 +209,7 @@ void Scrubs::end_round(JobRound& round) {
   const auto is_waiting = [](const auto& job) {
     return job.second.has_scrub() && job.second.state() == jobs::WAITING;
   };
-  if (std::ranges::none_of(round.jobs, is_waiting)) schedule(round);
+  if (std::ranges::none_of(round.jobs, is_waiting)) create_due_jobs(round);
   for (const auto& [name, last] : records_) {
     const DiskRecord* disk = find_value(round.deps.desired.disk_records(), name);
     if (!disk || disk->replication.state == ReplicationState::none)
@@ -235,7 +235,7 @@ void Scrubs::record_findings(JobRound& round) const {
 }
 
 // It adds the job of the disk that has waited longest, and only if that can begin at once.
-void Scrubs::schedule(JobRound& round) const {
+void Scrubs::create_due_jobs(JobRound& round) const {
   if (candidates_.empty() || !round.changes.empty()) return;
   const std::int64_t now = round.deps.wall_seconds();
   const Candidate* next = nullptr;
@@ -248,7 +248,7 @@ void Scrubs::schedule(JobRound& round) const {
       copies.push_back({{}, copy.generation(), copy.unverified()});
     const Duration stable_for = round.deps.executor.now() - candidate.stable_since;
     if (!is_scrub_due(last, copies, candidate.interval, stable_for, now) ||
-        is_busy(candidate.scrub) || find_rival_scrub(round.jobs, candidate.scrub)) {
+        has_busy_host(candidate.scrub) || find_rival_scrub(round.jobs, candidate.scrub)) {
       continue;
     }
     next = &candidate;
@@ -260,28 +260,28 @@ void Scrubs::schedule(JobRound& round) const {
   round.put(job);
 }
 
-void Scrubs::begin(JobRound& round, jobs::Job job) const {
+void Scrubs::begin_job(JobRound& round, jobs::Job job) const {
   const InstanceName name{job.scrub().instance()};
   const ScrubRecord last = value_or(records_, name);
   jobs::Scrub& scrub = *job.mutable_scrub();
   if (scrub.saved() == jobs::Scrub::DISMISS) {
     for (const SavedResync& one : last.resyncs) scrub.add_audits(one.found.id);
     scrub.mutable_result()->set_result("the disk keeps its present data");
-    return finish(round, job, {});
+    return finish_job(round, job, {});
   }
   const std::string why = obstacle(scrub);
   if (!why.empty() || !candidates_.at(name).is_ready) {
     const std::string reason = why.empty() ? "its replica is not ready" : why;
-    if (jobs_.record_wait(job, reason, scrub_wait_limit)) finish(round, job, reason);
+    if (jobs_.record_wait(job, reason, scrub_wait_limit)) finish_job(round, job, reason);
     return;
   }
   const jobs::Scrub& found = candidates_.at(name).scrub;
-  JobCoordinator::Live& live = jobs_.live(job);
+  JobCoordinator::Live& live = jobs_.transient_state(job);
   live = {};
   const bool restores = handles_saved_blocks(scrub);  // That is urgent, and takes seconds.
   if (const jobs::Job* rival = restores ? nullptr : find_rival_scrub(round.jobs, found, job.id())) {
     live.note = "waiting for the scrub of " + rival->scrub().instance() + ", job " + rival->id();
-  } else if (!restores && is_busy(found)) {
+  } else if (!restores && has_busy_host(found)) {
     live.note = scrub_yield_note;
   } else {
     *scrub.mutable_copies() = found.copies();
@@ -297,12 +297,12 @@ void Scrubs::begin(JobRound& round, jobs::Job job) const {
   }
 }
 
-void Scrubs::follow(JobRound& round, jobs::Job job) const {
+void Scrubs::poll_tasks(JobRound& round, jobs::Job job) const {
   jobs::Scrub& scrub = *job.mutable_scrub();
   if (!has_recorded_copies(round, scrub))
-    return finish(round, job, "it gave way to a change of the disk's copies");
-  JobCoordinator::Live& live = jobs_.live(job);
-  live.yields = !handles_saved_blocks(scrub) && is_busy(scrub);
+    return finish_job(round, job, "it gave way to a change of the disk's copies");
+  JobCoordinator::Live& live = jobs_.transient_state(job);
+  live.yields = !handles_saved_blocks(scrub) && has_busy_host(scrub);
   live.note = live.yields ? scrub_yield_note : "";
   const jobs::Status* last = nullptr;
   bool has_all = true;
@@ -317,9 +317,9 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
       *task.mutable_scrub() = scrub;
       return task;
     };
-    last = &jobs_.track(task_id(job, part), {copy->host()}, make_task, 0, live.yields);
+    last = &jobs_.start_or_poll_task(task_id(job, part), {copy->host()}, make_task, 0, live.yields);
     if (last->state() == jobs::FAILED)
-      return finish(round, job, copy->name() + ": " + last->message());
+      return finish_job(round, job, copy->name() + ": " + last->message());
     has_all = has_all && last->state() == jobs::SUCCEEDED;
   }
   if (!has_all || !last) return;
@@ -334,10 +334,11 @@ void Scrubs::follow(JobRound& round, jobs::Job job) const {
     if (scrub.result().unresolved_blocks() == 0 && begin_scrub_step(job, jobs::Scrub::CONFIRM))
       return round.put(job);
   }
-  finish(round, job, {});
+  finish_job(round, job, {});
 }
 
-void Scrubs::finish_saved(JobRound& round, jobs::Job job, const std::string& error) const {
+void Scrubs::finish_saved_blocks_job(JobRound& round, jobs::Job job,
+                                     const std::string& error) const {
   if (!error.empty()) return round.finish(std::move(job), jobs::FAILED, error);
   const jobs::Scrub scrub = job.scrub();
   const bool restores = scrub.saved() != jobs::Scrub::DISMISS;
@@ -360,10 +361,10 @@ void Scrubs::finish_saved(JobRound& round, jobs::Job job, const std::string& err
 }
 
 // A result counts even if a later step fails. Without one, the record keeps the last.
-void Scrubs::finish(JobRound& round, jobs::Job job, const std::string& error) const {
+void Scrubs::finish_job(JobRound& round, jobs::Job job, const std::string& error) const {
   const jobs::Scrub scrub = job.scrub();
   if (!error.empty()) jobs_.cancel_tasks(job);
-  if (handles_saved_blocks(scrub)) return finish_saved(round, std::move(job), error);
+  if (handles_saved_blocks(scrub)) return finish_saved_blocks_job(round, std::move(job), error);
   const ScrubRecord last = value_or(records_, InstanceName{scrub.instance()});
   ScrubRecord record = scrub.has_result() ? decode_scrub_record(scrub.result()) : last;
   record.attempted_at = round.deps.wall_seconds();

@@ -35,13 +35,13 @@ class Scrubs final : public JobKind {
     SavedResync reported{};  // By its primary.
   };
 
-  [[nodiscard]] bool is_busy(const jobs::Scrub& scrub) const;
-  void schedule(JobRound& round) const;
-  void begin(JobRound& round, jobs::Job job) const;
-  void follow(JobRound& round, jobs::Job job) const;
-  void finish_saved(JobRound& round, jobs::Job job, const std::string& error) const;
+  [[nodiscard]] bool has_busy_host(const jobs::Scrub& scrub) const;
+  void create_due_jobs(JobRound& round) const;
+  void begin_job(JobRound& round, jobs::Job job) const;
+  void poll_tasks(JobRound& round, jobs::Job job) const;
+  void finish_saved_blocks_job(JobRound& round, jobs::Job job, const std::string& error) const;
   void record_findings(JobRound& round) const;
-  void finish(JobRound& round, jobs::Job job, const std::string& error) const;
+  void finish_job(JobRound& round, jobs::Job job, const std::string& error) const;
 
   std::map<InstanceName, ScrubRecord> records_;
   std::map<InstanceName, Candidate> candidates_;

@@ -124,7 +124,7 @@ struct Expander : std::enable_shared_from_this<Expander> {
 
 }  // namespace
 
-void plan_aside(Executor& executor, ClusterState cluster, PlanDone done) {
+void plan_in_background(Executor& executor, ClusterState cluster, PlanDone done) {
   try_plan(executor, std::move(cluster),
            [&executor, done = std::move(done)](PlanRound& round, const MaybeError& error) {
              if (!error || !error->subject.empty() || error->cause == InternalError::Cause::busy)
@@ -135,9 +135,9 @@ void plan_aside(Executor& executor, ClusterState cluster, PlanDone done) {
            });
 }
 
-void expand_aside(Executor& executor, MissingExpansions missing,
-                  std::function<void(const InternalError&)> on_stall,
-                  std::function<void(Expansions)> done) {
+void expand_in_background(Executor& executor, MissingExpansions missing,
+                          std::function<void(const InternalError&)> on_stall,
+                          std::function<void(Expansions)> done) {
   const auto expander = std::make_shared<Expander>(executor, std::move(missing));
   expander->on_stall = std::move(on_stall);
   expander->done = std::move(done);

@@ -24,12 +24,12 @@ struct PlanRound {
 // After an error, only the round's `cluster` may be read. The error's subject is the resource
 // without which planning succeeds, or is empty if there is no such resource.
 using PlanDone = std::function<void(PlanRound&, const std::optional<InternalError>&)>;
-void plan_aside(Executor& executor, ClusterState cluster, PlanDone done);
+void plan_in_background(Executor& executor, ClusterState cluster, PlanDone done);
 
 // Does the work that Desired::missing() has listed. If there is none, it calls `done` at once.
 // Otherwise `on_stall` is called whenever the work has got no CPU time and is tried again.
-void expand_aside(Executor& executor, MissingExpansions missing,
-                  std::function<void(const InternalError&)> on_stall,
-                  std::function<void(Expansions)> done);
+void expand_in_background(Executor& executor, MissingExpansions missing,
+                          std::function<void(const InternalError&)> on_stall,
+                          std::function<void(Expansions)> done);
 
 }  // namespace cierzo

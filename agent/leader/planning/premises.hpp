@@ -9,7 +9,7 @@
 
 namespace cierzo {
 
-// What the election says of a host. A plan is void if any of it has changed.
+// A host's state according to the election. A plan is void if any of it has changed.
 struct HostPremise {
   HostPremise(const HostFacts& host, std::uint64_t epoch);
   bool operator==(const HostPremise&) const = default;
@@ -25,7 +25,7 @@ struct HostPremise {
 struct PlanPremises {
   std::vector<HostPremise> hosts;    // As of the snapshot.
   bool is_void = false;              // The catalog or a host has changed.
-  std::set<InstanceName> changed{};  // A report has news of their VMs, disks or health.
+  std::set<InstanceName> changed{};  // Their VMs, disks or health have changed in a report.
 
   // Notes a host's report. `before` is its last one, or null.
   void note_report(const Report* before, const Report& now);

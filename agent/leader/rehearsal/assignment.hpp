@@ -14,7 +14,7 @@ namespace cierzo {
 // True while a new leader does not know the capacity of all online hosts.
 [[nodiscard]] bool awaits_first_reports(const ClusterState& cluster);
 
-// The following simulate the loss of each host, and must not run on the main loop.
+// The following functions simulate the loss of each host, and must not run on the main loop.
 
 enum class RehearsalCapacity {
   spare,   // The test VMs may boot.

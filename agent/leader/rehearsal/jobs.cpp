@@ -68,7 +68,7 @@ class Rehearsals final : public JobKind {
       if (other.state() == jobs::WAITING || has_ended(other.state()) ||
           !excludes_each_other(job, other))
         continue;
-      jobs_.live(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
+      jobs_.transient_state(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
       return;
     }
     const auto result = round.compute(job, [job](const ClusterState& then) {
@@ -115,7 +115,7 @@ class Rehearsals final : public JobKind {
     // The first task comes last, because the failure of another one would be the cause of its own.
     for (int i = job.parts_size(); i-- > 0;) {
       const HostId host{job.parts(i).host()};
-      const jobs::Status& status = jobs_.track(
+      const jobs::Status& status = jobs_.start_or_poll_task(
           task_id(job, i), host, [&] { return make_task(round, job, i); }, memory_kib);
       job.mutable_warnings()->MergeFrom(status.warnings());  // Only conclude() stores them.
       if (!has_ended(status.state())) continue;
@@ -147,7 +147,7 @@ class Rehearsals final : public JobKind {
                     (error.empty() ? " passed" : " failed: " + error));
     job.mutable_rehearsal()->Clear();
     job.mutable_rehearsal()->set_passed(error.empty());
-    round.keep_output(job);
+    round.save_task_output(job);
     enter(round, job, jobs::DELETING);
   }
 
@@ -160,7 +160,8 @@ class Rehearsals final : public JobKind {
           find_by(round.cluster().hosts, &HostView::id, HostId{job.parts(i).host()});
       if (host == nullptr || host->state == HostState::lost) continue;
       const std::string id = task_id(job, i);
-      if (!has_ended(jobs_.track(id, host->id, nullptr).state()) && !jobs_.is_unknown_to_host(id))
+      if (!has_ended(jobs_.start_or_poll_task(id, host->id, nullptr).state()) &&
+          !jobs_.is_unknown_to_host(id))
         open = host->name + " is removing the copy";
     }
     if (!open.empty() && !jobs_.record_wait(job, open, rehearsal_cleanup_limit)) return;
@@ -169,7 +170,7 @@ class Rehearsals final : public JobKind {
   }
 
   void enter(JobRound& round, jobs::Job& job, jobs::State state) {
-    jobs_.live(job) = {};
+    jobs_.transient_state(job) = {};
     job.set_state(state);
     round.put(job);
   }

@@ -156,8 +156,8 @@ const jobs::Snapshot* SnapshotCoordinator::find(const std::string& resource,
   return nullptr;
 }
 
-std::string SnapshotCoordinator::check_new(const std::string& resource,
-                                           const std::string& name) const {
+std::string SnapshotCoordinator::check_new_name(const std::string& resource,
+                                                const std::string& name) const {
   if (find(resource, name) != nullptr) return resource + " already has a snapshot " + name;
   if (list(resource).size() < snapshots_max) return {};
   return resource + " already has " + counted(list(resource).size(), "snapshot") +
@@ -194,7 +194,7 @@ void SnapshotCoordinator::advance(JobRound& round, jobs::Job job) {
       !why.empty()) {
     if (job.state() != jobs::SWITCHING) return fail(round, job, why);
     // Only this job keeps the VMs from starting on disks that are partly rolled back.
-    jobs_.live(job).note = "waiting: " + why;
+    jobs_.transient_state(job).note = "waiting: " + why;
     return;
   }
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
@@ -219,7 +219,7 @@ void SnapshotCoordinator::advance(JobRound& round, jobs::Job job) {
       return;
     }
     add_job_warnings(step.job, left.warnings);
-  } else if (follow_tasks(step)) {
+  } else if (poll_tasks(step)) {
     store_snapshot(step);
   } else {
     return;
@@ -229,20 +229,20 @@ void SnapshotCoordinator::advance(JobRound& round, jobs::Job job) {
 }
 
 // A job of this round may have changed a record that the next one must see.
-bool SnapshotCoordinator::awaits_turn(const Step& step) {
+bool SnapshotCoordinator::wait_for_conflicting_job(const Step& step) {
   for (const auto& [id, other] : step.round.jobs) {
     if (id == step.job.id() || !excludes_each_other(step.job, other)) continue;
     const bool is_earlier = other.state() == jobs::WAITING && other.has_snapshot() &&
                             other.number() < step.job.number();
     if (!has_begun(other) && !is_earlier && !step.round.changes.contains(job_key(id))) continue;
-    jobs_.live(step.job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
+    jobs_.transient_state(step.job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
     return true;
   }
   return false;
 }
 
 // Returns true if the job cannot go on. It fails if that is permanent, or has lasted too long.
-bool SnapshotCoordinator::waits(Step& step, const Assignment& state, Duration limit) {
+bool SnapshotCoordinator::wait_or_fail(Step& step, const Assignment& state, Duration limit) {
   if (state.wait_reason.empty()) return false;
   if (state.permanent || jobs_.record_wait(step.job, state.wait_reason, limit))
     fail(step.round, step.job, state.wait_reason);
@@ -250,11 +250,11 @@ bool SnapshotCoordinator::waits(Step& step, const Assignment& state, Duration li
 }
 
 void SnapshotCoordinator::begin_job(Step& step) {
-  if (awaits_turn(step)) return;
+  if (wait_for_conflicting_job(step)) return;
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
   if (job.kind() == jobs::SNAPSHOT) {
-    const std::string problem = check_new(job.resource(), job.snapshot().taken().name());
+    const std::string problem = check_new_name(job.resource(), job.snapshot().taken().name());
     if (!problem.empty()) return fail(step.round, job, problem);
     std::set<InstanceName> all;
     for (const Instance& instance : step.desired.instances) {
@@ -263,7 +263,7 @@ void SnapshotCoordinator::begin_job(Step& step) {
     const bool stopped = step.desired.resource->ensure == Ensure::stopped;
     const Assignment assignment = assign_snapshot(cluster, step.desired, all, stopped);
     job.set_hint("see: agentctl status. A stopped resource can get a snapshot too");
-    if (waits(step, assignment, snapshot_begin_limit)) return;
+    if (wait_or_fail(step, assignment, snapshot_begin_limit)) return;
     job.clear_hint();
     begin_tasks(step, assignment);
     if (job.parts().empty()) {
@@ -282,7 +282,7 @@ void SnapshotCoordinator::begin_job(Step& step) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
   }
-  jobs_.live(job) = {};
+  jobs_.transient_state(job) = {};
   job.set_state(jobs::RUNNING);
   job.set_started_at(deps_.wall_seconds());
   step.round.put(job);
@@ -319,7 +319,7 @@ jobs::Task SnapshotCoordinator::make_task(const Step& step, int index) const {
 
 // Returns true once all tasks have succeeded, and their hosts report the snapshot. The job then has
 // their results. If one task fails, so does the job, and the planner deletes what the others took.
-bool SnapshotCoordinator::follow_tasks(Step& step) {
+bool SnapshotCoordinator::poll_tasks(Step& step) {
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
   std::set<std::string> running;
@@ -331,7 +331,7 @@ bool SnapshotCoordinator::follow_tasks(Step& step) {
         running.contains(part.instance()) || running.size() < snapshot_instances_max;
     std::function<jobs::Task()> make;
     if (may_start) make = [&] { return make_task(step, i); };
-    const jobs::Status& result = jobs_.track(task_id(job, i), {part.host()}, make);
+    const jobs::Status& result = jobs_.start_or_poll_task(task_id(job, i), {part.host()}, make);
     if (result.state() == jobs::FAILED) {
       fail(step.round, job,
            "on " + StateIndex(cluster).host_name({part.host()}) + ": " + result.message());
@@ -344,7 +344,7 @@ bool SnapshotCoordinator::follow_tasks(Step& step) {
   }
   const Assignment checked = check_snapshot(cluster, step.desired, job);
   if (!all_done && !checked.permanent) return false;
-  if (waits(step, checked, snapshot_report_limit)) return false;
+  if (wait_or_fail(step, checked, snapshot_report_limit)) return false;
   add_job_warnings(job, warnings);
   if (job.kind() == jobs::SNAPSHOT) add_job_warnings(job, checked.warnings);
   job.mutable_snapshot()->mutable_taken()->set_unfrozen(unfrozen);
@@ -369,10 +369,10 @@ void SnapshotCoordinator::store_snapshot(Step& step) const {
 void SnapshotCoordinator::prepare_rollback(Step& step) {
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
-  if (!job.parts().empty() && !follow_tasks(step)) return;
+  if (!job.parts().empty() && !poll_tasks(step)) return;
   if (const Instance* unstopped = find_unstopped(cluster, step.desired, job)) {
-    (void)waits(step, {.wait_reason = unstopped->name.value + " has not stopped"},
-                rollback_stop_limit);
+    (void)wait_or_fail(step, {.wait_reason = unstopped->name.value + " has not stopped"},
+                       rollback_stop_limit);
     return;
   }
   if (!records_.contains(job.snapshot().target().id()))
@@ -384,14 +384,14 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
   }
-  if (waits(step, {.wait_reason = planned.wait_reason}, rollback_stop_limit)) return;
+  if (wait_or_fail(step, {.wait_reason = planned.wait_reason}, rollback_stop_limit)) return;
   if (job.snapshot().has_taken() && job.parts().empty()) {
     const Assignment undo = assign_snapshot(cluster, step.desired, planned.instances, true);
     job.set_hint(
         "repeat the command; if the present disks cannot get a snapshot, --no-undo gives them up");
-    if (waits(step, undo, rollback_stop_limit)) return;
+    if (wait_or_fail(step, undo, rollback_stop_limit)) return;
     begin_tasks(step, undo);
-    jobs_.live(job) = {};
+    jobs_.transient_state(job) = {};
     if (!job.parts().empty()) return step.round.put(job);
     job.mutable_snapshot()->clear_taken();
   }
@@ -434,7 +434,7 @@ void SnapshotCoordinator::await_rollback(Step& step) {
       note = name.value + ": " + progress.text;
     }
   }
-  jobs_.live(job).note = note;
+  jobs_.transient_state(job).note = note;
   if (!note.empty()) return;
   if (has_failed || failures.size() == rollback.instances.size())
     return stop_and_fail(step.round, job, manifests::join(abridge_warnings(failures), "; "));

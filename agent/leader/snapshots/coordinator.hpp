@@ -13,7 +13,7 @@
 
 namespace cierzo {
 
-// For each resource. The snapshots that undo a rollback count, but are never refused.
+// The limit for each resource. The snapshots that undo a rollback count, but are never refused.
 inline constexpr std::size_t snapshots_max = 32;
 
 // True when both jobs work on the disks of the same resource, or both boot test VMs. Two jobs of
@@ -45,7 +45,8 @@ class SnapshotCoordinator final : public JobKind {
   [[nodiscard]] const jobs::Snapshot* find(const std::string& resource,
                                            const std::string& name) const;
   // Returns why the resource cannot get a snapshot of that name; empty if it can.
-  [[nodiscard]] std::string check_new(const std::string& resource, const std::string& name) const;
+  [[nodiscard]] std::string check_new_name(const std::string& resource,
+                                           const std::string& name) const;
 
  private:
   // One step of an open job whose resource is declared.
@@ -55,12 +56,12 @@ class SnapshotCoordinator final : public JobKind {
     const DesiredResource& desired;
   };
 
-  [[nodiscard]] bool awaits_turn(const Step& step);
-  [[nodiscard]] bool waits(Step& step, const Assignment& state, Duration limit);
+  [[nodiscard]] bool wait_for_conflicting_job(const Step& step);
+  [[nodiscard]] bool wait_or_fail(Step& step, const Assignment& state, Duration limit);
   void begin_job(Step& step);
   void begin_tasks(Step& step, const Assignment& assignment);
   [[nodiscard]] jobs::Task make_task(const Step& step, int index) const;
-  [[nodiscard]] bool follow_tasks(Step& step);
+  [[nodiscard]] bool poll_tasks(Step& step);
   void store_snapshot(Step& step) const;
   void prepare_rollback(Step& step);
   void await_rollback(Step& step);

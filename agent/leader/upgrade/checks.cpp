@@ -206,7 +206,7 @@ DrainOrder drain_of(const jobs::Upgrade& upgrade) {
   return {upgrade.options().new_disks() ? HostDrain::all : HostDrain::keep_disks, true};
 }
 
-Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host) {
+Findings preview_host_upgrade(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host) {
   Findings found = check_hosts(facts, host);
   if (!host.report) return found;
   if (const std::string& why = host.report->program_problem(); !why.empty())
@@ -249,7 +249,8 @@ Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& h
   return found;
 }
 
-Findings check_outage(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host) {
+Findings check_host_may_go_down(const Facts& facts, const jobs::Upgrade& upgrade,
+                                const Host& host) {
   Findings found = check_hosts(facts, host);
   const Plan planned = plan(facts.cluster);
   check_drain(facts.cluster, planned, host, found);

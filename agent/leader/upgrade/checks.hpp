@@ -27,7 +27,7 @@ struct Host {
   std::optional<jobs::UpgradeReport> report{};  // None unless it is within report_lifetime.
 };
 
-// Everything that an upgrade may know.
+// The input of all checks and decisions of an upgrade.
 struct Facts {
   ClusterState cluster;
   election::Members members;
@@ -45,7 +45,7 @@ struct Findings {
   std::vector<std::string> waits{};      // These end by themselves, however long that takes.
   std::vector<std::string> warnings{};
   std::uint32_t vms = 0;              // The number of VMs that have yet to leave the host.
-  std::set<InstanceName> restarts{};  // Those of whose restart `warnings` tells.
+  std::set<InstanceName> restarts{};  // The VMs whose restart `warnings` announces.
 
   void add(const Findings& more);
 };
@@ -69,12 +69,13 @@ using Faults = std::map<std::string, std::string>;
 
 // Checks whether the host could be drained and upgraded, once those before it are undrained. It has
 // no `waits`. This and the following functions each compute a plan.
-[[nodiscard]] Findings preview(const Facts& facts, const jobs::Upgrade& upgrade, const Host& host);
+[[nodiscard]] Findings preview_host_upgrade(const Facts& facts, const jobs::Upgrade& upgrade,
+                                            const Host& host);
 
 // Checks whether the drained host can go down now, without a VM, quorum or the only copy of a disk.
 // The VMs must serve too. This and the next check tolerate the faults in Upgrade.faulty.
-[[nodiscard]] Findings check_outage(const Facts& facts, const jobs::Upgrade& upgrade,
-                                    const Host& host);
+[[nodiscard]] Findings check_host_may_go_down(const Facts& facts, const jobs::Upgrade& upgrade,
+                                              const Host& host);
 
 // Checks that the upgrade's hosts are in service, that the VMs serve, and that their disks are in
 // sync.

@@ -66,7 +66,7 @@ class Round {
     decision_.note = "checking the hosts";
     if (timers_.checked < state_.hosts_size()) {
       const Host* host = facts_.find(state_.hosts(timers_.checked));
-      if (!host || await_clear(preview(facts_, state_, *host), first_check_limit))
+      if (!host || await_clear(preview_host_upgrade(facts_, state_, *host), first_check_limit))
         ++timers_.checked;
       return;
     }
@@ -80,7 +80,7 @@ class Round {
 
   void begin_drain() {
     show("checking quorum, VMs and disks");
-    Findings found = preview(facts_, state_, host_);
+    Findings found = preview_host_upgrade(facts_, state_, host_);
     found.add(check_health(facts_, state_));
     if (!await_settled(found, state_.options().sync_seconds())) return;
     for (const std::string& warning : found.warnings) warn(warning);
@@ -115,7 +115,8 @@ class Round {
 
   void await_drain() {
     show(runs_vms() ? "draining" : "checking quorum, VMs and disks");
-    if (!await_settled(check_outage(facts_, state_, host_), state_.options().sync_seconds()))
+    if (!await_settled(check_host_may_go_down(facts_, state_, host_),
+                       state_.options().sync_seconds()))
       return;
     enter(Upgrade::PROGRAM).set_boot(host_.report->boot());
     print("running the upgrade program");
@@ -135,7 +136,7 @@ class Round {
       fail_program("cannot start: " + report->program_problem());
     } else if (report->boot() != state_.boot()) {
       fail(host_.name + " has rebooted unexpectedly");
-    } else if (await_clear(check_outage(facts_, state_, host_))) {
+    } else if (await_clear(check_host_may_go_down(facts_, state_, host_))) {
       decision_.action = jobs::UpgradeOrder::RUN;
     }
   }
@@ -156,7 +157,7 @@ class Round {
     // The program may have begun a reboot by itself.
     if (await_agent() && has_rebooted()) enter(Upgrade::RETURN);
     const bool is_up = host_.report && !host_.report->is_rebooting() && !host_.is_stopping;
-    const Findings found = is_up ? check_outage(facts_, state_, host_)
+    const Findings found = is_up ? check_host_may_go_down(facts_, state_, host_)
                                  : Findings{.waits = {host_fault(facts_, host_)}};
     if (decision_.job || !await_settled(found, state_.options().sync_seconds())) return;
     enter(Upgrade::REBOOT);
@@ -174,7 +175,7 @@ class Round {
       return fail(host_.name + " is not back from its reboot after " + format_duration(limit));
     decision_.progress = "for " + format_duration(elapsed());
     if (!host_.report || host_.report->is_rebooting() || host_.is_stopping) return;
-    Findings found = check_outage(facts_, state_, host_);
+    Findings found = check_host_may_go_down(facts_, state_, host_);
     if (const std::string& why = host_.report->reboot_problem(); !why.empty())
       found.obstacles.push_back(host_.name + " cannot reboot: " + why);
     if (await_clear(found)) decision_.action = jobs::UpgradeOrder::REBOOT;

@@ -24,7 +24,8 @@ struct Decision {
   std::string note{}, progress{};  // As in JobCoordinator::Live.
 };
 
-// Takes one round of a committed job that has not ended. A reason in `canceled` ends it at once.
+// Decides the next step of a committed job that has not ended. A reason in `canceled` ends it at
+// once.
 [[nodiscard]] Decision decide(const Facts& facts, const jobs::Job& job, const std::string& canceled,
                               Timers& timers);
 

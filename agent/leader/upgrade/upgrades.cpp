@@ -154,8 +154,8 @@ void Upgrades::advance(JobRound& round, jobs::Job job) {
   std::optional<upgrade::Decision> decided = decide(round, job);
   if (!decided) return;
   upgrade::Decision& decision = *decided;
-  jobs_.live(job).note = decision.note;
-  jobs_.live(job).progress = decision.progress;
+  jobs_.transient_state(job).note = decision.note;
+  jobs_.transient_state(job).progress = decision.progress;
   if (decision.action != jobs::UpgradeOrder::INSPECT && deps_.may_act()) send_orders(job, decision);
   if (decision.drain == DrainOrder{}) {
     round.changes[drain_key(decision.host)] = std::nullopt;

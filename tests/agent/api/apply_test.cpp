@@ -60,7 +60,7 @@ TEST_F(ChangeTest, PlanNamesAHostThatHasNotCheckedTheTemplate) {
   report.term = test::term;
   report.lease_epoch = 1;
   report.hypervisor_answers = true;
-  leader_->report(report);
+  leader_->handle_report(report);
   Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].domain_template =
       "<domain type='kvm'><os><type arch='x86_64' machine='pc-0.14'>hvm</type></os><devices>"
@@ -435,7 +435,7 @@ TEST_F(ChangeTest, ReusesAnAddressOnlyAfterTheDeletedVmHasStopped) {
   seen.name = InstanceName{"shop-app-1"};
   seen.presence = Presence::present;
   report.instances.push_back(seen);
-  leader_->report(report);
+  leader_->handle_report(report);
   const std::string other = test::json(plain("other", "10.0.0.11"));
   const auto refused = ask("POST", "/v1/apply", other);
   EXPECT_EQ(refused->status, 409);

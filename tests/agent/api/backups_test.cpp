@@ -27,7 +27,7 @@ class BackupRequests : public test::RouterTest {
       report.term = test::term;
       report.lease_epoch = 1;
       report.hypervisor_answers = true;
-      leader_->report(report);
+      leader_->handle_report(report);
     }
     executor_.run_for(std::chrono::milliseconds(100));
   }

@@ -15,7 +15,7 @@ class ImageClaimTest : public test::RouterTest {
     report_.term = test::term;
     report_.lease_epoch = 1;
     report_.hypervisor_answers = true;
-    leader_->report(report_);
+    leader_->handle_report(report_);
   }
 
   // Returns "created", "unchanged" or the error.
@@ -38,7 +38,7 @@ class ImageClaimTest : public test::RouterTest {
   void report_image(const std::string& sha256) {
     report_.images["app.qcow2"] = "identity";
     if (!sha256.empty()) report_.contents["app.qcow2"].files = {{ImagePart::disk, 1, sha256}};
-    leader_->report(report_);
+    leader_->handle_report(report_);
   }
 
   Report report_;
@@ -62,12 +62,12 @@ TEST_F(ImageClaimTest, ADeletedImageKeepsItsNameWhileADiskIsBasedOnIt) {
   EXPECT_EQ(claim("source", "content"), "created");
   report_.retained.push_back(
       {"12345678", InstanceName{"shop-app-1"}, "app.qcow2", true, {}, 0, 0, 0, ""});
-  leader_->report(report_);
+  leader_->handle_report(report_);
   EXPECT_NE(claim("other", "").find("a disk of shop-app-1"), std::string::npos);
   EXPECT_NE(claim("source", "other").find("a disk of shop-app-1"), std::string::npos);
   EXPECT_EQ(claim("source", "content"), "created");
   report_.retained.clear();
-  leader_->report(report_);
+  leader_->handle_report(report_);
   EXPECT_EQ(claim("other", "other"), "created");
 }
 
@@ -75,7 +75,7 @@ TEST_F(ImageClaimTest, TheClaimsOfDeletedImagesDoNotAccumulate) {
   for (int i = 0; i < 40; ++i) catalog_.entries["image/" + std::to_string(i)] = "";
   report_.images["0"] = "identity";
   report_.retained.push_back({"12345678", InstanceName{"shop-app-1"}, "1", true, {}, 0, 0, 0, ""});
-  leader_->report(report_);
+  leader_->handle_report(report_);
   EXPECT_EQ(claim("source", "content"), "created");
   for (const char* key : {"image/0", "image/1", "image/app.qcow2"})
     EXPECT_TRUE(catalog_.entries.contains(key)) << key;
@@ -84,7 +84,7 @@ TEST_F(ImageClaimTest, TheClaimsOfDeletedImagesDoNotAccumulate) {
 
 TEST_F(ImageClaimTest, AnUnusableFileIsExplainedInsteadOfCalledMissing) {
   report_.contents["app.qcow2"].problem = "it is a VMDK image";
-  leader_->report(report_);
+  leader_->handle_report(report_);
   const std::string plan =
       ask("POST", "/v1/plan", api::to_json(to_request(plain("shop", "10.0.0.5"))))->body;
   EXPECT_NE(plan.find("shop.app: node1 cannot use the image app.qcow2: it is a VMDK"), plan.npos)
@@ -137,7 +137,7 @@ TEST(TemporaryResources, HaveNoHistory) {
 
 TEST_F(ImageClaimTest, AnImageThatADiskASnapshotOrARevisionNeedsIsNotDeleted) {
   const auto expect = [&](const std::string& text, const std::string& option = "") {
-    leader_->report(report_);
+    leader_->handle_report(report_);
     const auto answer = ask("POST", "/v1/images/delete", R"({"image": "app.qcow2")" + option + "}");
     EXPECT_NE(answer.value().body.find(text), std::string::npos) << answer->body;
     EXPECT_EQ(std::exchange(written_, {}).empty(), answer->status != 200);

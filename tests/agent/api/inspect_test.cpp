@@ -19,7 +19,7 @@ class InspectTest : public RouterTest {
               {HostId{2}, "node2", "", HostState::online, {}}};
     leader_hosts_ = hosts_;
     store(plain("shop", "10.0.0.11"));
-    leader_->report(report(1));
+    leader_->handle_report(report(1));
     Report busy = report(2);
     Observed seen;
     seen.name = InstanceName{"shop-app-1"};
@@ -29,7 +29,7 @@ class InspectTest : public RouterTest {
     seen.incarnation = {term, 1};
     seen.overlay = true;
     busy.instances.push_back(seen);
-    leader_->report(busy);
+    leader_->handle_report(busy);
     executor_.run_for(1s);
     sent_.clear();
   }
@@ -86,7 +86,7 @@ TEST_F(InspectTest, RefusesAnExecInAStoppedVm) {
   seen.resource = ResourceName{"shop"};
   seen.presence = Presence::absent;
   seen.overlay = true;
-  leader_->report(disk_only);
+  leader_->handle_report(disk_only);
   executor_.run_for(1s);
   const auto got = ask("POST", "/v1/instances/shop-app-1/exec");
   EXPECT_NE(error(got).find("shop-app-1 is stopped"), std::string::npos) << error(got);

@@ -22,7 +22,7 @@ class NewVmTest : public test::RouterTest {
     report.term = test::term;
     report.lease_epoch = 1;
     report.images = {{"debian-13.qcow2", "a"}, {"win.iso", "b"}};
-    leader_->report(report);
+    leader_->handle_report(report);
   }
 
   void write(std::vector<election::CatalogChange> changes, WriteDone done) override {

@@ -173,7 +173,7 @@ class RouterTest : public ::testing::Test,
     report.host = host;
     report.term = term;
     report.lease_epoch = 1;
-    leader_->report(report);
+    leader_->handle_report(report);
   }
 
   std::vector<Forward> forwards() const {

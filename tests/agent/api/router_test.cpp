@@ -300,7 +300,7 @@ TEST_F(RouterTest, RecordsAllInstancesOfAStoppedHost) {
   starting.action.instance = InstanceName{"shop-app-3"};
   starting.action.work = StartVm{};
   report.unfinished.push_back(starting);
-  leader_->report(report);
+  leader_->handle_report(report);
   router_.forwarded(HostId{2}, {"id", "HOLD", "/v1/hosts/self", "run"});
   ASSERT_EQ(written_.size(), 1U);
   EXPECT_EQ(written_[0][0].key, election::stopped_key(HostId{2}));
@@ -384,14 +384,14 @@ TEST_F(RouterTest, WarnsOfAMissingImage) {
   report.hypervisor_answers = true;
   report.images = {{"web.qcow2", "1"}};
   report.images_asked = {"/srv/web.img"};
-  leader_->report(report);
+  leader_->handle_report(report);
   EXPECT_EQ(warnings("wbe.qcow2"), none) << "node2 has not reported and may have the image";
   EXPECT_EQ(warnings("wbe.qcow2", "node1"),
             std::vector<std::string>{"plain.shop.app: no eligible host has the image "
                                      "'wbe.qcow2'; did you mean 'web.qcow2'?"});
   report.host = HostId{2};
   report.images = {{"db.qcow2", "1"}};
-  leader_->report(report);
+  leader_->handle_report(report);
   EXPECT_EQ(warnings("wbe.qcow2").size(), 1U);
   EXPECT_EQ(warnings("web.qcow2"), none);
   EXPECT_EQ(warnings("web.qcow2", "node2"), none) << "the image can be copied to node2";
@@ -402,7 +402,7 @@ TEST_F(RouterTest, WarnsOfAMissingImage) {
   vm.host = report.host;
   vm.resource = ResourceName{"shop"};
   vm.presence = Presence::present;
-  leader_->report(report);
+  leader_->handle_report(report);
   EXPECT_NE(warnings("wbe.qcow2").at(0).find("cannot restart or fail over"), std::string::npos);
 }
 
@@ -415,7 +415,7 @@ TEST_F(RouterTest, OnlyTheFirstApplyOfAnImportMakesItsImage) {
   report.term = term;
   report.lease_epoch = 1;
   report.hypervisor_answers = true;
-  leader_->report(report);
+  leader_->handle_report(report);
   const auto plan = [&] { return ask("POST", "/v1/plan", test::json(request))->body; };
   EXPECT_NE(plan().find("the first apply copies"), std::string::npos) << plan();
   store(request);
@@ -537,7 +537,7 @@ TEST_F(RouterTest, WarnsOfMissingFailoverCapacity) {
       seen.presence = Presence::present;
       report.instances.push_back(seen);
     }
-    leader_->report(report);
+    leader_->handle_report(report);
   }
   const std::string warning =
       "insufficient failover capacity for the loss of node1: 1 instance (shop-app-1) could not be "

@@ -87,7 +87,7 @@ TEST_F(SnapshotRequests, ADryRunNamesTheStallOfALargeDisk) {
     vm.primary.layout.used_bytes = gib << 30;
     vm.primary.links.emplace_back();
   }
-  leader_->report(report);
+  leader_->handle_report(report);
   const std::string created = post("create", R"({"dry_run": true})").body;
   EXPECT_NE(created.find("shop-app-1 will stall for about 16 s"), created.npos) << created;
   const std::string deleted = post("delete", R"({"name": "nightly", "dry_run": true})").body;
@@ -129,11 +129,11 @@ TEST_F(SnapshotRequests, ACloneIsStoredTogetherWithItsJobOrNotAtAll) {
   report.term = test::term;
   report.lease_epoch = 1;
   report.images["app.qcow2"] = "identity";
-  leader_->report(report);
+  leader_->handle_report(report);
   EXPECT_EQ(clone(valid), 409) << "no host has the snapshot";
   report.snapshot_holders.push_back({{"shop-app-1"}});
   report.snapshot_holders[0].snapshots["0000000a"].volumes.insert("");
-  leader_->report(report);
+  leader_->handle_report(report);
   const auto before = catalog_.entries;
   EXPECT_EQ(clone(R"("name": "a/b")"), 400);
   EXPECT_EQ(clone(R"("name": "bank", "snapshot": "nightly", "first_address": "10.0.0.13")"), 409);
@@ -158,7 +158,7 @@ TEST_F(SnapshotRequests, ACloneDoesNotTakeOverADiskThatARecoveredCatalogLacks) {
   disk.name = {"copy-app-1"};
   disk.presence = Presence::absent;
   disk.overlay = true;
-  leader_->report(report);
+  leader_->handle_report(report);
   const auto answer = request("POST", "/v1/resources/shop/clone",
                               R"({"name": "copy", "first_address": "10.0.0.13"})");
   EXPECT_NE(answer.body.find("from before the recovery"), std::string::npos) << answer.body;

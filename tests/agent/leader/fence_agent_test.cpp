@@ -46,15 +46,15 @@ class FencerTest : public testing::Test, public FenceTargets {
 };
 
 TEST_F(FencerTest, RunsTheFenceAgentOnce) {
-  fencer_->want({n2});
-  fencer_->want({n2});
+  fencer_->set_hosts_to_fence({n2});
+  fencer_->set_hosts_to_fence({n2});
   EXPECT_EQ(fencer_->progress(n2), "fence_2 is powering the host off");
   executor_.run_for(1s);
-  fencer_->want({n2});  // The fencing record is being stored.
+  fencer_->set_hosts_to_fence({n2});  // The fencing record is being stored.
   executor_.run_for(1s);
   EXPECT_EQ(ran_, std::vector<std::string>{"fence_2"});
   EXPECT_EQ(off_, std::vector<HostId>{n2});
-  fencer_->want({});
+  fencer_->set_hosts_to_fence({});
   executor_.run_for(1min);
   EXPECT_EQ(ran_.size(), 1U);
 }
@@ -62,7 +62,7 @@ TEST_F(FencerTest, RunsTheFenceAgentOnce) {
 TEST_F(FencerTest, SkipsHostsWithoutADeviceOrThatMayNotBeFenced) {
   devices_.erase(n3);
   forbidden_.insert(n2);  // The host has responded again.
-  fencer_->want({n2, n3});
+  fencer_->set_hosts_to_fence({n2, n3});
   executor_.run_for(1min);
   EXPECT_TRUE(ran_.empty());
   EXPECT_TRUE(off_.empty());
@@ -71,7 +71,7 @@ TEST_F(FencerTest, SkipsHostsWithoutADeviceOrThatMayNotBeFenced) {
 TEST_F(FencerTest, RetriesWithBackoffAndReportsGivingUp) {
   end_ = {false, "no route to host"};
   const Time began = executor_.now();
-  fencer_->want({n2});
+  fencer_->set_hosts_to_fence({n2});
   executor_.run_for(4s);
   EXPECT_EQ(ran_.size(), 1U);
   EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 1 time, next attempt in 2 s: no route to host");
@@ -82,19 +82,20 @@ TEST_F(FencerTest, RetriesWithBackoffAndReportsGivingUp) {
   EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 6 times, giving up: no route to host");
   EXPECT_EQ(failures_.back(), fencer_->progress(n2));
   EXPECT_TRUE(off_.empty());
-  EXPECT_GT(executor_.now() - began, fence_pause(1) + fence_pause(2));
-  EXPECT_EQ(fence_pause(1), 5s);
-  EXPECT_EQ(fence_pause(3), 20s);
-  EXPECT_EQ(fence_pause(100), 5min);
-  fencer_->want({});  // The host returns and is lost again, which resets the attempts.
-  fencer_->want({n2});
+  EXPECT_GT(executor_.now() - began, fence_retry_delay(1) + fence_retry_delay(2));
+  EXPECT_EQ(fence_retry_delay(1), 5s);
+  EXPECT_EQ(fence_retry_delay(3), 20s);
+  EXPECT_EQ(fence_retry_delay(100), 5min);
+  fencer_->set_hosts_to_fence(
+      {});  // The host returns and is lost again, which resets the attempts.
+  fencer_->set_hosts_to_fence({n2});
   executor_.run_for(1s);
   EXPECT_EQ(ran_.size(), static_cast<std::size_t>(fence_tries_max) + 1);
 }
 
 TEST_F(FencerTest, TimesOutAHangingFenceAgent) {
   executor_.hanging.insert("fence 2");
-  fencer_->want({n2});
+  fencer_->set_hosts_to_fence({n2});
   executor_.run_for(fence_deadline + 1s);
   EXPECT_EQ(failures_.size(), 1U);
   EXPECT_NE(failures_[0].find("timed out"), std::string::npos) << failures_[0];
@@ -103,7 +104,7 @@ TEST_F(FencerTest, TimesOutAHangingFenceAgent) {
 
 TEST_F(FencerTest, LimitsConcurrentFenceAgents) {
   executor_.call_takes = 10s;
-  fencer_->want({n2, n3, n4});
+  fencer_->set_hosts_to_fence({n2, n3, n4});
   executor_.run_for(9s);
   EXPECT_TRUE(fencer_->progress(n4).empty()) << "node4 waits for a free slot";
   executor_.run_for(15s);
@@ -113,9 +114,9 @@ TEST_F(FencerTest, LimitsConcurrentFenceAgents) {
 // The host returns while its fence agent runs, so the result is ignored.
 TEST_F(FencerTest, IgnoresTheResultForAHostThatReturned) {
   executor_.call_takes = 10s;
-  fencer_->want({n2});
+  fencer_->set_hosts_to_fence({n2});
   executor_.run_for(5s);
-  fencer_->want({});
+  fencer_->set_hosts_to_fence({});
   executor_.run_for(1min);
   EXPECT_EQ(ran_.size(), 1U);
   EXPECT_TRUE(off_.empty());

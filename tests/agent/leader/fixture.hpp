@@ -68,7 +68,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
   }
 
   void all_report_nothing() {
-    for (std::uint32_t id : {1U, 2U, 3U}) leader_->report(empty_report(id));
+    for (std::uint32_t id : {1U, 2U, 3U}) leader_->handle_report(empty_report(id));
   }
 
   void commit_writes() {

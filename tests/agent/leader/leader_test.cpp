@@ -26,7 +26,7 @@ TEST_F(LeaderTest, WaitsBrieflyForAllHostsToReportAnImage) {
     Report report = empty_report(id);
     report.images_asked = {image};
     report.images[image] = "d";
-    leader_->report(report);
+    leader_->handle_report(report);
   };
   answers(1);
   executor_.run_for(1s);
@@ -52,7 +52,7 @@ TEST_F(LeaderTest, ASlowLeaderLeavesCommandsToItsNextPlan) {
   entry = encode_record(resource);
   Leader leader(term, LeaderConfig{30s}, dependencies(slow));
   leader.start(catalog_);
-  for (std::uint32_t id : {1U, 2U, 3U}) leader.report(empty_report(id));
+  for (std::uint32_t id : {1U, 2U, 3U}) leader.handle_report(empty_report(id));
   ASSERT_TRUE(slow.run_until([this] { return !sent_.empty(); }, 1s));
   EXPECT_EQ(starts().size(), 16U);
   slow.run_for(100ms);
@@ -77,11 +77,11 @@ TEST_F(LeaderTest, SendsWithheldCommandsOnceTheHostHasALease) {
 
 // Rule 15: a host that has not reported may be running any VM.
 TEST_F(LeaderTest, StartsNothingBeforeEveryHostHasReported) {
-  leader_->report(empty_report(1));
-  leader_->report(empty_report(2));
+  leader_->handle_report(empty_report(1));
+  leader_->handle_report(empty_report(2));
   executor_.run_for(10s);
   EXPECT_TRUE(starts().empty());
-  leader_->report(empty_report(3));
+  leader_->handle_report(empty_report(3));
   executor_.run_for(100ms);
   ASSERT_EQ(starts().size(), 1U);
   const Command start = starts()[0];
@@ -95,7 +95,7 @@ TEST_F(LeaderTest, IgnoresReportsOfAnotherTerm) {
   for (std::uint32_t id : {1U, 2U, 3U}) {
     Report report = empty_report(id);
     report.term = {4, HostId{2}};
-    leader_->report(report);
+    leader_->handle_report(report);
   }
   executor_.run_for(10s);
   EXPECT_TRUE(starts().empty());
@@ -111,10 +111,10 @@ TEST_F(LeaderTest, IgnoresAnOvertakenReport) {
   Report runs = report_with(on, std::get<StartVm>(start.action.work).incarnation);
   runs.executed = start.id;
   runs.number = 2;
-  leader_->report(runs);
+  leader_->handle_report(runs);
   Report late = empty_report(on);
   late.number = 1;
-  leader_->report(late);
+  leader_->handle_report(late);
   executor_.run_for(10s);
   EXPECT_EQ(starts().size(), 1U);
 }
@@ -138,7 +138,7 @@ TEST_F(LeaderTest, SendsALostCommandAgainUnderItsOwnNumber) {
   Report known = empty_report(sent[0].action.on.value);
   known.executed = sent[0].id;
   known.unfinished.push_back({sent[0].id, sent[0].action});
-  leader_->report(known);
+  leader_->handle_report(known);
   const std::size_t before = starts().size();
   executor_.run_for(20s);
   EXPECT_EQ(starts().size(), before) << "the host is running the command";
@@ -152,7 +152,7 @@ TEST_F(LeaderTest, RetriesACommandThatHadNoEffect) {
   const Command first = starts()[0];
   Report done = empty_report(first.action.on.value);
   done.executed = first.id;
-  leader_->report(done);
+  leader_->handle_report(done);
   executor_.run_for(100ms);
   ASSERT_EQ(starts().size(), 2U);
   EXPECT_GT(starts()[1].id, first.id);
@@ -167,21 +167,21 @@ TEST_F(LeaderTest, WaitsForAnEarlierLeadersCommands) {
   unfinished.action.on = HostId{2};
   unfinished.action.work = StartVm{};
   busy.unfinished.push_back(unfinished);
-  leader_->report(empty_report(1));
-  leader_->report(busy);
-  leader_->report(empty_report(3));
+  leader_->handle_report(empty_report(1));
+  leader_->handle_report(busy);
+  leader_->handle_report(empty_report(3));
   executor_.run_for(20s);
   EXPECT_TRUE(starts().empty());
-  leader_->report(empty_report(2));
+  leader_->handle_report(empty_report(2));
   executor_.run_for(100ms);
   EXPECT_EQ(starts().size(), 1U);
 }
 
 // Rule 14: the VMs of a lost host are started elsewhere, exactly once.
 TEST_F(LeaderTest, FailsOverTheVmsOfALostHost) {
-  leader_->report(empty_report(1));
-  leader_->report(empty_report(2));
-  leader_->report(report_with(3, {{4, HostId{3}}, 1}));
+  leader_->handle_report(empty_report(1));
+  leader_->handle_report(empty_report(2));
+  leader_->handle_report(report_with(3, {{4, HostId{3}}, 1}));
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
   hosts_[2].state = HostState::unreachable;
@@ -197,9 +197,9 @@ TEST_F(LeaderTest, FailsOverTheVmsOfALostHost) {
 
 // Rule 16: of two VMs for one instance, the one with the lower incarnation is stopped.
 TEST_F(LeaderTest, StopsTheOlderOfTwoDuplicateVms) {
-  leader_->report(report_with(1, {{3, HostId{2}}, 1}));
-  leader_->report(report_with(2, {{4, HostId{2}}, 1}));
-  leader_->report(empty_report(3));
+  leader_->handle_report(report_with(1, {{3, HostId{2}}, 1}));
+  leader_->handle_report(report_with(2, {{4, HostId{2}}, 1}));
+  leader_->handle_report(empty_report(3));
   executor_.run_for(100ms);
   std::vector<Command> stops;
   for (const auto& [host, command] : sent_) {
@@ -219,16 +219,16 @@ TEST_F(LeaderTest, RemovesADeletedResourceOnlyAfterItsVmsAndDisks) {
   resource->ensure = Ensure::absent;
   catalog_.entries["resource/shop"] = encode_record(*resource);
   leader_->catalog_changed(catalog_);
-  leader_->report(empty_report(1));
-  leader_->report(empty_report(2));
+  leader_->handle_report(empty_report(1));
+  leader_->handle_report(empty_report(2));
   executor_.run_for(1s);
   EXPECT_TRUE(written_.empty()) << "node3 may still have a VM or a disk";
-  leader_->report(report_with(3, {{4, HostId{3}}, 1}));
+  leader_->handle_report(report_with(3, {{4, HostId{3}}, 1}));
   executor_.run_for(1s);
   EXPECT_TRUE(written_.empty());
   Report gone = empty_report(3);
   gone.executed = {term, 1000};
-  leader_->report(gone);
+  leader_->handle_report(gone);
   executor_.run_for(1s);
   ASSERT_FALSE(written_.empty());
   EXPECT_EQ(written_[0].key, "resource/shop");
@@ -268,7 +268,7 @@ TEST_F(LeaderTest, PlansNothingMoreForAHostThatRefusedUntilItReports) {
   CommandResult refused;
   refused.id = first.id;
   refused.refused = true;
-  leader_->result(first.action.on, refused);
+  leader_->handle_command_result(first.action.on, refused);
   executor_.run_for(100ms);
   std::size_t for_it = 0;
   for (const Command& start : starts()) for_it += start.action.on == first.action.on ? 1U : 0U;
@@ -277,16 +277,16 @@ TEST_F(LeaderTest, PlansNothingMoreForAHostThatRefusedUntilItReports) {
 
 // Rules 14, 17: a reboot invalidates the host's earlier report.
 TEST_F(LeaderTest, DiscardsTheReportOfAnEarlierBoot) {
-  leader_->report(report_with(1, {{4, HostId{3}}, 1}));
-  leader_->report(empty_report(2));
-  leader_->report(empty_report(3));
+  leader_->handle_report(report_with(1, {{4, HostId{3}}, 1}));
+  leader_->handle_report(empty_report(2));
+  leader_->handle_report(empty_report(3));
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
   leader_->host_acknowledged(HostId{1}, "another boot", "state1", "");
   EXPECT_EQ(leader_->report_of(HostId{1}), nullptr);
   Report rebooted = empty_report(1);
   rebooted.boot = "another boot";
-  leader_->report(rebooted);
+  leader_->handle_report(rebooted);
   executor_.run_for(100ms);
   EXPECT_EQ(starts().size(), 1U);
 }
@@ -301,18 +301,18 @@ TEST_F(LeaderTest, KeepsTheVmsOfAnUnreadableResource) {
   disk.presence = Presence::absent;
   disk.overlay = true;
   report.instances.push_back(disk);
-  leader_->report(report);
-  leader_->report(empty_report(2));
-  leader_->report(empty_report(3));
+  leader_->handle_report(report);
+  leader_->handle_report(empty_report(2));
+  leader_->handle_report(empty_report(3));
   executor_.run_for(10s);
   EXPECT_TRUE(sent_.empty()) << to_string(sent_[0].second.action, "a host");
 }
 
 // Rule 19: losing two of three hosts at once suggests a network failure.
 TEST_F(LeaderTest, ReportsMassFailureProtectionOnce) {
-  leader_->report(empty_report(1));
-  leader_->report(empty_report(2));
-  leader_->report(report_with(3, {{4, HostId{3}}, 1}));
+  leader_->handle_report(empty_report(1));
+  leader_->handle_report(empty_report(2));
+  leader_->handle_report(report_with(3, {{4, HostId{3}}, 1}));
   executor_.run_for(1s);
   hosts_[1].state = HostState::unreachable;
   leader_->host_changed(HostId{2}, HostState::unreachable);
@@ -342,7 +342,7 @@ TEST_F(LeaderTest, ReportsMassFailureProtectionOnce) {
 // A new leader that never saw the lost hosts decides the same. An administrator's confirmation then
 // allows the failover.
 TEST_F(LeaderTest, MassFailureProtectionCoversHostsItNeverSaw) {
-  leader_->report(empty_report(1));
+  leader_->handle_report(empty_report(1));
   for (HostFacts& host : hosts_) {
     if (host.id != HostId{1}) host.state = HostState::lost;
   }
@@ -394,7 +394,7 @@ TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
       seen.disk = Disk::shared;
       seen.spec = leader_->desired().list().at(0).instances.at(0).spec;
     }
-    leader_->report(report);
+    leader_->handle_report(report);
   }
   executor_.run_for(1s);
   commit_writes();
@@ -414,9 +414,9 @@ TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
 TEST_F(LeaderTest, TreatsARebootAsFencing) {
   Report before = report_with(3, {{4, HostId{3}}, 1});
   before.instances[0].on_isolation = OnIsolation::ignore;
-  leader_->report(empty_report(1));
-  leader_->report(empty_report(2));
-  leader_->report(before);
+  leader_->handle_report(empty_report(1));
+  leader_->handle_report(empty_report(2));
+  leader_->handle_report(before);
   executor_.run_for(1s);
   hosts_[2].state = HostState::unreachable;
   leader_->host_changed(HostId{3}, HostState::unreachable);
@@ -435,7 +435,7 @@ TEST_F(LeaderTest, TreatsARebootAsFencing) {
   disk.presence = Presence::absent;
   disk.overlay = true;
   after.instances.push_back(disk);
-  leader_->report(after);
+  leader_->handle_report(after);
   executor_.run_for(100ms);
   ASSERT_EQ(starts().size(), 1U);
   EXPECT_EQ(starts()[0].action.on, HostId{3}) << "its disk is there";
@@ -450,20 +450,20 @@ TEST_F(LeaderTest, IgnoresLateAndDuplicateResults) {
   const HostId on = start.action.on;
   Report runs = report_with(on.value, std::get<StartVm>(start.action.work).incarnation);
   runs.executed = start.id;
-  leader_->report(runs);
+  leader_->handle_report(runs);
   executor_.run_for(100ms);
   const std::size_t before = sent_.size();
   CommandResult late;
   late.id = start.id;
   late.ok = false;
   late.error = "creating the VM timed out";
-  leader_->result(on, late);
-  leader_->result(on, late);
+  leader_->handle_command_result(on, late);
+  leader_->handle_command_result(on, late);
   late.id.term = {4, HostId{3}};
   late.refused = true;
-  leader_->result(on, late);
+  leader_->handle_command_result(on, late);
   late.id = {term, 999};
-  leader_->result(on, late);
+  leader_->handle_command_result(on, late);
   executor_.run_for(10s);
   EXPECT_EQ(starts().size(), 1U);
   for (std::size_t i = before; i < sent_.size(); ++i) {

@@ -38,19 +38,19 @@ TEST_F(SlowPlan, IsVoidAfterAHostHasChanged) {
 }
 
 TEST_F(SlowPlan, LeavesOutAnInstanceWithNews) {
-  leader_->report(report_with(3, {term, 1}));
+  leader_->handle_report(report_with(3, {term, 1}));
   EXPECT_EQ(starts_of_that_plan(), 0U);
 }
 
 TEST_F(SlowPlan, HoldsRequestsBackOnceCommitsStarveIt) {
   for (int i = 0; i < 3; ++i) {
-    EXPECT_FALSE(leader_->is_starved());
+    EXPECT_FALSE(leader_->is_planning_starved());
     commit_writes();
     executor_.run_for(1s);
   }
-  EXPECT_TRUE(leader_->is_starved());
+  EXPECT_TRUE(leader_->is_planning_starved());
   executor_.run_for(1s);
-  EXPECT_FALSE(leader_->is_starved());
+  EXPECT_FALSE(leader_->is_planning_starved());
 }
 
 TEST_F(LeaderTest, QuarantinesTheResourceThatHasCrashedAnAgent) {
@@ -58,7 +58,7 @@ TEST_F(LeaderTest, QuarantinesTheResourceThatHasCrashedAnAgent) {
   Report report = empty_report(2);
   report.process = "second run";
   report.crashed_for = "shop";
-  leader_->report(report);
+  leader_->handle_report(report);
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
   commit_writes();
@@ -83,8 +83,8 @@ TEST_F(LeaderTest, FindsTheCulpritOfAnErrorOutsideAnyScope) {
     test::ThrowingScopes bugs;
     bugs.set(scopes);
     std::string found = "no result";
-    plan_aside(executor, cluster,
-               [&](PlanRound&, const auto& error) { found = error.value().subject; });
+    plan_in_background(executor, cluster,
+                       [&](PlanRound&, const auto& error) { found = error.value().subject; });
     return found;
   };
   for (const std::string name : {"a", "c", "e"}) EXPECT_EQ(culprit_of({"planning/" + name}), name);
