@@ -170,7 +170,7 @@ void Agent::start() {
               " in agentd.yaml; see `agentctl network list`");
   }
   deps_.drivers.compute.listen([this](const VmEvent& event) {
-    deps_.executor.post([this, event] { worker_.event(event); });
+    deps_.executor.post([this, event] { worker_.handle_vm_event(event); });
   });
   deps_.network.set_members(node_.members());
   shared_.tokens = api_tokens(node_.local_view());  // Until a leader sends them.
@@ -271,16 +271,16 @@ void Agent::received(HostId from, PeerMessage message) {
     // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
     deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
     // Only the owner of a term may send its commands.
-    if (command->id.term.owner == from) worker_.command(*command);
+    if (command->id.term.owner == from) worker_.handle_command(*command);
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
     if (leader != nullptr) leader->handle_command_result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
     if (node_.leader() && node_.leader()->owner == from) take_shared_state(request->shared);
-    worker_.ask_originals(request->originals);
-    worker_.storage().watch(*request);
+    worker_.set_imported_originals(request->originals);
+    worker_.storage().set_questions(*request);
     reports_.send_to(from);
   } else if (const auto* wanted = std::get_if<ImageRequest>(&message)) {
-    worker_.copier().asked(from, *wanted);
+    worker_.copier().serve_chunk(from, *wanted);
   } else if (auto* part = std::get_if<ImageBytes>(&message)) {
     worker_.copier().received(from, std::move(*part));
   } else if (const auto* coming = std::get_if<ExpectVm>(&message)) {
@@ -330,7 +330,7 @@ void Agent::take_shared_state(const std::string& text) {
   batch.notes[networks_key] = networks_record_ = shared_.networks;
   deps_.store.commit(std::move(batch), [] {});
   use_networks();
-  worker_.storage().identify();
+  worker_.storage().refresh_answers();
 }
 
 void Agent::use_networks() {

@@ -105,11 +105,11 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   void feed_task(const std::string& id, std::uint64_t number, std::string piece,
                  std::function<void(bool)> done) override {
     if (parts_.dependencies.tasks == nullptr) return done(false);
-    parts_.dependencies.tasks->feed(id, number, std::move(piece), std::move(done));
+    parts_.dependencies.tasks->offer_input(id, number, std::move(piece), std::move(done));
   }
   std::optional<std::string> ask_task(const std::string& id, const std::string& question) override {
     if (parts_.dependencies.tasks == nullptr) return std::nullopt;
-    return parts_.dependencies.tasks->ask(id, question);
+    return parts_.dependencies.tasks->poll_answer(id, question);
   }
   std::optional<std::string> take_task_result(const std::string& id,
                                               std::uint64_t number) override {

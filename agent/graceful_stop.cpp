@@ -15,7 +15,7 @@ constexpr Duration stop_record_retry = std::chrono::milliseconds(100);
 
 void GracefulStop::begin() {
   if (std::exchange(begun_, true)) return;
-  worker_.retire();
+  worker_.prepare_for_agent_stop();
   // The disk may hold up this process or the next, and a stopped host is never lost. (rule 37.8)
   if (worker_.has_only_hung_vms() || worker_.cannot_fence_hung_vms()) {
     log::warning(

@@ -117,10 +117,10 @@ class LocalHost {
   // See Migrator::cancel_for_shutdown().
   virtual void cancel_migrations() = 0;
 
-  // See TaskRunner::feed().
+  // See TaskRunner::offer_input().
   virtual void feed_task(const std::string& id, std::uint64_t number, std::string piece,
                          std::function<void(bool)> done) = 0;
-  // See RunningTask::ask().
+  // See RunningTask::poll_answer().
   [[nodiscard]] virtual std::optional<std::string> ask_task(const std::string& id,
                                                             const std::string& question) = 0;
   // See RunningTask::take_result().

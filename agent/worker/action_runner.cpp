@@ -588,7 +588,8 @@ void ActionRunner::begin(const SetHealthChecks& checks) {
 
 }  // namespace
 
-void perform(const Action& action, ActionContext context, std::function<void(ActionResult)> done) {
+void perform_action(const Action& action, ActionContext context,
+                    std::function<void(ActionResult)> done) {
   std::make_shared<ActionRunner>(action, std::move(context), std::move(done))->start();
 }
 

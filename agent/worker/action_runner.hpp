@@ -52,8 +52,8 @@ struct ActionContext {
   std::function<Silence()> silence;
   // True when the next command for the instance destroys its VM. May be empty.
   std::function<bool()> is_destroyed_next;
-  // Is told before a VM is destroyed whether its guest has failed to shut down. A poll may report
-  // the end of the VM before the action ends. May be empty.
+  // Called before a VM is destroyed, with true if its guest has failed to shut down. A poll may
+  // report the end of the VM before the action ends. May be empty.
   std::function<void(bool)> note_forced_off;
   // True when the VM must not run for lack of disk space. May be empty.
   std::function<bool()> awaits_space;
@@ -74,6 +74,7 @@ struct ActionContext {
 };
 
 // `done` is called exactly once, possibly before this function returns.
-void perform(const Action& action, ActionContext context, std::function<void(ActionResult)> done);
+void perform_action(const Action& action, ActionContext context,
+                    std::function<void(ActionResult)> done);
 
 }  // namespace cierzo

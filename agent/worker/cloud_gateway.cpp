@@ -22,34 +22,37 @@ CloudGateway::~CloudGateway() {
 }
 
 // Any failure closes the gateway, whose state would be unknown.
-void CloudGateway::abort(const std::function<void(Outcome)>& done, const Outcome& outcome) {
+void CloudGateway::close_and_fail(const std::function<void(Outcome)>& done,
+                                  const Outcome& outcome) {
   close();
   done(outcome);
 }
 
 // Runs `then` if the work succeeds.
-void CloudGateway::call(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
-                        std::function<void()> then) {
+void CloudGateway::call_driver(std::function<Outcome()> work,
+                               const std::function<void(Outcome)>& done,
+                               std::function<void()> then) {
   offload_call(
       executor_, {Pool::network, gateway_name.value}, gateway_call_deadline,
       "the setup of the gateway timed out", std::move(work),
       lifetime_.bind([this, done, then = std::move(then), closings = closings_](Outcome outcome) {
         if (outcome.ok() && closings != closings_) outcome = gateway_lease_ended();
-        outcome.ok() ? then() : abort(done, outcome);
+        outcome.ok() ? then() : close_and_fail(done, outcome);
       }));
 }
 
-void CloudGateway::set(const SetGateway& settings, const std::function<bool()>& may_begin,
-                       const std::function<void(Outcome)>& done) {
+void CloudGateway::apply_settings(const SetGateway& settings,
+                                  const std::function<bool()>& may_begin,
+                                  const std::function<void(Outcome)>& done) {
   if (!driver_) return done({FailureKind::other, "this host cannot be a cloud gateway"});
   if (!settings.open) {
     // Removing the peers is complete when it returns, and the end of the process is not.
-    return call([driver = driver_] { return driver->connect({}); },
-                [done](const Outcome&) { done({}); },
-                [this, done] {
-                  close();
-                  done({});
-                });
+    return call_driver([driver = driver_] { return driver->connect({}); },
+                       [done](const Outcome&) { done({}); },
+                       [this, done] {
+                         close();
+                         done({});
+                       });
   }
   // The guard gets the process before it has a peer. It kills a process with `dma` instead of
   // pausing it, because the kernel forwards packets without that process.
@@ -60,15 +63,15 @@ void CloudGateway::set(const SetGateway& settings, const std::function<bool()>& 
                         : outcome;
   };
   mapping_id_ = guard_.mapping_id();
-  call(open, done, [this, settings, may_begin, done] {
-    if (!may_begin()) return abort(done, gateway_lease_ended());
-    call([driver = driver_, settings] { return driver->connect(settings); }, done,
-         [this, settings, done] {
-           open_ = true;
-           monitor(settings.peers);
-           if (!std::exchange(checking_, true)) check();
-           done({});
-         });
+  call_driver(open, done, [this, settings, may_begin, done] {
+    if (!may_begin()) return close_and_fail(done, gateway_lease_ended());
+    call_driver([driver = driver_, settings] { return driver->connect(settings); }, done,
+                [this, settings, done] {
+                  open_ = true;
+                  update_guest_monitors(settings.peers);
+                  if (!std::exchange(checking_, true)) close_if_unguarded_or_dead();
+                  done({});
+                });
   });
 }
 
@@ -76,18 +79,19 @@ void CloudGateway::close() {
   if (!driver_) return;
   ++closings_;
   driver_->close();
-  if (std::exchange(open_, false)) monitor({});
+  if (std::exchange(open_, false)) update_guest_monitors({});
 }
 
-void CloudGateway::check() {
+void CloudGateway::close_if_unguarded_or_dead() {
   // A guard with new shared memory does not know the process. The leader opens the gateway again.
   const bool is_guarded = guard_.deadline() > executor_.now() && guard_.mapping_id() == mapping_id_;
   if (open_ && (!is_guarded || !driver_->is_open())) close();
   checking_ = open_;
-  if (checking_) executor_.after(gateway_check_every, lifetime_.bind([this] { check(); }));
+  if (checking_)
+    executor_.after(gateway_check_every, lifetime_.bind([this] { close_if_unguarded_or_dead(); }));
 }
 
-void CloudGateway::monitor(const std::vector<GatewayPeer>& peers) {
+void CloudGateway::update_guest_monitors(const std::vector<GatewayPeer>& peers) {
   std::erase_if(guests_, [&](const auto& entry) {
     const LocalInstance& guest = entry.second;
     const bool is_gone = std::ranges::count(peers, guest.watched, &GatewayPeer::incarnation) == 0;

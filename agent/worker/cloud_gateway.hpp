@@ -28,9 +28,9 @@ class CloudGateway {
   ~CloudGateway();
 
   // `may_begin` checks the command's term and lease (rule 17). `done` is called once.
-  void set(const SetGateway& settings, const std::function<bool()>& may_begin,
-           const std::function<void(Outcome)>& done);
-  // Ends the gateway at once, and fails a set() that is in progress.
+  void apply_settings(const SetGateway& settings, const std::function<bool()>& may_begin,
+                      const std::function<void(Outcome)>& done);
+  // Ends the gateway at once, and fails a apply_settings() that is in progress.
   void close();
 
   // Returns the state of a connected cloud instance, or null.
@@ -42,11 +42,11 @@ class CloudGateway {
   [[nodiscard]] GatewayReport report(HostId self) const;  // Its times are ages.
 
  private:
-  void call(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
-            std::function<void()> then);
-  void abort(const std::function<void(Outcome)>& done, const Outcome& outcome);
-  void monitor(const std::vector<GatewayPeer>& peers);
-  void check();
+  void call_driver(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
+                   std::function<void()> then);
+  void close_and_fail(const std::function<void(Outcome)>& done, const Outcome& outcome);
+  void update_guest_monitors(const std::vector<GatewayPeer>& peers);
+  void close_if_unguarded_or_dead();
 
   Executor& executor_;
   GatewayDriver* const driver_;
@@ -57,7 +57,7 @@ class CloudGateway {
   std::map<InstanceName, std::string> endpoints_;  // GatewayReport::endpoints
   bool open_ = false, checking_ = false;
   unsigned closings_ = 0;
-  std::uint64_t mapping_id_ = 0;  // The guard's, when it got the process.
+  std::uint64_t mapping_id_ = 0;  // Guard::mapping_id() when the guard got the gateway's process.
   Lifetime lifetime_;
 };
 

@@ -104,7 +104,7 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
                          Duration timeout, const api::Answer& answer) {
   if (request.command().empty()) return answer(api::usage("no command was given"));
   std::string why;
-  const auto guest = worker_.guest(name, why);
+  const auto guest = worker_.find_guest_monitor(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
   if (guest->access() == GuestAccess::none || (guest->agent_answers() && !guest->answers())) {
     return answer(api::refused(
@@ -161,7 +161,7 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
   view.set_host(host_);
   if (worker_.is_cloud_guest(name)) view.set_warning(cloud_console_text);
   if (!request.role().empty() || worker_.is_cloud_guest(name))
-    return script_logs(request, std::move(view), answer);
+    return answer_with_script_logs(request, std::move(view), answer);
   std::optional<std::uint64_t> from;
   const auto mark = request.offsets().find("console");
   if (mark != request.offsets().end()) from = api::to_integer(mark->second);
@@ -181,15 +181,15 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
           const int lines = std::clamp<int>(request.lines(), 0, lines_max);
           add_log(view, "console", from ? text : std::string(tail_of(text, lines)), console->next);
         }
-        script_logs(request, std::move(view), answer);
+        answer_with_script_logs(request, std::move(view), answer);
       });
 }
 
-void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView view,
-                                const api::Answer& answer) {
+void GuestSessions::answer_with_script_logs(const api::LogsRequest& request, api::LogsView view,
+                                            const api::Answer& answer) {
   const InstanceName name{view.instance()};
   std::string why;
-  const auto guest = worker_.guest(name, why);
+  const auto guest = worker_.find_guest_monitor(name, why);
   if (!guest || !guest->answers()) {
     if (!guest) {
       add_missing_scripts(view, name.value + " " + why);
@@ -240,7 +240,7 @@ void GuestSessions::console(const InstanceName& instance, const api::ConsoleRequ
                           : name.is_vnc       ? vnc_wait
                                               : console_wait;
     const auto until = request.input_only() ? std::nullopt : std::optional(executor_.now() + wait);
-    return relay(name, request.session(), request.input(), until, answer);
+    return relay_console(name, request.session(), request.input(), until, answer);
   }
   close_console(name);
   answer(console_response(request.session(), host_, {}));
@@ -271,14 +271,14 @@ void GuestSessions::open_console(const ConsoleName& name, const api::ConsoleRequ
         }
         const std::string id = random_id_();
         sessions_[name] = {id, client, executor_.now(), executor_.now()};
-        close_idle(name, id);
+        close_console_if_idle(name, id);
         answer(console_response(id, host_, {}));
       });
 }
 
-void GuestSessions::relay(const ConsoleName& name, const std::string& session,
-                          const std::string& input, std::optional<Time> until,
-                          const api::Answer& answer) {
+void GuestSessions::relay_console(const ConsoleName& name, const std::string& session,
+                                  const std::string& input, std::optional<Time> until,
+                                  const api::Answer& answer) {
   struct Written {
     Outcome outcome;
     std::string output;
@@ -304,7 +304,7 @@ void GuestSessions::relay(const ConsoleName& name, const std::string& session,
           return executor_.after(std::min(poll, *until - now),
                                  [this, name, session, until, answer] {
                                    if (!is_open(name, session)) return answer(session_lost(name));
-                                   relay(name, session, {}, until, answer);
+                                   relay_console(name, session, {}, until, answer);
                                  });
         }
         answer(console_response(session, host_, std::move(result->output)));
@@ -323,11 +323,11 @@ bool GuestSessions::is_open(const ConsoleName& name, const std::string& session)
   return found != sessions_.end() && found->second.id == session;
 }
 
-void GuestSessions::close_idle(const ConsoleName& name, const std::string& session) {
+void GuestSessions::close_console_if_idle(const ConsoleName& name, const std::string& session) {
   executor_.after(idle_limit(name), [this, name, session] {
     if (!is_open(name, session)) return;
     if (executor_.now() - sessions_.at(name).last_request < idle_limit(name))
-      return close_idle(name, session);
+      return close_console_if_idle(name, session);
     close_console(name);
   });
 }

@@ -44,15 +44,16 @@ class GuestSessions {
     Time last_data{};  // In either direction.
   };
 
-  void script_logs(const api::LogsRequest& request, api::LogsView view, const api::Answer& answer);
+  void answer_with_script_logs(const api::LogsRequest& request, api::LogsView view,
+                               const api::Answer& answer);
   void open_console(const ConsoleName& name, const api::ConsoleRequest& request,
                     const api::Answer& answer);
   // Without `until`, it only writes the input.
-  void relay(const ConsoleName& name, const std::string& session, const std::string& input,
-             std::optional<Time> until, const api::Answer& answer);
+  void relay_console(const ConsoleName& name, const std::string& session, const std::string& input,
+                     std::optional<Time> until, const api::Answer& answer);
   void close_console(const ConsoleName& name);
   [[nodiscard]] bool is_open(const ConsoleName& name, const std::string& session) const;
-  void close_idle(const ConsoleName& name, const std::string& session);
+  void close_console_if_idle(const ConsoleName& name, const std::string& session);
 
   Executor& executor_;
   Console* const consoles_;

@@ -30,10 +30,10 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
   if (!local.hang.observe(signs)) return;
   // A guest that has suspended to idle looks hung. A key could stop a boot loader's countdown.
   const bool has_booted = local.hang.agent_has_answered() || local.hang.address_has_answered();
-  inspect(vm, has_booted && local.hang.silence().phase != Silence::Phase::none);
+  inspect_silent_guest(vm, has_booted && local.hang.silence().phase != Silence::Phase::none);
 }
 
-void HangMonitor::inspect(const PolledVm& vm, bool wakes) {
+void HangMonitor::inspect_silent_guest(const PolledVm& vm, bool wakes) {
   const InstanceName& name = vm.metadata.instance;
   if (!inspected_.insert(name).second) return;
   activity_.read(name, vm.metadata.resource,

@@ -32,7 +32,7 @@ class HangMonitor {
   void update(LocalInstance& local, const Leave* leave, PoolAccess pool);
 
  private:
-  void inspect(const PolledVm& vm, bool wakes);
+  void inspect_silent_guest(const PolledVm& vm, bool wakes);
 
   Executor& executor_;
   ActivityReader& activity_;

@@ -40,18 +40,18 @@ ImageCopier::ImageCopier(Executor& executor, ImageStore& store, PeerSender& peer
       transfers_(transfers) {}
 
 template <class Result>
-void ImageCopier::call(const char* strand, std::function<Result()> work,
-                       std::function<void(std::optional<Result>)> then) {
+void ImageCopier::run_on_image_thread(const char* strand, std::function<Result()> work,
+                                      std::function<void(std::optional<Result>)> then) {
   offload<Result>(executor_, {Pool::image, strand}, disk_deadline, std::move(work),
                   lifetime_.bind(std::move(then)));
 }
 
-void ImageCopier::learn() {
+void ImageCopier::hash_new_images() {
   if (!std::exchange(hashing_, true)) hash_more();
 }
 
 void ImageCopier::hash_more() {
-  call<bool>(
+  run_on_image_thread<bool>(
       hash_strand, [&store = store_] { return store.hash_next(); },
       [this](std::optional<bool> more) {
         if (more.value_or(false)) {
@@ -65,14 +65,14 @@ void ImageCopier::hash_more() {
 
 // ---- Destination
 
-Outcome ImageCopier::begin(const CopyImage& order) {
+Outcome ImageCopier::begin_copy(const CopyImage& order) {
   if (copy_ && copy_->order.image == order.image) return {};
   if (copy_) {
     return {FailureKind::no_capacity, "the host is already copying " + copy_->order.image};
   }
   const Time now = executor_.now();
   copy_ = Copy{order, digest_of(order.content), bytes_of(order.content), 0, 0, now, now, now};
-  call<std::pair<Outcome, std::uint64_t>>(
+  run_on_image_thread<std::pair<Outcome, std::uint64_t>>(
       write_strand,
       [&store = store_, order] {
         std::uint64_t done = 0;
@@ -80,17 +80,17 @@ Outcome ImageCopier::begin(const CopyImage& order) {
         return std::pair(std::move(outcome), done);
       },
       [this](std::optional<std::pair<Outcome, std::uint64_t>> begun) {
-        if (!begun) return fail("writing to the image directory timed out");
-        if (!begun->first.ok()) return fail(begun->first.text);
+        if (!begun) return fail_copy("writing to the image directory timed out");
+        if (!begun->first.ok()) return fail_copy(begun->first.text);
         copy_->done = copy_->reported = begun->second;
         copy_->last_data_at = executor_.now();
-        ask(1);
+        request_chunks(1);
       });
   trigger_.report_soon();
   return {};
 }
 
-void ImageCopier::ask(std::size_t window) {
+void ImageCopier::request_chunks(std::size_t window) {
   const std::uint64_t number = ++requests_;
   for (std::uint64_t ahead = copy_->unwritten + copy_->awaited * image_bytes_max;
        ahead <= (window - 1) * image_bytes_max && copy_->done + ahead < copy_->bytes;
@@ -102,10 +102,11 @@ void ImageCopier::ask(std::size_t window) {
   executor_.after(ask_again, lifetime_.bind([this, number] {
     if (number != requests_ || !copy_ || copy_->unwritten > 0) return;
     if (executor_.now() - copy_->last_data_at >= silence_timeout) {
-      return fail(copy_->order.from_name + " sent no data for " + format_duration(silence_timeout));
+      return fail_copy(copy_->order.from_name + " sent no data for " +
+                       format_duration(silence_timeout));
     }
     copy_->awaited = 0;
-    ask(1);
+    request_chunks(1);
   }));
 }
 
@@ -114,14 +115,14 @@ void ImageCopier::received(HostId from, ImageBytes part) {
                       part.image == copy_->order.image && part.digest == copy_->digest &&
                       part.offset == copy_->done + copy_->unwritten;
   if (!wanted) return;
-  if (!part.error.empty()) return fail(copy_->order.from_name + ": " + part.error);
+  if (!part.error.empty()) return fail_copy(copy_->order.from_name + ": " + part.error);
   if (part.bytes.empty() || part.bytes.size() > copy_->bytes - part.offset) {
-    return fail(copy_->order.from_name + " sent an invalid chunk");
+    return fail_copy(copy_->order.from_name + " sent an invalid chunk");
   }
-  write(std::move(part.bytes));
+  write_chunk(std::move(part.bytes));
 }
 
-void ImageCopier::write(std::string bytes) {
+void ImageCopier::write_chunk(std::string bytes) {
   const auto size = static_cast<std::uint32_t>(bytes.size());
   const Duration waited = executor_.now() - std::exchange(copy_->last_data_at, executor_.now());
   const bool is_large = size == image_bytes_max;
@@ -129,29 +130,29 @@ void ImageCopier::write(std::string bytes) {
   // After a small chunk, the later requests have the wrong offsets.
   copy_->awaited = is_large ? copy_->awaited - 1 : 0;
   copy_->unwritten += size;
-  call<Outcome>(
+  run_on_image_thread<Outcome>(
       write_strand,
       [&store = store_, image = copy_->order.image, bytes = std::move(bytes)] {
         return store.append(image, bytes);
       },
       [this, size, window, began = copy_->began](std::optional<Outcome> outcome) {
         if (!copy_ || copy_->began != began) return;  // That copy has failed meanwhile.
-        if (!outcome) return fail("writing to the image directory timed out");
-        if (!outcome->ok()) return fail(outcome->text);
+        if (!outcome) return fail_copy("writing to the image directory timed out");
+        if (!outcome->ok()) return fail_copy(outcome->text);
         copy_->done += size;
         copy_->unwritten -= size;
         copy_->last_data_at = executor_.now();
-        if (copy_->done == copy_->bytes) return arrived();
+        if (copy_->done == copy_->bytes) return finish_copy();
         if (copy_->last_data_at - copy_->reported_at >= report_interval) {
           copy_->reported_at = copy_->last_data_at;
           copy_->reported = copy_->done;
           trigger_.report_soon();
         }
-        ask(window);
+        request_chunks(window);
       });
 }
 
-void ImageCopier::arrived() {
+void ImageCopier::finish_copy() {
   const Copy done = *std::exchange(copy_, std::nullopt);
   const auto took = std::chrono::duration_cast<std::chrono::seconds>(executor_.now() - done.began);
   log_.info("copied image " + done.order.image + " from " + done.order.from_name + ": " +
@@ -168,7 +169,7 @@ void ImageCopier::arrived() {
   trigger_.report_soon();
 }
 
-void ImageCopier::fail(const std::string& why) {
+void ImageCopier::fail_copy(const std::string& why) {
   const Copy failed = *std::exchange(copy_, std::nullopt);
   ImageCopy& known = ended_[failed.order.image];
   const Failure failure{known.failure.count + 1, executor_.now(), why};
@@ -178,7 +179,7 @@ void ImageCopier::fail(const std::string& why) {
   trigger_.report_soon();
 }
 
-void ImageCopier::tidy() {
+void ImageCopier::clean_up_stale_transfers() {
   const Time now = executor_.now();
   std::erase_if(uploads_, [&](const auto& entry) {
     return !entry.second->pending && now - entry.second->sent_at >= ask_again;
@@ -210,7 +211,7 @@ std::vector<ImageCopy> ImageCopier::copies() const {
 
 // ---- Source
 
-void ImageCopier::asked(HostId by, const ImageRequest& request) {
+void ImageCopier::serve_chunk(HostId by, const ImageRequest& request) {
   if (reading_ >= reading_max) return;
   std::shared_ptr<Upload>& upload = uploads_[by];
   if (!upload) {
@@ -223,7 +224,7 @@ void ImageCopier::asked(HostId by, const ImageRequest& request) {
                        executor_.now() - upload->sent_at < quick_round_trip;
   ++reading_;
   using Read = std::pair<Outcome, std::string>;
-  call<Read>(
+  run_on_image_thread<Read>(
       read_strand,
       [&store = store_, request, count = is_fast ? image_bytes_max : small_chunk_bytes] {
         std::string bytes;

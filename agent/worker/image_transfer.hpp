@@ -1,6 +1,6 @@
 // Copies images between hosts, as the source and as the destination. Main loop only.
 //
-//   CopyImage -> begin() -> ImageRequest -> source -> ImageBytes -> disk -> next ImageRequest
+//   CopyImage -> begin_copy() -> ImageRequest -> source -> ImageBytes -> disk -> next ImageRequest
 //
 // The destination requests one chunk at a time, or a few while they come quickly. It takes them
 // only in order, and repeats a lost request. The source keeps each copy to its part of the
@@ -40,20 +40,20 @@ class ImageCopier {
   ImageCopier& operator=(const ImageCopier&) = delete;
 
   // Hashes the images whose content is not known yet, in small steps.
-  void learn();
+  void hash_new_images();
   // Deletes the partial files of abandoned copies, and ends idle uploads. Call it periodically.
-  void tidy();
+  void clean_up_stale_transfers();
 
   // ---- Destination
 
   // Starts a copy. Fails while another image is being copied, and succeeds if this one already is.
-  [[nodiscard]] Outcome begin(const CopyImage& copy);
+  [[nodiscard]] Outcome begin_copy(const CopyImage& copy);
   void received(HostId from, ImageBytes part);
   [[nodiscard]] std::vector<ImageCopy> copies() const;  // Sorted by image; times are ages.
 
   // ---- Source
 
-  void asked(HostId by, const ImageRequest& request);
+  void serve_chunk(HostId by, const ImageRequest& request);
 
  private:
   struct Copy {
@@ -73,15 +73,15 @@ class ImageCopier {
   };
 
   void hash_more();
-  // Requests chunks until so many are awaited or unwritten.
-  void ask(std::size_t window);
-  void write(std::string bytes);
-  void arrived();
-  void fail(const std::string& why);
+  // Requests chunks until `window` of them are in flight or not yet written.
+  void request_chunks(std::size_t window);
+  void write_chunk(std::string bytes);
+  void finish_copy();
+  void fail_copy(const std::string& why);
   // Runs `work` on an image thread, and calls `then` only if this object still exists.
   template <class Result>
-  void call(const char* strand, std::function<Result()> work,
-            std::function<void(std::optional<Result>)> then);
+  void run_on_image_thread(const char* strand, std::function<Result()> work,
+                           std::function<void(std::optional<Result>)> then);
 
   Executor& executor_;
   ImageStore& store_;

@@ -51,7 +51,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     // An unreachable hypervisor does not count against the instance or its disk.
     if (outcome.kind == FailureKind::unreachable) return;
     crashed = false;
-    // Success clears the count only once the VM has lived for a while: see note_end().
+    // Success clears the count only once the VM has lived for a while: see note_vm_end().
     if (!outcome.ok() || early_ends == 0) note(start);
     start.timed_out = outcome.kind == FailureKind::timeout;
     // A lock ends by itself. A longer backoff, another host or a new disk would not help.
@@ -121,7 +121,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
 
 // The planner backs off after failed starts. The first early end is not counted, so that a VM that
 // crashes once is restarted immediately.
-void LocalInstance::note_end(Time now) {
+void LocalInstance::note_vm_end(Time now) {
   crashed = vm && vm->arrival == Arrival::no && !expects_end;
   if (!started) return;
   const Duration lived = now - *started;
@@ -152,7 +152,7 @@ void LocalInstance::note_health() {
   }
 }
 
-void LocalInstance::settle_hangs(Time now) {
+void LocalInstance::expire_hang_count(Time now) {
   if (watch && watch->agent_answers() && now - watch->answers_since() >= settled_after(hangs.count))
     hangs = Failure{};
 }
@@ -162,7 +162,7 @@ bool LocalInstance::waits_for_storage(PoolAccess pool) const {
                 (storage_traits(vm->metadata.disk).pooled && pool == PoolAccess::timed_out));
 }
 
-void LocalInstance::note_begin(const ActionSpec& work) {
+void LocalInstance::note_action_begin(const ActionSpec& work) {
   // A failed start destroys its VM. The stop of a halted VM only cleans up after its crash.
   const bool is_alive = run == RunState::running || run == RunState::paused;
   expects_end |= std::holds_alternative<StartVm>(work) || std::holds_alternative<MigrateVm>(work) ||
@@ -173,7 +173,7 @@ void LocalInstance::note_begin(const ActionSpec& work) {
   }
 }
 
-void LocalInstance::note_abandoned(const ActionSpec& work) {
+void LocalInstance::note_action_abandoned(const ActionSpec& work) {
   if (std::holds_alternative<MigrateVm>(work)) expects_end = false;
   if (!vm) return;
   for (const ReplicaLink& link : vm->primary.links) {
@@ -182,7 +182,7 @@ void LocalInstance::note_abandoned(const ActionSpec& work) {
   }
 }
 
-void LocalInstance::note_link(Time now) {
+void LocalInstance::count_link_failures(Time now) {
   if (!vm || vm->primary.unknown) return links_since.reset();
   std::set<std::uint64_t> now_attached;
   for (const ReplicaLink& link : vm->primary.links) {

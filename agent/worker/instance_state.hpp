@@ -20,20 +20,21 @@ namespace cierzo {
 inline constexpr Duration early_end = std::chrono::seconds(20);
 
 struct LocalInstance {
-  // Keeps the VM and the links that the action ends from counting as failures.
-  void note_begin(const ActionSpec& work);
-  // Undoes note_begin() for the links that a failed or refused action has left open.
-  void note_abandoned(const ActionSpec& work);
+  // Notes that the action may end the VM or its links to replicas, so that their end does not count
+  // as a failure.
+  void note_action_begin(const ActionSpec& work);
+  // Undoes note_action_begin() for the links that a failed or refused action has left open.
+  void note_action_abandoned(const ActionSpec& work);
   // Updates the failure counters with the outcome of an action.
   void note_outcome(const Action& action, const Outcome& outcome, Time now);
   // Counts the end of the VM as a failed start if it ends early repeatedly.
-  void note_end(Time now);
+  void note_vm_end(Time now);
   // Updates the restart counters from the guest monitor.
   void note_health();
   // Clears the count of hangs once the guest has answered for long enough.
-  void settle_hangs(Time now);
+  void expire_hang_count(Time now);
   // Counts the failures of the VM's links to its replicas, so that new attempts back off.
-  void note_link(Time now);
+  void count_link_failures(Time now);
 
   // Returns the address that the guest should have; empty if it has no DHCP lease that this host
   // knows, or only unmanaged interfaces. There must be a VM.

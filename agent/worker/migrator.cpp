@@ -46,17 +46,17 @@ auto Migrator::while_current(const InstanceName& name, Callback callback) {
 }
 
 template <class Result>
-void Migrator::call(const InstanceName& name, std::function<Result()> work,
-                    std::function<void(std::optional<Result>)> then) {
+void Migrator::call_driver(const InstanceName& name, std::function<Result()> work,
+                           std::function<void(std::optional<Result>)> then) {
   offload<Result>(executor_, migration_strand(name, outgoing_.at(name).order.instance.resource),
                   migration_call_deadline, std::move(work), while_current(name, std::move(then)));
 }
 
-void Migrator::later(const InstanceName& name, Duration delay, std::function<void()> then) {
+void Migrator::run_after(const InstanceName& name, Duration delay, std::function<void()> then) {
   executor_.after(delay, while_current(name, std::move(then)));
 }
 
-void Migrator::abort(const InstanceName& name) {
+void Migrator::abort_in_hypervisor(const InstanceName& name) {
   const Outgoing* move = find_value(outgoing_, name);
   executor_.offload(
       migration_strand(name, move ? move->order.instance.resource : ResourceName{}),
@@ -65,10 +65,11 @@ void Migrator::abort(const InstanceName& name) {
 
 // ---- Source
 
-void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
-                     std::function<bool()> is_canceled, Done done) {
+void Migrator::begin_outgoing(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
+                              std::function<bool()> is_canceled, Done done) {
   const InstanceName& name = migrate.instance.name;
-  if (!able()) return done({FailureKind::other, "the source host does not support live migration"});
+  if (!is_supported())
+    return done({FailureKind::other, "the source host does not support live migration"});
   Leave& leave = leaves_[name];
   leave = {Leave::State::in_progress,
            migrate.to,
@@ -81,29 +82,30 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
       id, migrate,        std::move(may_begin), std::move(is_canceled), std::move(done),
       {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
-  call<Outcome>(
+  call_driver<Outcome>(
       name, [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
       [this, name, bytes](std::optional<Outcome> outcome) {
-        if (!outcome) return end(name, {FailureKind::timeout, "reading the disk size timed out"});
-        if (!outcome->ok()) return end(name, *outcome);
+        if (!outcome)
+          return finish_outgoing(name, {FailureKind::timeout, "reading the disk size timed out"});
+        if (!outcome->ok()) return finish_outgoing(name, *outcome);
         outgoing_.at(name).asked = executor_.now();
-        ask(name, *bytes);
+        request_admission(name, *bytes);
       });
 }
 
 // Repeats the request, because it or its answer is lost if the two hosts reconnect.
-void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
+void Migrator::request_admission(const InstanceName& name, std::uint64_t disk_bytes) {
   const Outgoing& move = outgoing_.at(name);
   if (!move.asked) return;
-  if (move.is_canceled()) return end(name, migration_canceled());
+  if (move.is_canceled()) return finish_outgoing(name, migration_canceled());
   if (executor_.now() - *move.asked >= answer_deadline) {
-    return end(name, {FailureKind::timeout, move.order.to_name + " did not respond"});
+    return finish_outgoing(name, {FailureKind::timeout, move.order.to_name + " did not respond"});
   }
   StartVm like;
   like.instance = move.order.instance;
   like.incarnation = move.order.incarnation;
   peers_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes, move.order.replica});
-  later(name, ask_every, [this, name, disk_bytes] { ask(name, disk_bytes); });
+  run_after(name, ask_every, [this, name, disk_bytes] { request_admission(name, disk_bytes); });
 }
 
 void Migrator::received(HostId from, const VmExpected& answer) {
@@ -113,18 +115,19 @@ void Migrator::received(HostId from, const VmExpected& answer) {
   if (!move.asked || move.id != answer.id || move.order.to != from) return;
   move.asked.reset();
   if (!answer.error.empty()) {
-    return end(answer.instance, {FailureKind::other,
-                                 move.order.to_name + " rejected the migration: " + answer.error});
+    return finish_outgoing(
+        answer.instance,
+        {FailureKind::other, move.order.to_name + " rejected the migration: " + answer.error});
   }
-  open(answer.instance, answer.ticket, answer.there);
+  open_tunnel(answer.instance, answer.ticket, answer.there);
 }
 
-void Migrator::open(const InstanceName& name, const TunnelTicket& ticket,
-                    const std::string& there) {
+void Migrator::open_tunnel(const InstanceName& name, const TunnelTicket& ticket,
+                           const std::string& there) {
   tunnel_->open(outgoing_.at(name).order.to, name, ticket,
                 while_current(name, [this, name, there](const Outcome& outcome,
                                                         const MigrationSockets& sockets) {
-                  if (!outcome.ok()) return end(name, outcome);
+                  if (!outcome.ok()) return finish_outgoing(name, outcome);
                   migrate(name, sockets, there);
                 }));
 }
@@ -132,28 +135,29 @@ void Migrator::open(const InstanceName& name, const TunnelTicket& ticket,
 void Migrator::migrate(const InstanceName& name, const MigrationSockets& sockets,
                        const std::string& there) {
   const Outgoing& move = outgoing_.at(name);
-  if (move.is_canceled()) return end(name, migration_canceled());
+  if (move.is_canceled()) return finish_outgoing(name, migration_canceled());
   if (!move.may_begin()) {
-    return end(name, {FailureKind::other, "the host lease ended before the migration could begin"});
+    return finish_outgoing(
+        name, {FailureKind::other, "the host lease ended before the migration could begin"});
   }
-  call<Outcome>(
+  call_driver<Outcome>(
       name,
       [driver = driver_, name, incarnation = move.order.incarnation, sockets, there] {
         return driver->migrate(name, incarnation, sockets, there);
       },
       [this, name](std::optional<Outcome> outcome) {
         // After a timeout the migration may have begun, so its progress is polled.
-        if (outcome && !outcome->ok()) return end(name, *outcome);
+        if (outcome && !outcome->ok()) return finish_outgoing(name, *outcome);
         Outgoing& begun = outgoing_.at(name);
         begun.progressed_at = begun.vm_worked_at = executor_.now();
-        supervise(name);
-        watch(name);
+        enforce_timeouts(name);
+        poll_progress(name);
       });
 }
 
 // Has a timer of its own, because the calls for the progress hang when QEMU does. For the same
 // reason an abort alone is not enough.
-void Migrator::supervise(const InstanceName& name) {
+void Migrator::enforce_timeouts(const InstanceName& name) {
   Outgoing& move = outgoing_.at(name);
   const Time now = executor_.now();
   const int attempt = 1 + leaves_[name].failure.count;
@@ -166,20 +170,21 @@ void Migrator::supervise(const InstanceName& name) {
   } else {
     // The tunnel stays open, so that a switchover in progress completes. An abort that comes before
     // the hypervisor has begun has no effect, so it is repeated.
-    if (move.is_canceled()) abort(name);
-    return later(name, supervise_interval, [this, name] { supervise(name); });
+    if (move.is_canceled()) abort_in_hypervisor(name);
+    return run_after(name, supervise_interval, [this, name] { enforce_timeouts(name); });
   }
   tunnel_->close(name);
-  abort(name);
+  abort_in_hypervisor(name);
 }
 
-void Migrator::watch(const InstanceName& name) {
-  later(name, progress_interval, [this, name] {
-    call<MigrationProgress>(
+void Migrator::poll_progress(const InstanceName& name) {
+  run_after(name, progress_interval, [this, name] {
+    call_driver<MigrationProgress>(
         name, [driver = driver_, name] { return driver->progress(name); },
         [this, name](std::optional<MigrationProgress> progress) {
           // A timeout leaves the migration's state unknown. (rule 18)
-          if (!progress || progress->outcome.kind == FailureKind::timeout) return watch(name);
+          if (!progress || progress->outcome.kind == FailureKind::timeout)
+            return poll_progress(name);
           take_progress(name, *progress);
         });
   });
@@ -188,10 +193,10 @@ void Migrator::watch(const InstanceName& name) {
 void Migrator::take_progress(const InstanceName& name, const MigrationProgress& progress) {
   Outgoing& move = outgoing_.at(name);
   if (!progress.outcome.ok() && !move.given_up.empty()) {
-    return end(name, {FailureKind::timeout, move.given_up});
+    return finish_outgoing(name, {FailureKind::timeout, move.given_up});
   }
   if (progress.departed && on_departure) on_departure(move.order.to, name, progress.departed);
-  if (progress.finished || !progress.outcome.ok()) return end(name, progress.outcome);
+  if (progress.finished || !progress.outcome.ok()) return finish_outgoing(name, progress.outcome);
   Leave& leave = leaves_[name];
   const auto percent = [](std::uint64_t done, std::uint64_t bytes) {
     return bytes == 0 ? 0 : done / std::max<std::uint64_t>(bytes / 100, 1);
@@ -204,10 +209,10 @@ void Migrator::take_progress(const InstanceName& name, const MigrationProgress& 
   leave.bytes = progress.bytes;
   leave.done = progress.done;
   if (!same_percent) owner_.report_soon();
-  watch(name);
+  poll_progress(name);
 }
 
-void Migrator::end(const InstanceName& name, const Outcome& outcome) {
+void Migrator::finish_outgoing(const InstanceName& name, const Outcome& outcome) {
   const Outgoing move = std::move(outgoing_.extract(name).mapped());
   tunnel_->close(name);
   Leave& leave = leaves_[name];
@@ -220,34 +225,37 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
 }
 
 // Does not wait for the hypervisor, because the migration fails anyway without its tunnel.
-void Migrator::abandon(const InstanceName& name) {
+void Migrator::abandon_outgoing(const InstanceName& name) {
   if (outgoing_.contains(name)) {
-    later(name, Duration::zero(), [this, name] {
-      end(name, {FailureKind::other, "the VM was paused, because its host's lease expired"});
+    run_after(name, Duration::zero(), [this, name] {
+      finish_outgoing(name,
+                      {FailureKind::other, "the VM was paused, because its host's lease expired"});
     });
   }
-  if (driver_ != nullptr) abort(name);
+  if (driver_ != nullptr) abort_in_hypervisor(name);
 }
 
 void Migrator::cancel_for_shutdown() {
-  for (const auto& [name, move] : outgoing_) abort(name);
+  for (const auto& [name, move] : outgoing_) abort_in_hypervisor(name);
 }
 
-const Leave* Migrator::leave(const InstanceName& name) const { return find_value(leaves_, name); }
+const Leave* Migrator::find_outgoing(const InstanceName& name) const {
+  return find_value(leaves_, name);
+}
 
-void Migrator::forget(const InstanceName& name) {
+void Migrator::forget_outgoing(const InstanceName& name) {
   if (!outgoing_.contains(name)) leaves_.erase(name);
 }
 
 // ---- Destination
 
-void Migrator::announced(const Command& order) {
+void Migrator::expect_incoming(const Command& order) {
   Announced& known = announced_[order.action.on];
   // A duplicate or late command must not admit the source a second time.
   if (known.id < order.id) known = {order.id, order.action.instance};
 }
 
-void Migrator::answer(HostId to, const VmExpected& answer) {
+void Migrator::answer_source(HostId to, const VmExpected& answer) {
   const auto order = announced_.find(to);
   if (order != announced_.end() && order->second.id == answer.id && order->second.asked) {
     order->second.answer = answer;
@@ -265,10 +273,10 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
     if (order->second.answer) peers_.send(from, *order->second.answer);
     return;
   }
-  const std::string why = !able()    ? "the host does not support live migration"
-                          : !ordered ? "the leader has not announced the migration"
-                                     : owner_.arrival_problem(name);
-  if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
+  const std::string why = !is_supported() ? "the host does not support live migration"
+                          : !ordered      ? "the leader has not announced the migration"
+                                          : owner_.arrival_problem(name);
+  if (!why.empty()) return answer_source(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
   offload_call(
       executor_, action_strand(Pool::disk, name.value, wanted.like.instance.resource),
@@ -277,12 +285,12 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
         return driver->expect(wanted.like, wanted.disk_bytes, wanted.replica, *there);
       },
       lifetime_.bind([this, from, id = wanted.id, name, there](const Outcome& outcome) {
-        if (!outcome.ok()) return answer(from, {id, name, outcome.text, {}});
+        if (!outcome.ok()) return answer_source(from, {id, name, outcome.text, {}});
         admitted_[name] = false;
         TunnelTicket ticket;
         const Outcome admission = tunnel_->admit(from, name, ticket);
         owner_.arrival_expected(name);
-        answer(from, {id, name, admission.text, *there, ticket});
+        answer_source(from, {id, name, admission.text, *there, ticket});
       }));
 }
 
@@ -290,7 +298,7 @@ void Migrator::reject_arrival(const InstanceName& name) {
   if (admitted_.erase(name) > 0) tunnel_->close(name);
 }
 
-void Migrator::tidy(const HostPoll& poll) {
+void Migrator::close_finished_tunnels(const HostPoll& poll) {
   if (admitted_.empty()) return;
   std::set<InstanceName> coming(poll.unarrived.begin(), poll.unarrived.end());
   for (const PolledVm& vm : poll.vms) {

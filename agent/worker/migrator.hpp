@@ -1,6 +1,6 @@
 // Runs live migrations, as the source and as the destination (rule 24). Main loop only.
 //
-//   source:       MigrateVm -> begin() -> ExpectVm
+//   source:       MigrateVm -> begin_outgoing() -> ExpectVm
 //   destination:  Migration::expect(), MigrationTunnel::admit() -> VmExpected
 //   source:       MigrationTunnel::open() -> Migration::migrate() -> poll the progress
 //
@@ -45,40 +45,41 @@ class Migrator {
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
 
-  [[nodiscard]] bool able() const { return driver_ != nullptr && tunnel_ != nullptr; }
+  [[nodiscard]] bool is_supported() const { return driver_ != nullptr && tunnel_ != nullptr; }
 
   // ---- Source
 
   // `may_begin` is checked again when the destination is ready. (rule 17)
   // `is_canceled` is polled every second. A canceled migration does not count in Leave::failure.
-  void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
-             std::function<bool()> is_canceled, Done done);
+  void begin_outgoing(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
+                      std::function<bool()> is_canceled, Done done);
   void received(HostId from, const VmExpected& answer);
-  // If it is set, it gets the destination and the changes of each backed-up VM that has left.
+  // An optional callback for each backed-up VM that has migrated away. It gets the destination and
+  // the changes of the VM's disks.
   using Departed =
       std::function<void(HostId, const InstanceName&, std::shared_ptr<const DepartedDisks>)>;
   Departed on_departure;
   // Aborts a migration whose VM the guard has paused, or that an earlier agent process began.
-  void abandon(const InstanceName& name);
-  // Cancels the outgoing migrations, because the host is out of time.
+  void abandon_outgoing(const InstanceName& name);
+  // Cancels the outgoing migrations, because the host's shutdown cannot wait any longer.
   void cancel_for_shutdown();
   // Returns the state of the instance's outgoing migration, or null. Times are on this host's
   // clock.
-  [[nodiscard]] const Leave* leave(const InstanceName& name) const;
+  [[nodiscard]] const Leave* find_outgoing(const InstanceName& name) const;
   // Drops the record of a finished migration.
-  void forget(const InstanceName& name);
+  void forget_outgoing(const InstanceName& name);
 
   // ---- Destination
 
   // Takes the leader's announcement of an incoming migration. The source is admitted once, and gets
   // the same answer to each repeated request.
-  void announced(const Command& order);
+  void expect_incoming(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
   // Closes the tunnel of an incoming VM that the guard has paused, so that the source need not wait
   // for it.
   void reject_arrival(const InstanceName& name);
   // Closes the tunnels of incoming VMs that now run or will not arrive. Call it after each poll.
-  void tidy(const HostPoll& poll);
+  void close_finished_tunnels(const HostPoll& poll);
 
  private:
   struct Outgoing {
@@ -97,23 +98,23 @@ class Migrator {
     bool asked = false;
     std::optional<VmExpected> answer{};  // Empty while the disk is being created.
   };
-  void ask(const InstanceName& name, std::uint64_t disk_bytes);
-  void open(const InstanceName& name, const TunnelTicket& ticket, const std::string& there);
+  void request_admission(const InstanceName& name, std::uint64_t disk_bytes);
+  void open_tunnel(const InstanceName& name, const TunnelTicket& ticket, const std::string& there);
   void migrate(const InstanceName& name, const MigrationSockets& sockets, const std::string& there);
-  void watch(const InstanceName& name);
-  void supervise(const InstanceName& name);
+  void poll_progress(const InstanceName& name);
+  void enforce_timeouts(const InstanceName& name);
   void take_progress(const InstanceName& name, const MigrationProgress& progress);
-  void end(const InstanceName& name, const Outcome& outcome);
-  void answer(HostId to, const VmExpected& answer);
-  void abort(const InstanceName& name);
+  void finish_outgoing(const InstanceName& name, const Outcome& outcome);
+  void answer_source(HostId to, const VmExpected& answer);
+  void abort_in_hypervisor(const InstanceName& name);
   // Wraps a callback so that it runs only while this object lives and the same migration runs.
   template <class Callback>
   auto while_current(const InstanceName& name, Callback callback);
   // These two wrap `then` with while_current().
   template <class Result>
-  void call(const InstanceName& name, std::function<Result()> work,
-            std::function<void(std::optional<Result>)> then);
-  void later(const InstanceName& name, Duration delay, std::function<void()> then);
+  void call_driver(const InstanceName& name, std::function<Result()> work,
+                   std::function<void(std::optional<Result>)> then);
+  void run_after(const InstanceName& name, Duration delay, std::function<void()> then);
 
   Executor& executor_;
   Migration* const driver_;

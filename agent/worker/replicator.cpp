@@ -55,7 +55,7 @@ void Replicator::call_driver(const InstanceName& name, const ResourceName& resou
       lifetime_.bind(std::move(done)));
 }
 
-void Replicator::follow(const PolledVm& vm) {
+void Replicator::track_progress(const PolledVm& vm) {
   using State = ReplicaLink::State;
   const PrimaryState& primary = vm.primary;
   const InstanceName& name = vm.metadata.instance;
@@ -86,7 +86,7 @@ void Replicator::shrink_bitmaps(const InstanceName& name, const ResourceName& re
       }));
 }
 
-void Replicator::follow(const std::vector<Replica>& replicas) {
+void Replicator::track_progress(const std::vector<Replica>& replicas) {
   const auto is_busy = [](const Replica& one) { return one.preparing || one.digesting; };
   if (std::ranges::none_of(replicas, is_busy) || std::exchange(awaits_replicas_, true)) return;
   executor_.after(refresh_interval, lifetime_.bind([this] {

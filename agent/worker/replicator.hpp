@@ -27,9 +27,9 @@ class Replicator {
 
   // Keeps the link of this VM up to date in later polls. Call it after each poll, for each VM whose
   // process the guard has not stopped.
-  void follow(const PolledVm& vm);
-  // The same for this host's replicas that are being prepared.
-  void follow(const std::vector<Replica>& replicas);
+  void track_progress(const PolledVm& vm);
+  // Keeps the progress of the replicas that this host is preparing up to date.
+  void track_progress(const std::vector<Replica>& replicas);
 
  private:
   void call_driver(const InstanceName& name, const ResourceName& resource, const Replicate& step,

@@ -45,7 +45,7 @@ StorageMonitor::StorageMonitor(Executor& executor, const HostDrivers& drivers, H
       trigger_(trigger),
       events_(events) {}
 
-void StorageMonitor::watch(const ReportRequest& request) {
+void StorageMonitor::set_questions(const ReportRequest& request) {
   std::map<std::string, Questions> grouped;
   for (const std::string& source : request.storage)
     grouped[strand_of(source)].sources[source] = std::ranges::binary_search(request.marked, source);
@@ -65,10 +65,10 @@ void StorageMonitor::watch(const ReportRequest& request) {
   keep_only(answers_.requirements, request.requirements);
   keep_only(answers_.images, request.images);
   std::erase_if(stalled_, [&](const std::string& strand) { return !questions_.contains(strand); });
-  identify();
+  refresh_answers();
 }
 
-bool StorageMonitor::stalls(const VmMetadata& vm) const {
+bool StorageMonitor::has_stalled_external_disk(const VmMetadata& vm) const {
   if (!storage_traits(vm.disk).managed) return stalled_.contains(strand_of(vm.spec.image));
   return vm.external_disks && !stalled_.empty();
 }
@@ -82,11 +82,11 @@ void StorageMonitor::add_images(HostInventory& report) const {
   }
 }
 
-void StorageMonitor::identify() {
-  for (const auto& [strand, questions] : questions_) identify(strand, questions);
+void StorageMonitor::refresh_answers() {
+  for (const auto& [strand, questions] : questions_) refresh_answers(strand, questions);
 }
 
-void StorageMonitor::identify(const std::string& strand, const Questions& questions) {
+void StorageMonitor::refresh_answers(const std::string& strand, const Questions& questions) {
   if (!identifying_.insert(strand).second) return;
   offload<Answers>(
       executor_, {Pool::storage, strand}, identify_deadline,
@@ -110,7 +110,7 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
         identifying_.erase(strand);
         const auto wanted = questions_.find(strand);
         if (wanted == questions_.end()) return;
-        if (wanted->second != questions) return identify(strand, wanted->second);
+        if (wanted->second != questions) return refresh_answers(strand, wanted->second);
         const auto is_marked = [](const auto& source) { return source.second; };
         stalled_.erase(strand);
         if (!found && std::ranges::any_of(questions.sources, is_marked)) stalled_.insert(strand);
@@ -129,7 +129,7 @@ void StorageMonitor::identify(const std::string& strand, const Questions& questi
 }
 
 // Returns the retained disks with their `expires_at`.
-std::vector<RetainedDisk> StorageMonitor::time_retention(const DiskInventory& disks) {
+std::vector<RetainedDisk> StorageMonitor::retained_with_expiry(const DiskInventory& disks) {
   std::vector<RetainedDisk> timed = disks.retained;
   // The disks of an unavailable class stay listed, or a restore of one would count as finished.
   for (const RetainedDisk& disk : retained_) {
@@ -149,10 +149,10 @@ std::vector<RetainedDisk> StorageMonitor::time_retention(const DiskInventory& di
 }
 
 void StorageMonitor::update(const DiskInventory& disks) {
-  identify();
+  refresh_answers();
   std::set<std::string> known, still_listed;
   for (const RetainedDisk& disk : retained_) known.insert(disk.id);
-  std::vector<RetainedDisk> timed = time_retention(disks);
+  std::vector<RetainedDisk> timed = retained_with_expiry(disks);
   retained_.clear();
   for (RetainedDisk& disk : timed) {
     if (deleted_.contains(disk.id)) {

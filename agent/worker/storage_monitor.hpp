@@ -26,7 +26,7 @@ class StorageMonitor {
                  RetentionPolicy policy, ReportTrigger& trigger, EventSink& events);
 
   // Sets the sources, images and requirements that the monitor reports on from now on.
-  void watch(const ReportRequest& request);
+  void set_questions(const ReportRequest& request);
   // Takes the disks that a poll has listed. Polls must be passed in their order.
   void update(const DiskInventory& disks);
   // Deletes a retained disk for an administrator, then calls `done`.
@@ -37,12 +37,12 @@ class StorageMonitor {
   void add_images(HostInventory& report) const;
   // True if the storage of the VM's external disks does not respond. A VM does not record the disks
   // of its template, so any storage with external disks counts for those.
-  [[nodiscard]] bool stalls(const VmMetadata& vm) const;
+  [[nodiscard]] bool has_stalled_external_disk(const VmMetadata& vm) const;
   [[nodiscard]] const StorageIdentities& identities() const { return answers_.identities; }
   [[nodiscard]] const auto& requirements() const { return answers_.requirements; }
   [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
-  // Answers the leader's questions again.
-  void identify();
+  // Checks the sources, images and requirements of set_questions() again.
+  void refresh_answers();
 
  private:
   struct Questions {
@@ -59,8 +59,8 @@ class StorageMonitor {
     bool operator==(const Answers&) const = default;
   };
 
-  void identify(const std::string& strand, const Questions& questions);
-  [[nodiscard]] std::vector<RetainedDisk> time_retention(const DiskInventory& disks);
+  void refresh_answers(const std::string& strand, const Questions& questions);
+  [[nodiscard]] std::vector<RetainedDisk> retained_with_expiry(const DiskInventory& disks);
   void evict(const DiskInventory& disks, const std::string& storage_class);
   void remove(const RetainedDisk& disk, const std::string& why,
               std::function<void(const Outcome&)> done);

@@ -104,8 +104,8 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
               std::bind_front(&Worker::find_local, this)),
       activity_(deps_.executor, deps_.drivers.compute),
       checks_(deps_.executor, deps_.drivers, activity_, network_.health(),
-              std::bind_front(&Worker::find_checked, this)),
-      gateway_(deps_.executor, config_.gateway, deps_.guard, *this, checks_.function()),
+              std::bind_front(&Worker::find_check_subject, this)),
+      gateway_(deps_.executor, config_.gateway, deps_.guard, *this, checks_.send_callback()),
       hangs_(deps_.executor, activity_, network_.health(), *this,
              std::bind_front(&Worker::find_local, this)),
       standbys_(deps_.executor, deps_.drivers.guests, *this) {
@@ -122,7 +122,7 @@ std::string Worker::arrival_problem(const InstanceName& name) const {
   if (local != locals_.end() && !local->second.queue.empty()) {
     return "another command for the VM is running there";
   }
-  return retired_ || !context().host_lease_valid ? "the host has no valid lease" : "";
+  return retired_ || !command_context().host_lease_valid ? "the host has no valid lease" : "";
 }
 
 void Worker::arrival_expected(const InstanceName& name) {
@@ -141,18 +141,18 @@ void Worker::start() {
   if (config_.fresh_boot) deps_.guard.set_complete(deps_.guard.mapping_id());
   for (const Command& command : config_.unfinished) {
     if (std::holds_alternative<MigrateVm>(command.action.work)) {
-      migrator_.abandon(command.action.instance);
+      migrator_.abandon_outgoing(command.action.instance);
     }
   }
   poll();
 }
 
-void Worker::retire() {
+void Worker::prepare_for_agent_stop() {
   retired_ = true;
   gateway_.close();
 }
 
-election::CommandContext Worker::context() const {
+election::CommandContext Worker::command_context() const {
   election::CommandContext context = deps_.owner.host_lease();
   context.boot = config_.boot;
   context.state_id = config_.state_id;
@@ -160,13 +160,13 @@ election::CommandContext Worker::context() const {
   return context;
 }
 
-void Worker::command(const Command& command) {
+void Worker::handle_command(const Command& command) {
   const auto* migrate = std::get_if<MigrateVm>(&command.action.work);
   if (migrate != nullptr && migrate->to == config_.self && command.action.on != config_.self) {
-    if (command.id.term == context().leader_term) migrator_.announced(command);
+    if (command.id.term == command_context().leader_term) migrator_.expect_incoming(command);
     return;
   }
-  auto verdict = election::check_at_receipt(header(command), context(), config_.mutations);
+  auto verdict = election::check_at_receipt(header(command), command_context(), config_.mutations);
   if (retired_ && verdict == election::CommandVerdict::accepted) {
     verdict = election::CommandVerdict::no_host_lease;
   }
@@ -195,25 +195,25 @@ void Worker::command(const Command& command) {
       if (stored == queue->end()) continue;
       stored->durable = true;
       unblock_reset(stored->command);
-      return run_next(name, *queue);
+      return run_next_command(name, *queue);
     }
   });
   // The store may be on the disk that hangs, and a forgotten FenceVm is simply sent again.
   if (std::holds_alternative<FenceVm>(command.action.work)) {
     std::deque<Queued>& fences = locals_[command.action.instance].fence_queue;
     fences.back().durable = true;
-    run_next(command.action.instance, fences);
+    run_next_command(command.action.instance, fences);
   }
   report_soon();
 }
 
 LocalInstance* Worker::find_local(const InstanceName& name) { return find_value(locals_, name); }
 
-CheckSender::Subject Worker::find_checked(const InstanceName& name) const {
+CheckSender::Subject Worker::find_check_subject(const InstanceName& name) const {
   if (const LocalInstance* in_cloud = gateway_.find(name)) return {in_cloud, {}, true};
   const Local* local = find_value(locals_, name);
   if (local == nullptr) return {};
-  const Leave* leave = migrator_.leave(name);
+  const Leave* leave = migrator_.find_outgoing(name);
   if (leave != nullptr && leave->state == Leave::State::in_progress)
     return {local, "the VM is being migrated"};
   if (!local->queue.empty() && is_graceful_stop(local->queue.front().command.action.work))
@@ -234,7 +234,7 @@ LocalInstance* Worker::cloud_guest_of(const Action& action) {
   return loads_host(action.work) ? nullptr : gateway_.find(action.instance);
 }
 
-void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
+void Worker::run_next_command(const InstanceName& name, std::deque<Queued>& queue) {
   if (queue.empty()) return;
   const auto found = locals_.find(name);
   Queued& next = queue.front();
@@ -243,7 +243,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     return deps_.executor.after(link_poll_every,
                                 lifetime_.bind([this, action = next.command.action] {
                                   if (Local* local = find_value(locals_, action.instance))
-                                    run_next(action.instance, local->queue_of(action));
+                                    run_next_command(action.instance, local->queue_of(action));
                                 }));
   }
   next.begun = true;
@@ -289,10 +289,10 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     if (LocalInstance* local = find_local(name)) local->forced_off = is_forced;
   };
   action_context.may_begin = [this, command] {
-    return election::check_at_begin(header(command), context(), config_.mutations) ==
+    return election::check_at_begin(header(command), command_context(), config_.mutations) ==
            election::CommandVerdict::accepted;
   };
-  action_context.awaits_space = [this, name] { return space_.holds(name); };
+  action_context.awaits_space = [this, name] { return space_.must_stay_paused(name); };
   action_context.in_cloud = in_cloud != nullptr;
   action_context.watch = [this, name, cloud_watch = in_cloud ? in_cloud->watch : nullptr] {
     if (cloud_watch) return cloud_watch;
@@ -304,7 +304,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     action_context.disks = guest_disks_of(metadata);
     if (metadata.port_filter) action_context.pinned_address = metadata.port_filter->address;
   }
-  action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
+  action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin_copy(copy); };
   action_context.migrate = [this, name, id = command.id, may_begin = action_context.may_begin](
                                const MigrateVm& migrate, Migrator::Done done) {
     const auto is_canceled = [this, name] {
@@ -312,7 +312,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
         return std::holds_alternative<CancelMigration>(one.command.action.work);
       });
     };
-    migrator_.begin(id, migrate, may_begin, is_canceled, std::move(done));
+    migrator_.begin_outgoing(id, migrate, may_begin, is_canceled, std::move(done));
   };
   action_context.replicate =
       std::bind_front(&Replicator::perform, &replicator_, name, command.action.resource);
@@ -321,12 +321,12 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   action_context.set_gateway = [this, may_begin = action_context.may_begin](
                                    const SetGateway& settings,
                                    const std::function<void(Outcome)>& done) {
-    gateway_.set(
+    gateway_.apply_settings(
         settings, [this, may_begin] { return !retired_ && may_begin(); }, done);
   };
   deps_.log.info(to_string(command.action, "this host"));
-  if (LocalInstance* local = find_local(name)) local->note_begin(command.action.work);
-  perform(
+  if (LocalInstance* local = find_local(name)) local->note_action_begin(command.action.work);
+  perform_action(
       command.action, std::move(action_context),
       [this, name, command](const ActionResult& result) { action_ended(name, command, result); });
 }
@@ -340,7 +340,8 @@ void Worker::unblock_reset(const Command& command) {
     const InstanceName& name = command.action.instance;
     const LocalInstance* local = find_local(name);
     if (!unfinished_.contains(command.id) || local == nullptr || !local->vm) return;
-    const auto verdict = election::check_at_begin(header(command), context(), config_.mutations);
+    const auto verdict =
+        election::check_at_begin(header(command), command_context(), config_.mutations);
     if (!local->vm->process_hangs || verdict != election::CommandVerdict::accepted)
       return unblock_reset(command);
     deps_.executor.offload(
@@ -357,13 +358,14 @@ void Worker::unblock_reset(const Command& command) {
 void Worker::action_ended(const InstanceName& name, const Command& command,
                           const ActionResult& result) {
   Local& local = locals_[name];
-  if (result.refused || !result.outcome.ok()) local.note_abandoned(command.action.work);
+  if (result.refused || !result.outcome.ok()) local.note_action_abandoned(command.action.work);
   if (!result.refused) {
     LocalInstance* const in_cloud = cloud_guest_of(command.action);
     (in_cloud ? *in_cloud : local)
         .note_outcome(command.action, result.outcome, deps_.executor.now());
     if (result.outcome.ok()) space_.note_success(command.action);
-    if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
+    if (result.outcome.ok() && supersedes_migration(command.action))
+      migrator_.forget_outgoing(name);
   }
   if (result.forced_off)
     deps_.events.add("instance", name.value, name.value + ": " + forced_off_text);
@@ -387,7 +389,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   deps_.peers.send(command.id.term.owner, answer);
   std::deque<Queued>& queue = local.queue_of(command.action);
   if (!queue.empty()) queue.pop_front();
-  run_next(name, queue);
+  run_next_command(name, queue);
   report_soon();
 }
 
@@ -406,9 +408,9 @@ void Worker::end_commands_shown_by(unsigned poll) {
   std::erase_if(ended_, is_shown);
 }
 
-void Worker::event(const VmEvent& event) {
+void Worker::handle_vm_event(const VmEvent& event) {
   if (event.what == VmEvent::What::died) process_died(event.instance, event.incarnation);
-  standbys_.event(event);
+  standbys_.handle_vm_event(event);
   LocalInstance* const local = find_local(event.instance);
   if (local != nullptr && event.what == VmEvent::What::watchdog_reset)
     local->watchdog_reset = deps_.executor.now();
@@ -440,7 +442,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
   poll.host.capacity.memory_returning_kib += local.vm->memory_kib;
   poll.cpus_used -= std::min(poll.cpus_used, local.vm->vcpus);
-  local.note_end(deps_.executor.now());
+  local.note_vm_end(deps_.executor.now());
   local.vm.reset();
   local.since = deps_.executor.now();
   update_monitor(name, local);
@@ -506,13 +508,14 @@ void Worker::poll() {
         if (drivers.space_watch != nullptr) poll.space = drivers.space_watch->measure_space();
         return poll;
       },
-      lifetime_.bind(
-          [this, number](std::optional<HostPoll> poll) { take_poll(std::move(poll), number); }));
+      lifetime_.bind([this, number](std::optional<HostPoll> poll) {
+        handle_poll_result(std::move(poll), number);
+      }));
 }
 
-void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
+void Worker::handle_poll_result(std::optional<HostPoll> poll, unsigned number) {
   poll_running_ = false;
-  copier_.tidy();
+  copier_.clean_up_stale_transfers();
   // A poll can time out before the disk counts as stalled, and its error outlasts the stall.
   disks_unreadable_ = poll ? poll->disks_unreadable
                            : disk_.has_stalled_since(deps_.executor.now() - disk_probe_interval);
@@ -530,21 +533,21 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
                      "see: agentctl network list");
     }
     last_poll_ = *poll;
-    take_vms(*poll);
+    update_vms_from_poll(*poll);
     standbys_.update(*poll, unfinished_);
-    migrator_.tidy(*poll);
-    replicator_.follow(poll->host.replicas);
-    if (poll->images.needs_hashing) copier_.learn();
+    migrator_.close_finished_tunnels(*poll);
+    replicator_.track_progress(poll->host.replicas);
+    if (poll->images.needs_hashing) copier_.hash_new_images();
     end_commands_shown_by(number);
   } else if (config_.fresh_boot && !polled_ && poll && poll->disks_known) {
     disks_polled_ = true;
-    take_vms(*poll);           // The poll lists only disks.
-    end_commands_shown_by(0);  // The previous boot's commands can have left only disks.
+    update_vms_from_poll(*poll);  // The poll lists only disks.
+    end_commands_shown_by(0);     // The previous boot's commands can have left only disks.
   }
   if (!hypervisor_answers_) disk_.note_failed_poll();
   disk_.suspend_hung_classes(may_suspend_classes());
   if (poll && poll->space) space_.update(*poll->space);
-  if (poll && poll->disks_known) storage_.update(space_.for_eviction(poll->disks));
+  if (poll && poll->disks_known) storage_.update(space_.inventory_for_eviction(poll->disks));
   report_soon();
   if (poll_wanted_) return this->poll();
   const unsigned turn = ++poll_turns_;
@@ -579,7 +582,7 @@ void Worker::note_poll_outcome(const Outcome& outcome, unsigned poll) {
                  "`systemctl status libvirtd`");
 }
 
-void Worker::take_vms(const HostPoll& poll) {
+void Worker::update_vms_from_poll(const HostPoll& poll) {
   const Time now = deps_.executor.now();
   std::map<InstanceName, const PolledVm*> vms;
   for (const PolledVm& vm : poll.vms) {
@@ -597,7 +600,7 @@ void Worker::take_vms(const HostPoll& poll) {
   for (auto& [name, local] : locals_) {
     const auto found = vms.find(name);
     const bool here = found != vms.end();
-    if (local.vm && !here) local.note_end(deps_.executor.now());
+    if (local.vm && !here) local.note_vm_end(deps_.executor.now());
     if (here != local.vm.has_value()) local.since = now;
     // A VM that this agent has started is known to be booting, even before a poll has shown it.
     if (here && !local.vm && !local.started) local.hang = HangDetector(now);
@@ -613,28 +616,29 @@ void Worker::take_vms(const HostPoll& poll) {
       local.shared = {};
     }
     local.unarrived = unarrived.contains(name);
-    note_disk(name, local);
-    local.note_link(now);
+    warn_if_disk_deleted(name, local);
+    local.count_link_failures(now);
     // Such a process goes on by itself, so nobody must be advised to kill it.
     if (here && (local.disk_stalled || deps_.guard.stopped_under(name) != 0))
       local.vm->process_hangs = false;
-    if (here && deps_.guard.stopped_under(name) == 0) replicator_.follow(*local.vm);
-    note_run(name, local);
+    if (here && deps_.guard.stopped_under(name) == 0) replicator_.track_progress(*local.vm);
+    update_run_state(name, local);
     update_monitor(name, local);
     if (local.watch) local.watch->stalls().note_cpu_waits(local.vm->cpu_waits, now);
   }
   std::erase_if(locals_, [&](const auto& entry) {
     const bool idle = entry.second.queue.empty() && entry.second.replication_queue.empty() &&
                       entry.second.fence_queue.empty();
-    const bool obsolete = idle && entry.second.is_obsolete(migrator_.leave(entry.first), now);
-    if (obsolete) migrator_.forget(entry.first);
+    const bool obsolete =
+        idle && entry.second.is_obsolete(migrator_.find_outgoing(entry.first), now);
+    if (obsolete) migrator_.forget_outgoing(entry.first);
     return obsolete;
   });
 }
 
 // Warns if the disk file of a running VM was deleted; the data lasts only as long as the process.
 // It takes two polls, because one may have seen a VM that was being removed.
-void Worker::note_disk(const InstanceName& name, Local& local) {
+void Worker::warn_if_disk_deleted(const InstanceName& name, Local& local) {
   const bool has_own = local.vm && !storage_traits(local.vm->metadata.disk).survives_host_loss &&
                        local.vm->arrival == Arrival::no;
   local.diskless = has_own && !local.overlay && !local.unarrived ? local.diskless + 1 : 0;
@@ -646,25 +650,26 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
 }
 
 // Updates the run state. libvirt shows a VM that the guard has paused as running. (rule 16)
-void Worker::note_run(const InstanceName& name, Local& local) {
+void Worker::update_run_state(const InstanceName& name, Local& local) {
   if (!local.vm) return;
   const bool stopped = deps_.guard.stopped_under(name) != 0;
   // A paused VM cannot finish its migration, and the pending command would block its resume.
-  const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
-  if (leave != nullptr && leave->state == Leave::State::in_progress) migrator_.abandon(name);
+  const Leave* leave = stopped ? migrator_.find_outgoing(name) : nullptr;
+  if (leave != nullptr && leave->state == Leave::State::in_progress)
+    migrator_.abandon_outgoing(name);
   if (stopped && local.vm->arrival == Arrival::coming) migrator_.reject_arrival(name);
   const RunState run = stopped ? RunState::paused : local.vm->run;
   const Time now = deps_.executor.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};
   if (std::exchange(local.run, run) != run) local.since = now;
   // No backoff may be left when there is space again.
-  if (local.vm->disk_fails && !stopped && space_.holds(name)) local.resume = Failure{};
+  if (local.vm->disk_fails && !stopped && space_.must_stay_paused(name)) local.resume = Failure{};
   // The hypervisor paused the VM after a disk error and will do so again. Counting a failure makes
   // the resumes back off until the VM has run for a while.
   const Incarnation& current = local.vm->metadata.incarnation;
   const PrimaryState& primary = local.vm->primary;
   if ((primary.unknown || !primary.links.empty()) && !primary.own_disk_fails)
-    return;  // See note_link().
+    return;  // See count_link_failures().
   if (!local.vm->disk_fails || std::exchange(local.stalled, current) == current) return;
   local.resume = {local.resume.count + 1, now,
                   "a disk write failed; check the free space on the host"};
@@ -672,7 +677,7 @@ void Worker::note_run(const InstanceName& name, Local& local) {
 
 void Worker::guard_changed() {
   for (auto& [name, local] : locals_) {
-    note_run(name, local);
+    update_run_state(name, local);
     update_monitor(name, local);
   }
   report_soon();
@@ -690,7 +695,7 @@ void Worker::update_monitor(const InstanceName& name, Local& local) {
   const VmMetadata& metadata = local.vm->metadata;
   local.watched = metadata.incarnation;
   local.watch = std::make_shared<GuestMonitor>(
-      deps_.executor, deps_.drivers.guests, checks_.function(),
+      deps_.executor, deps_.drivers.guests, checks_.send_callback(),
       GuestMonitor::Vm{name, metadata.spec.access, metadata.booted, metadata.resource},
       [this] { report_soon(); });
   local.watch->start();
@@ -708,14 +713,14 @@ void Worker::report_soon() {
     std::vector<const LocalInstance*> instances;
     for (auto& [name, local] : locals_) {
       local.disk_stalled = disk_.health().stalled || disk_.is_suspended(local.overlay) ||
-                           (local.vm && storage_.stalls(local.vm->metadata));
+                           (local.vm && storage_.has_stalled_external_disk(local.vm->metadata));
       local.note_health();
-      local.settle_hangs(changed_at_);
+      local.expire_hang_count(changed_at_);
       if (local.watch && (disk_.has_stalled_since(changed_at_) ||
                           local.waits_for_storage(last_poll_.disks.pool.access)))
         local.watch->stalls().note_disk_stall(changed_at_);
-      checks_.update(local);
-      hangs_.update(local, migrator_.leave(name), last_poll_.disks.pool.access);
+      checks_.update_boot_mark(local);
+      hangs_.update(local, migrator_.find_outgoing(name), last_poll_.disks.pool.access);
       claims_.update(local);
       instances.push_back(&local);
     }
@@ -725,13 +730,14 @@ void Worker::report_soon() {
   }));
 }
 
-void Worker::ask_originals(std::vector<std::string> uuids) {
+void Worker::set_imported_originals(std::vector<std::string> uuids) {
   if (uuids == originals_asked_) return;
   originals_asked_ = std::move(uuids);
   poll_soon();
 }
 
-std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::string& why) const {
+std::shared_ptr<GuestMonitor> Worker::find_guest_monitor(const InstanceName& name,
+                                                         std::string& why) const {
   if (const LocalInstance* in_cloud = gateway_.find(name)) return in_cloud->watch;
   const auto found = locals_.find(name);
   if (found == locals_.end() || !found->second.vm) {
@@ -798,10 +804,10 @@ Report Worker::report() const {
     report.networks.emplace_back("none");  // An empty list would accept every address.
   }
   if (!config_.networks.empty()) report.network_states = network_.health().networks(now);
-  if (!migrator_.able() && report.supports(Capability::live_migration))
+  if (!migrator_.is_supported() && report.supports(Capability::live_migration))
     report.capabilities.erase(Capability::live_migration);
   for (const auto& [name, local] : locals_) {
-    const Leave* leave = migrator_.leave(name);
+    const Leave* leave = migrator_.find_outgoing(name);
     if (local.is_obsolete(leave, now)) continue;
     Observed& seen = report.instances.emplace_back(local.observe(leave, now));
     seen.name = name;
@@ -813,7 +819,7 @@ Report Worker::report() const {
     if (local.vm && local.run == RunState::paused)
       seen.paused_under = deps_.guard.stopped_under(name);
   }
-  space_.describe(report);
+  space_.add_to_report(report);
   report.storage = storage_.identities();
   report.requirements = storage_.requirements();
   report.standbys = standbys_.report();

@@ -59,7 +59,7 @@ struct WorkerConfig {
   RetentionPolicy retention{};
   GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
   Duration hung_disk_timeout = default_hung_disk_timeout;
-  std::function<bool()> is_witness{};  // If it is empty, the host is none.
+  std::function<bool()> is_witness{};  // If it is empty, the host is not a witness.
 };
 
 // The parts of the agent that a worker needs.
@@ -96,14 +96,14 @@ class Worker final : private MigratorOwner {
   Worker& operator=(const Worker&) = delete;
 
   void start();
-  void command(const Command& command);
-  void event(const VmEvent& event);
+  void handle_command(const Command& command);
+  void handle_vm_event(const VmEvent& event);
   // Call when the guard has paused or resumed VMs, or its health has changed.
   void guard_changed();
   // Refuses all further commands, and closes the cloud gateway, because the agent is stopping.
-  void retire();
+  void prepare_for_agent_stop();
   // Sets the originals of imported VMs that the host holds and reports on.
-  void ask_originals(std::vector<std::string> uuids);
+  void set_imported_originals(std::vector<std::string> uuids);
   void set_networks(std::vector<NetworkConfig> networks) { config_.networks = std::move(networks); }
   // Sets Report::shared_digest.
   void set_shared_digest(std::string digest) { shared_digest_ = std::move(digest); }
@@ -119,8 +119,8 @@ class Worker final : private MigratorOwner {
   [[nodiscard]] bool awaits_volumes(const InstanceName& name) const;
   // Returns the guest monitor of a running VM. Otherwise returns null and sets `why` to a phrase
   // that follows the instance's name, such as "is paused".
-  [[nodiscard]] std::shared_ptr<GuestMonitor> guest(const InstanceName& name,
-                                                    std::string& why) const;
+  [[nodiscard]] std::shared_ptr<GuestMonitor> find_guest_monitor(const InstanceName& name,
+                                                                 std::string& why) const;
 
   [[nodiscard]] bool is_cloud_guest(const InstanceName& name) const {
     return gateway_.find(name) != nullptr;
@@ -162,22 +162,22 @@ class Worker final : private MigratorOwner {
   void fence_vm(const InstanceName& name, const FenceVm& fence,
                 const std::function<void(Outcome)>& done);
   void poll();
-  void take_poll(std::optional<HostPoll> poll, unsigned number);
+  void handle_poll_result(std::optional<HostPoll> poll, unsigned number);
   [[nodiscard]] bool may_suspend_classes() const;
   void note_poll_outcome(const Outcome& outcome, unsigned poll);
-  void take_vms(const HostPoll& poll);
-  void note_run(const InstanceName& name, Local& local);
-  void note_disk(const InstanceName& name, Local& local);
+  void update_vms_from_poll(const HostPoll& poll);
+  void update_run_state(const InstanceName& name, Local& local);
+  void warn_if_disk_deleted(const InstanceName& name, Local& local);
   void update_monitor(const InstanceName& name, Local& local);
   [[nodiscard]] LocalInstance* find_local(const InstanceName& name);
-  [[nodiscard]] CheckSender::Subject find_checked(const InstanceName& name) const;
+  [[nodiscard]] CheckSender::Subject find_check_subject(const InstanceName& name) const;
   [[nodiscard]] LocalInstance* cloud_guest_of(const Action& action);
-  void run_next(const InstanceName& name, std::deque<Queued>& queue);
+  void run_next_command(const InstanceName& name, std::deque<Queued>& queue);
   void unblock_reset(const Command& command);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   void end_command(Stamp id);
   void end_commands_shown_by(unsigned poll);
-  [[nodiscard]] election::CommandContext context() const;
+  [[nodiscard]] election::CommandContext command_context() const;
 
   const WorkerDependencies deps_;
   WorkerConfig config_;

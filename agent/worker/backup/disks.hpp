@@ -39,7 +39,7 @@ class ChainRecord {
 // unless its changes are known. `directory` is as for ChainRecord.
 [[nodiscard]] backup::Chains pack_chains(const std::string& directory, const std::string& instance,
                                          const DepartedDisks& departed);
-// Stores them on the destination, where the disks have these identities.
+// Stores the result of pack_chains() on the destination, where the disks have these identities.
 void adopt_chains(const std::string& directory, const std::string& instance, backup::Chains all,
                   const std::map<std::string, std::string>& identities);
 
@@ -64,9 +64,9 @@ struct DiskToStore {
 [[nodiscard]] StoredDisk store_disk(Restic& repository, const DiskToStore& source,
                                     const backup::Chain& last, TaskControl& control);
 
-// Creates a file with mode 0600 that is one hole.
+// Creates an empty sparse file of that size, with mode 0600.
 [[nodiscard]] UniqueFd create_raw_disk(const std::string& path, std::uint64_t bytes);
-// Fills a hole of such a file. `path` is for errors.
+// Writes to an unwritten range of a sparse file, and skips zeros. `path` is for errors.
 void write_unless_zeros(const UniqueFd& file, const std::string& path, std::uint64_t offset,
                         std::span<const char> bytes);
 
@@ -75,7 +75,7 @@ void write_unless_zeros(const UniqueFd& file, const std::string& path, std::uint
 [[nodiscard]] bool fetch_disk(Restic& repository, const backup::Manifest::Disk& disk,
                               const std::string& to, TaskControl& control);
 
-// Writes a captured disk as such a file. `step` is for the progress.
+// Writes a captured disk as a new, sparse raw file. `step` is for the progress.
 void copy_disk(DiskCapture& capture, const CapturedDisk& disk, const std::string& to,
                const std::string& step, TaskControl& control);
 

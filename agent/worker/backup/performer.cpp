@@ -19,7 +19,7 @@ constexpr Duration recovery_interval = std::chrono::seconds(2);
 
 BackupPerformer::BackupPerformer(BackupDriver& driver, Transfers& transfers, std::string directory)
     : driver_(driver), transfers_(transfers), directory_(std::move(directory)) {
-  if (std::error_code error; std::filesystem::exists(directory_, error)) begin_recovery();
+  if (std::error_code error; std::filesystem::exists(directory_, error)) start_cleanup_thread();
 }
 
 BackupPerformer::~BackupPerformer() {
@@ -27,7 +27,7 @@ BackupPerformer::~BackupPerformer() {
   if (recovery_.joinable()) recovery_.join();
 }
 
-void BackupPerformer::begin_recovery() {
+void BackupPerformer::start_cleanup_thread() {
   std::call_once(recovery_begun_, [this] {
     recovery_ = std::thread([this] {
       do {
@@ -39,25 +39,25 @@ void BackupPerformer::begin_recovery() {
 }
 
 void BackupPerformer::take_snapshot(RunningTask& running, SnapshotDriver& snapshots) {
-  begin_recovery();
+  start_cleanup_thread();
   make_qemu_directory(directory_);
   perform_snapshot_task(running, snapshots, driver_);
 }
 
 void BackupPerformer::clone(RunningTask& running, const HostDrivers& drivers) {
-  begin_recovery();
+  start_cleanup_thread();
   make_qemu_directory(directory_);
   perform_clone_task(running, drivers, directory_);
 }
 
 void BackupPerformer::rehearse(RunningTask& running, const HostDrivers& drivers) {
-  begin_recovery();
+  start_cleanup_thread();
   make_qemu_directory(directory_);
   perform_rehearsal_task(running, drivers, directory_);
 }
 
 void BackupPerformer::perform(RunningTask& running) {
-  begin_recovery();
+  start_cleanup_thread();
   make_qemu_directory(directory_);
   perform_backup_task(running, driver_, transfers_, directory_);
 }

@@ -22,14 +22,14 @@ class BackupPerformer {
 
   // Runs on the task's thread, blocks, and throws Refused.
   void perform(RunningTask& running);
-  // The same for the tasks of snapshots, clones and rehearsals, which freeze a guest as a backup
-  // does.
+  // Like perform(), for the tasks of snapshots, clones and rehearsals, which freeze a guest as a
+  // backup does.
   void take_snapshot(RunningTask& running, SnapshotDriver& snapshots);
   void clone(RunningTask& running, const HostDrivers& drivers);
   void rehearse(RunningTask& running, const HostDrivers& drivers);
 
  private:
-  void begin_recovery();
+  void start_cleanup_thread();
 
   BackupDriver& driver_;
   Transfers& transfers_;

@@ -35,7 +35,7 @@ void restore_part(const TaskContext& context);                         // restor
 void verify_backup(const TaskContext& context);                        // verify.cpp
 void extract_files(const TaskContext& context, RunningTask& running);  // extract.cpp
 
-// Exists from its construction until its destruction.
+// A task's temporary directory, which the destructor removes.
 class WorkDirectory {
  public:
   // It is in the storage class of the instance, if there is one.
@@ -70,7 +70,7 @@ class OpenBackup {
   // These two write files whose names begin with `prefix`.
   [[nodiscard]] FetchedDisks fetch_disks(const std::string& instance, const std::string& prefix,
                                          bool volumes_only = false);
-  // `mode` receives the permissions of the image. That of a shared disk has no path.
+  // `mode` receives the permissions of the image. The image of a shared disk has no path.
   [[nodiscard]] Image fetch_image(const std::string& name, const std::string& prefix,
                                   std::uint32_t& mode);
   [[nodiscard]] std::string image_of(const std::string& instance);
@@ -85,9 +85,11 @@ class OpenBackup {
 };
 
 [[nodiscard]] DesiredResource read_desired(const backup::Declaration& declaration);
-// The same for a declaration from a repository, whose writer decides what expanding it costs.
+// Like read_desired(), for a declaration from a repository, which is untrusted and may be costly to
+// expand.
 [[nodiscard]] DesiredResource read_saved_desired(const backup::Declaration& declaration);
-// Refuses such a declaration if no manifest could have made it. A child process checks that.
+// Refuses a declaration from a repository if no manifest could have made it. A child process checks
+// that.
 void require_valid_record(const DesiredResource& saved);
 [[nodiscard]] const Instance& require_instance(const DesiredResource& desired,
                                                const std::string& name);

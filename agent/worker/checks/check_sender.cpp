@@ -58,7 +58,7 @@ void CheckSender::ask_hypervisor(const CheckRequest& request, ReplyJudge::Circum
     const LocalInstance* local = find_(request.instance).local;
     if (local && local->watch && local->watch->has_booted() && !local->watch->agent_answers())
       more.disk_requests = activity->disk_requests;
-    trace(request, more, conclude);
+    trace_lost_check(request, more, conclude);
   };
   const LocalInstance* asked = find_(request.instance).local;
   activity_.read(request.instance,
@@ -66,8 +66,8 @@ void CheckSender::ask_hypervisor(const CheckRequest& request, ReplyJudge::Circum
                  lifetime_.bind(take));
 }
 
-void CheckSender::trace(const CheckRequest& request, ReplyJudge::Circumstances known,
-                        Conclude then) {
+void CheckSender::trace_lost_check(const CheckRequest& request, ReplyJudge::Circumstances known,
+                                   Conclude then) {
   const auto answer = network_.last_answer(request.instance);
   if (answer && !answer->answers) return then(std::move(known));  // Nothing could be sent to it.
   offload<CheckLoss>(
@@ -102,7 +102,7 @@ void CheckSender::add_network_facts(const CheckRequest& request,
       to.address_answers && network_.reachability(request.instance, now).suspect;
 }
 
-void CheckSender::update(const LocalInstance& local) {
+void CheckSender::update_boot_mark(const LocalInstance& local) {
   if (!local.vm || !local.watch) return;
   const VmMetadata& metadata = local.vm->metadata;
   const bool booted = local.watch->has_booted();

@@ -34,21 +34,22 @@ class CheckSender {
         find_(std::move(find)) {}
 
   // Returns the function for a GuestMonitor. This object must outlive the monitor's work.
-  [[nodiscard]] GuestMonitor::SendCheck function() {
+  [[nodiscard]] GuestMonitor::SendCheck send_callback() {
     return std::bind_front(&CheckSender::send, this);
   }
 
   [[nodiscard]] ReplyJudge& judge() { return judge_; }
 
   // Brings VmMetadata::booted up to date. Call it before each report.
-  void update(const LocalInstance& local);
+  void update_boot_mark(const LocalInstance& local);
 
  private:
   using Done = std::function<void(const Checks::Result&)>;
   void send(const InstanceName& name, const RoleCheck& check, Done done);
   using Conclude = std::function<void(ReplyJudge::Circumstances)>;
   void ask_hypervisor(const CheckRequest& request, ReplyJudge::Circumstances known, Conclude then);
-  void trace(const CheckRequest& request, ReplyJudge::Circumstances known, Conclude then);
+  void trace_lost_check(const CheckRequest& request, ReplyJudge::Circumstances known,
+                        Conclude then);
   void add_network_facts(const CheckRequest& request, ReplyJudge::Circumstances& to) const;
 
   Executor& executor_;

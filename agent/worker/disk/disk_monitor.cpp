@@ -20,7 +20,7 @@ DiskMonitor::DiskMonitor(Executor& executor, DiskWatch* driver, Duration hung_ti
 
 void DiskMonitor::start() {
   if (driver_ == nullptr || std::exchange(is_started_, true)) return;
-  executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
+  executor_.after(disk_probe_interval, lifetime_.bind([this] { poll_disk_probes(); }));
 }
 
 bool DiskMonitor::is_stalled(const std::string& storage_class) const {
@@ -31,7 +31,8 @@ bool DiskMonitor::is_hung(const std::string& storage_class) const {
   return watched_.contains(storage_class) && watched_.at(storage_class).health.hung;
 }
 
-void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings, bool counts) {
+void DiskMonitor::update_class_health(Watched& watched, std::vector<DiskReading> readings,
+                                      bool counts) {
   watched.missed_readings = readings.empty() ? watched.missed_readings + 1 : 0;
   if (watched.missed_readings == missed_disk_readings_max) {
     log_.warn(
@@ -47,13 +48,13 @@ void DiskMonitor::judge(Watched& watched, std::vector<DiskReading> readings, boo
   }
 }
 
-void DiskMonitor::read() {
-  executor_.after(disk_probe_interval, lifetime_.bind([this] { read(); }));
+void DiskMonitor::poll_disk_probes() {
+  executor_.after(disk_probe_interval, lifetime_.bind([this] { poll_disk_probes(); }));
   const DiskHealth before = std::exchange(health_, {});
   for (auto& [name, readings] : driver_->take_readings()) {
     const bool counts = classes_[name].problem.empty() || is_unreadable_;
     Watched& watched = watched_.try_emplace(name, Watched{DiskJudge(hung_timeout_)}).first->second;
-    judge(watched, std::move(readings), counts);
+    update_class_health(watched, std::move(readings), counts);
     // The first report with the replicas of a class that was suspended must have it. (rule 37.2)
     health_.recovering |= watched.health.recovering;
     if (!counts) continue;

@@ -49,8 +49,8 @@ class DiskMonitor {
     int missed_readings = 0;
   };
 
-  void read();
-  void judge(Watched& watched, std::vector<DiskReading> readings, bool counts);
+  void poll_disk_probes();
+  void update_class_health(Watched& watched, std::vector<DiskReading> readings, bool counts);
 
   Executor& executor_;
   DiskWatch* const driver_;

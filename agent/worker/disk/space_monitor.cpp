@@ -42,10 +42,10 @@ void SpaceMonitor::update(const SpaceReadings& readings) {
   }
   if (shortages_ != shortages_before || outgrown_ != outgrown_before) trigger_.report_soon();
   if (interval < polls_suffice_above && !std::exchange(is_measuring_, true))
-    executor_.after(interval, lifetime_.bind([this] { measure(); }));
+    executor_.after(interval, lifetime_.bind([this] { measure_free_space(); }));
 }
 
-void SpaceMonitor::measure() {
+void SpaceMonitor::measure_free_space() {
   using Result = std::optional<SpaceReadings>;
   offload<Result>(
       executor_, {Pool::space, "free space"}, space_reading_deadline,
@@ -83,7 +83,7 @@ void SpaceMonitor::note_success(const Action& action) {
     retried_[action.instance] = local->vm->metadata.incarnation;
 }
 
-bool SpaceMonitor::holds(const InstanceName& name) const {
+bool SpaceMonitor::must_stay_paused(const InstanceName& name) const {
   const LocalInstance* local = shortages_.empty() ? nullptr : find_local_(name);
   if (!local || !local->vm) return false;
   const SpaceUser disk{name};
@@ -92,7 +92,7 @@ bool SpaceMonitor::holds(const InstanceName& name) const {
          std::ranges::any_of(judges_, [&](auto& one) { return one.second.is_full_for(disk); });
 }
 
-DiskInventory SpaceMonitor::for_eviction(DiskInventory disks) const {
+DiskInventory SpaceMonitor::inventory_for_eviction(DiskInventory disks) const {
   for (const RetainedDisk& disk : disks.retained) {
     // Spare copies count as headroom already, so their eviction would gain none.
     if (disk.stateful || disk.pooled) continue;
@@ -104,10 +104,10 @@ DiskInventory SpaceMonitor::for_eviction(DiskInventory disks) const {
   return disks;
 }
 
-void SpaceMonitor::describe(Report& report) const {
+void SpaceMonitor::add_to_report(Report& report) const {
   report.space_shortages = shortages_;
   for (Observed& seen : report.instances)
-    seen.awaits_space = seen.run == RunState::paused && holds(seen.name);
+    seen.awaits_space = seen.run == RunState::paused && must_stay_paused(seen.name);
   for (Replica& replica : report.replicas)
     replica.outgrown = outgrown_.contains({replica.instance, replica.generation});
 }

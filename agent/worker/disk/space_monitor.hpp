@@ -31,15 +31,15 @@ class SpaceMonitor {
   void note_success(const Action& action);
 
   // True when the instance's VM must not run for lack of space.
-  [[nodiscard]] bool holds(const InstanceName& name) const;
+  [[nodiscard]] bool must_stay_paused(const InstanceName& name) const;
   // Lowers the free space to what is left of a margin, so that disks are evicted before a VM is
   // paused.
-  [[nodiscard]] DiskInventory for_eviction(DiskInventory disks) const;
+  [[nodiscard]] DiskInventory inventory_for_eviction(DiskInventory disks) const;
   // Adds the shortages, and marks the report's VMs and replicas.
-  void describe(Report& report) const;
+  void add_to_report(Report& report) const;
 
  private:
-  void measure();
+  void measure_free_space();
   void pause(const InstanceName& name);
 
   Executor& executor_;

@@ -78,11 +78,11 @@ void TaskRunner::receive_signal(HostId from, const JobMessage& bytes) {
     found->second->running.add_signal({from, message.signal().text()});
 }
 
-void TaskRunner::feed(const std::string& id, std::uint64_t number, std::string piece,
-                      std::function<void(bool)> done) {
+void TaskRunner::offer_input(const std::string& id, std::uint64_t number, std::string piece,
+                             std::function<void(bool)> done) {
   const auto found = tasks_.find(id);
   if (found == tasks_.end()) return done(false);
-  found->second->running.feed(number, std::move(piece), [this, done](bool is_taken) {
+  found->second->running.offer_input(number, std::move(piece), [this, done](bool is_taken) {
     executor_.post(std::bind_front(done, is_taken));
   });
 }
@@ -92,9 +92,10 @@ std::optional<std::string> TaskRunner::take_result(const std::string& id, std::u
   return found == tasks_.end() ? std::nullopt : found->second->running.take_result(number);
 }
 
-std::optional<std::string> TaskRunner::ask(const std::string& id, const std::string& question) {
+std::optional<std::string> TaskRunner::poll_answer(const std::string& id,
+                                                   const std::string& question) {
   const auto found = tasks_.find(id);
-  return found == tasks_.end() ? std::nullopt : found->second->running.ask(question);
+  return found == tasks_.end() ? std::nullopt : found->second->running.poll_answer(question);
 }
 
 void TaskRunner::start(const jobs::Task& task, std::uint64_t free_memory_kib) {

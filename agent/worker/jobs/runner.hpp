@@ -33,11 +33,12 @@ class TaskRunner {
   void received(HostId from, const JobMessage& message);
   // Handles a signal for a task, which any host may send.
   void receive_signal(HostId from, const JobMessage& message);
-  // See RunningTask::feed(). `done` is called on the main loop.
-  void feed(const std::string& id, std::uint64_t number, std::string piece,
-            std::function<void(bool)> done);
-  // See RunningTask::ask().
-  [[nodiscard]] std::optional<std::string> ask(const std::string& id, const std::string& question);
+  // See RunningTask::offer_input(). `done` is called on the main loop.
+  void offer_input(const std::string& id, std::uint64_t number, std::string piece,
+                   std::function<void(bool)> done);
+  // See RunningTask::poll_answer().
+  [[nodiscard]] std::optional<std::string> poll_answer(const std::string& id,
+                                                       const std::string& question);
   // See RunningTask::take_result().
   [[nodiscard]] std::optional<std::string> take_result(const std::string& id, std::uint64_t number);
 

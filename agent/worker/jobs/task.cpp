@@ -63,7 +63,8 @@ void RunningTask::report_step(const std::string& step, const std::string& progre
   append_line(output_, step);
 }
 
-void RunningTask::feed(std::uint64_t number, std::string piece, std::function<void(bool)> done) {
+void RunningTask::offer_input(std::uint64_t number, std::string piece,
+                              std::function<void(bool)> done) {
   const std::lock_guard lock(mutex_);
   if (ended_ || number != pieces_taken_) return done(number < pieces_taken_);
   piece_ = std::move(piece);
@@ -116,7 +117,7 @@ std::optional<std::string> RunningTask::take_result(std::uint64_t number) {
   return results_.front();
 }
 
-std::optional<std::string> RunningTask::ask(const std::string& question) {
+std::optional<std::string> RunningTask::poll_answer(const std::string& question) {
   const std::lock_guard lock(mutex_);
   if (std::exchange(question_, question) != question) answer_.reset();
   if (answer_) question_.reset();

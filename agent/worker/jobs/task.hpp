@@ -16,7 +16,7 @@
 
 namespace cierzo {
 
-// A failure that says more than Refused does.
+// A task's failure. Unlike Refused, it has a hint and details.
 struct TaskError {
   std::string message;
   std::string hint{};                  // What to do about it.
@@ -42,7 +42,7 @@ class RunningTask {
 
   // Offers the piece of input that follows `number` others. `done` is called once, on any thread:
   // with true when the task has taken the piece, now or before, and with false if it never will.
-  void feed(std::uint64_t number, std::string piece, std::function<void(bool)> done);
+  void offer_input(std::uint64_t number, std::string piece, std::function<void(bool)> done);
   // Passes the next file of the input to `consume` in pieces. It blocks, and throws Refused if the
   // task is canceled or no piece arrives for 30 s.
   void read_input(const std::function<void(std::string_view)>& consume);
@@ -57,7 +57,7 @@ class RunningTask {
 
   // Returns the answer to a client's question, once. Until then the client repeats the question,
   // which replaces any other one that waits.
-  [[nodiscard]] std::optional<std::string> ask(const std::string& question);
+  [[nodiscard]] std::optional<std::string> poll_answer(const std::string& question);
   // Answers questions until `answer` returns none, or none arrives for `idle_limit`. Throws Refused
   // if the task is canceled.
   void answer_questions(

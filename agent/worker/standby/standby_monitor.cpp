@@ -44,24 +44,24 @@ void StandbyMonitor::update(const HostPoll& poll, const std::map<Stamp, Action>&
     if (has_failed) {
       one.fail(polled.error);
     } else if (is_new) {
-      watch(one, poll.standby_vms.at(polled.instance), boot_limit);
+      start_guest_monitor(one, poll.standby_vms.at(polled.instance), boot_limit);
     }
-    advance(one);
+    update_readiness(one);
   }
 }
 
-void StandbyMonitor::watch(Watched& one, const VmMetadata& vm, Duration boot_limit) {
+void StandbyMonitor::start_guest_monitor(Watched& one, const VmMetadata& vm, Duration boot_limit) {
   one.disks = guest_disks_of(vm);
   one.ready_by = executor_.now() + boot_limit;
   // The guest monitor reports a change in the middle of its own step.
-  const std::function<void()> next = one.lifetime.bind([this, &one] { advance(one); });
+  const std::function<void()> next = one.lifetime.bind([this, &one] { update_readiness(one); });
   one.guest = std::make_shared<GuestMonitor>(
       executor_, guests_, nullptr, GuestMonitor::Vm{.name = vm.instance, .resource = vm.resource},
       [&executor = executor_, next] { executor.after(Duration::zero(), next); });
   one.guest->start();
 }
 
-void StandbyMonitor::advance(Watched& one) {
+void StandbyMonitor::update_readiness(Watched& one) {
   if (!one.guest) return;
   if (one.standby.state == Standby::State::ready) {
     if (one.guest->answers()) return;
@@ -72,12 +72,12 @@ void StandbyMonitor::advance(Watched& one) {
                            : "its guest has not booted in time. A standby has no network, so its "
                              "image must contain the guest agent");
   } else if (one.guest->answers() && !one.is_preparing) {
-    prepare(one);
+    run_standby_script(one);
   }
   owner_.report_soon();
 }
 
-void StandbyMonitor::prepare(Watched& one) {
+void StandbyMonitor::run_standby_script(Watched& one) {
   one.is_preparing = true;
   GuestCommand command;
   command.script = standby_script(one.disks);
@@ -96,7 +96,7 @@ void StandbyMonitor::prepare(Watched& one) {
   }));
 }
 
-void StandbyMonitor::event(const VmEvent& event) {
+void StandbyMonitor::handle_vm_event(const VmEvent& event) {
   using What = VmEvent::What;
   Watched* const one = find_value(watched_, event.instance);
   if (one == nullptr || !one->guest) return;

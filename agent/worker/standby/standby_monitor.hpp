@@ -23,7 +23,7 @@ class StandbyMonitor {
   // Call it after each successful poll, with the commands whose effects no earlier poll has shown.
   // The time limits are checked only then.
   void update(const HostPoll& poll, const std::map<Stamp, Action>& unfinished);
-  void event(const VmEvent& event);
+  void handle_vm_event(const VmEvent& event);
 
   [[nodiscard]] bool is_ready(const InstanceName& name) const;
   [[nodiscard]] std::vector<Standby> report() const;  // HostInventory::standbys
@@ -44,9 +44,9 @@ class StandbyMonitor {
     Lifetime lifetime;
   };
 
-  void watch(Watched& one, const VmMetadata& vm, Duration boot_limit);
-  void advance(Watched& one);
-  void prepare(Watched& one);
+  void start_guest_monitor(Watched& one, const VmMetadata& vm, Duration boot_limit);
+  void update_readiness(Watched& one);
+  void run_standby_script(Watched& one);
 
   Executor& executor_;
   GuestChannel& guests_;

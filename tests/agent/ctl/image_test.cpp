@@ -48,7 +48,7 @@ class ImageCommands : public Ctl {
     const std::uint64_t after = std::stoull(target.substr(target.find('=') + 1));
     if (request.method == "PUT") {
       std::promise<bool> taken;
-      task_->feed(after, request.body, [&](bool is_taken) { taken.set_value(is_taken); });
+      task_->offer_input(after, request.body, [&](bool is_taken) { taken.set_value(is_taken); });
       if (!taken.get_future().get()) return api::refused("not taken", {});
       // The first answer to each piece is lost.
       return answered_.insert(after).second ? api::no_leader("lost") : ApiResponse{200, "{}"};
@@ -122,9 +122,9 @@ TEST_F(ImageCommands, TheTaskOpensNoFileThatItsInputNames) {
     running.perform([&](RunningTask&) { images::perform_import(running, tasks_server_.socket()); });
   });
   std::promise<bool> taken;
-  running.feed(0, api::to_json(input), [&](bool is_taken) { taken.set_value(is_taken); });
+  running.offer_input(0, api::to_json(input), [&](bool is_taken) { taken.set_value(is_taken); });
   ASSERT_TRUE(taken.get_future().get());
-  running.feed(1, "", [](bool) {});
+  running.offer_input(1, "", [](bool) {});
   task.join();
   EXPECT_NE(running.status(0).message().find("downloading failed"), std::string::npos);
   EXPECT_TRUE(std::filesystem::is_empty(images_));

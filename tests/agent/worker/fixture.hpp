@@ -35,7 +35,7 @@ class WorkerTest : public ::testing::Test, protected FakeAgent {
     worker_ =
         std::make_unique<Worker>(dependencies(provider_.drivers(), guard_), std::move(config));
     provider_.listen([this](const VmEvent& event) {
-      executor_.after(0ms, [this, event] { worker_->event(event); });
+      executor_.after(0ms, [this, event] { worker_->handle_vm_event(event); });
     });
     worker_->start();
     executor_.run_for(100ms);

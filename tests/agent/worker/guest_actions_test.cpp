@@ -10,14 +10,14 @@ using test::WorkerTest;
 const Term term = test::worker_term;
 
 TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   Configure configure;
   configure.incarnation = {term, 1};
   configure.address = "10.0.0.11";
   configure.hostname = app1.value;
   configure.digest = "network-digest";
-  worker_->command(command(2, configure));
+  worker_->handle_command(command(2, configure));
   ASSERT_TRUE(
       executor_.run_until([this] { return seen()->network_digest == "network-digest"; }, 10s));
 
@@ -26,7 +26,7 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
   run.role = RoleName{"app"};
   run.input.digest = "inputs";
   run.timeout = 10s;
-  worker_->command(command(3, run));
+  worker_->handle_command(command(3, run));
   ASSERT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].configured_digest == "inputs"; }, 20s));
 
@@ -34,7 +34,7 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
   order.incarnation = {term, 1};
   order.digest = "checks";
   order.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
-  worker_->command(command(4, order));
+  worker_->handle_command(command(4, order));
   EXPECT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].health == Health::passing; }, 10s));
 
@@ -48,16 +48,16 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
 // A role's load is unknown before its start and after a failed metrics script.
 TEST_F(WorkerTest, ReportsLoads) {
   const RoleName app{"app"};
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   SetHealthChecks order{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1}}};
-  worker_->command(command(2, order));
+  worker_->handle_command(command(2, order));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "jobs=2\nload=4", 10ms});
   executor_.run_for(10s);
   EXPECT_EQ(seen()->roles[app].load, std::nullopt) << "it has not started";
   RunScript run{{term, 1}, app, ScriptKind::start, "", {}, 10s, {}};
   run.input.digest = "inputs";
-  worker_->command(command(3, run));
+  worker_->handle_command(command(3, run));
   const auto reports = [&](std::optional<int> load) {
     return executor_.run_until([&] { return seen()->roles[app].load == load; }, 10s);
   };
@@ -71,7 +71,8 @@ TEST_F(WorkerTest, ReportsLoads) {
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "load=7", 900ms});
   EXPECT_TRUE(reports(7));
   executor_.run_for(2200ms);
-  worker_->command(command(4, RunScript{{term, 1}, app, ScriptKind::drain, "", {}, 10s, {}}));
+  worker_->handle_command(
+      command(4, RunScript{{term, 1}, app, ScriptKind::drain, "", {}, 10s, {}}));
   executor_.run_for(5s);
   EXPECT_EQ(seen()->roles[app].draining, Draining::done);
   EXPECT_EQ(seen()->roles[app].load, std::nullopt) << "a drained role has no load";
@@ -80,23 +81,24 @@ TEST_F(WorkerTest, ReportsLoads) {
 // Old values could make autoscaling remove instances that are needed.
 TEST_F(WorkerTest, ReportsRatesUntilALongScriptMakesThemStale) {
   const RoleName app{"app"};
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app,
                        {0, "", 10ms, {{"hits_total", 50}}});
-  worker_->command(
+  worker_->handle_command(
       command(2, SetHealthChecks{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1, true}}}));
   executor_.run_for(10s);
   EXPECT_NEAR(seen()->roles[app].metrics["hits_per_second"], 50, 2);
   provider_.set_script(app1, ScriptPurpose::Kind::start, app, {0, "", 60s});
-  worker_->command(command(3, RunScript{{term, 1}, app, ScriptKind::start, "", {}, 120s, {}}));
+  worker_->handle_command(
+      command(3, RunScript{{term, 1}, app, ScriptKind::start, "", {}, 120s, {}}));
   executor_.run_for(10s);
   EXPECT_EQ(seen()->roles[app].metrics, MetricValues{});
 }
 
 // A role's failures are kept until a command clears them.
 TEST_F(WorkerTest, ClearsFailuresOnCommand) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   provider_.set_script(app1, ScriptPurpose::Kind::start, RoleName{"app"}, {1, "no license", 10ms});
   RunScript run;
@@ -105,14 +107,14 @@ TEST_F(WorkerTest, ClearsFailuresOnCommand) {
   run.input.digest = "inputs";
   run.timeout = 10s;
   const auto failed = [this] { return seen()->roles[RoleName{"app"}].start.count; };
-  worker_->command(command(2, run));
-  worker_->command(command(3, run));
+  worker_->handle_command(command(2, run));
+  worker_->handle_command(command(3, run));
   ASSERT_TRUE(executor_.run_until([&] { return failed() == 2; }, 20s));
   executor_.run_for(1s);
-  worker_->command(command(4, ForgetFailures{{term, 1}, RoleName{"other"}}));
+  worker_->handle_command(command(4, ForgetFailures{{term, 1}, RoleName{"other"}}));
   executor_.run_for(1s);
   EXPECT_EQ(failed(), 2) << "the command named another role";
-  worker_->command(command(5, ForgetFailures{{term, 1}, RoleName{"app"}}));
+  worker_->handle_command(command(5, ForgetFailures{{term, 1}, RoleName{"app"}}));
   executor_.run_for(1s);
   EXPECT_EQ(failed(), 0);
   ASSERT_EQ(answers_.size(), 5U);
@@ -122,7 +124,7 @@ TEST_F(WorkerTest, ClearsFailuresOnCommand) {
 // The report has the drains and members that the guest recorded, and their failures.
 TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   const RoleName app{"app"};
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   std::uint64_t number = 1;
   const auto digests = [this] {
@@ -138,7 +140,7 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
     provider_.set_script(app1, purpose, app, {exit_code, "2 jobs run", 10ms});
     RunScript script{{term, 1}, app, kind, "", {{}, "", "inputs"}, 10s, {}};
     if (kind != ScriptKind::drain) script.member = {{"f-node-2"}, {"node"}, "10.0.0.12", 2};
-    worker_->command(command(++number, script));
+    worker_->handle_command(command(++number, script));
     ASSERT_TRUE(executor_.run_until([&] { return answers_.size() == number; }, 10s));
     const auto at_once = digests();
     executor_.run_for(20s);
@@ -172,7 +174,7 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
 
 // A hanging guest is probed on a separate strand, and the report shows for how long it has hung.
 TEST_F(WorkerTest, ProbesAHangingGuestOnItsOwnStrand) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
   ASSERT_TRUE(executor_.run_until([this] { return !seen()->takes_commands(); }, 30s));
@@ -188,7 +190,7 @@ TEST_F(WorkerTest, ProbesAHangingGuestOnItsOwnStrand) {
 
 // After a probe times out, the next one waits twice as long.
 TEST_F(WorkerTest, ProbesAHangingGuestWithBackoff) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
   executor_.run_for(30s);
@@ -200,7 +202,7 @@ TEST_F(WorkerTest, ProbesAHangingGuestWithBackoff) {
 // A guest that reboots by itself loses its configuration, and the report shows that.
 TEST_F(WorkerTest, OnlyTheBootAfterAStartHoldsUpOtherStarts) {
   const auto holds_up = [this] { return seen() && seen()->just_started; };
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   EXPECT_TRUE(executor_.run_until(holds_up, 10s));
   executor_.run_for(30s);
   provider_.reboot_guest(app1);
@@ -208,13 +210,13 @@ TEST_F(WorkerTest, OnlyTheBootAfterAStartHoldsUpOtherStarts) {
 }
 
 TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   Configure configure;
   configure.incarnation = {term, 1};
   configure.address = "10.0.0.11";
   configure.digest = "d";
-  worker_->command(command(2, configure));
+  worker_->handle_command(command(2, configure));
   ASSERT_TRUE(executor_.run_until([this] { return seen()->network_digest == "d"; }, 10s));
   provider_.reboot_guest(app1);
   EXPECT_TRUE(executor_.run_until(
@@ -223,19 +225,19 @@ TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
 
 // Without a VM event, the unanswered health check reveals the reboot long before the next probe.
 TEST_F(WorkerTest, NoticesARebootByAnUnansweredHealthCheck) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   RunScript run;
   run.incarnation = {term, 1};
   run.role = RoleName{"app"};
   run.input.digest = "inputs";
   run.timeout = 10s;
-  worker_->command(command(2, run));
+  worker_->handle_command(command(2, run));
   SetHealthChecks order;
   order.incarnation = {term, 1};
   order.digest = "checks";
   order.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
-  worker_->command(command(3, order));
+  worker_->handle_command(command(3, order));
   executor_.run_for(17s);  // Waits until the probes are infrequent.
   ASSERT_EQ(seen()->roles[RoleName{"app"}].health, Health::passing);
   const auto probes = [this] {

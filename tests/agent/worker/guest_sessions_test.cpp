@@ -20,10 +20,10 @@ class GuestsTest : public test::WorkerTest {
   }
 
   void boot() {
-    worker_->command(command(1, start_vm(1)));
+    worker_->handle_command(command(1, start_vm(1)));
     const auto answers = [this] {
       std::string why;
-      const auto guest = worker_->guest(app1, why);
+      const auto guest = worker_->find_guest_monitor(app1, why);
       return guest && guest->answers();
     };
     ASSERT_TRUE(executor_.run_until(answers, 30s));
@@ -68,7 +68,7 @@ TEST_F(GuestsTest, ExecReturnsOutputAndExitCode) {
 TEST_F(GuestsTest, ExecWaitsForTheVolumesButNotForever) {
   Command start = command(1, start_vm(1));
   std::get<StartVm>(start.action.work).instance.volumes["data"] = {1 << 30, "/data"};
-  worker_->command(start);
+  worker_->handle_command(start);
   executor_.run_for(10s);
   const auto body = test::make<api::ExecRequest>(test::Texts{"id"}, "");
   const auto early = ask(body);
@@ -90,7 +90,7 @@ TEST_F(GuestsTest, ExecTimesOut) {
 TEST_F(GuestsTest, ExecExplainsWhyAGuestIsUnavailable) {
   const auto body = test::make<api::ExecRequest>(test::Texts{"id"}, "");
   EXPECT_NE(ask(body).body.find("shop-app-1 has no VM on this host"), std::string::npos);
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(500ms);
   const auto booting = ask(body);
   EXPECT_EQ(booting.status, 429) << "so that the client waits";

@@ -12,7 +12,7 @@ class HostChecksTest : public test::WorkerTest {
   void start(GuestAccess access = GuestAccess::none) {
     StartVm work = start_vm(1);
     work.instance.spec.access = access;
-    worker_->command(command(++commands_, work));
+    worker_->handle_command(command(++commands_, work));
     ASSERT_TRUE(executor_.run_until([this] { return running(); }, 10s));
     set_check();
   }
@@ -24,12 +24,13 @@ class HostChecksTest : public test::WorkerTest {
   void set_check() {
     RoleCheck check{{"app"}, {}, {}, 5s, 3s, 3, true};
     check.from_host = HostCheck{HostCheck::Kind::tcp, 80};
-    worker_->command(command(++commands_, SetHealthChecks{{test::worker_term, 1}, {check}, "d"}));
+    worker_->handle_command(
+        command(++commands_, SetHealthChecks{{test::worker_term, 1}, {check}, "d"}));
   }
   void refuse() { provider_.set_check_reply(app1, {CheckReply::Kind::failed, "refused"}); }
   void reboot() {
     provider_.reboot_guest(app1);
-    worker_->event({VmEvent::What::rebooted, app1});
+    worker_->handle_vm_event({VmEvent::What::rebooted, app1});
   }
   RoleObserved role() const { return seen()->roles[RoleName{"app"}]; }
   bool becomes(Health health, Duration limit) {
@@ -80,7 +81,7 @@ TEST_F(HostChecksTest, EachBootGetsTheBootTimeoutButARebootLoopDoesNot) {
   }
   reboot();
   EXPECT_TRUE(becomes(Health::failing, 2min));
-  worker_->command(command(++commands_, ResetVm{{test::worker_term, 1}}));
+  worker_->handle_command(command(++commands_, ResetVm{{test::worker_term, 1}}));
   ASSERT_TRUE(becomes(Health::unknown, 1s));
   EXPECT_FALSE(becomes(Health::failing, 9min));
 }
@@ -170,7 +171,7 @@ TEST_F(HostChecksTest, ItGetsHalfAMinuteWithAnIdleDiskUnlessItHangs) {
 
 TEST_F(HostChecksTest, ALiveGuestWithoutAnAgentIsResetOnlyAfterItsShutdownTimeout) {
   const auto repair = [this](const std::string& call) {
-    worker_->command(command(++commands_, ResetVm{{test::worker_term, 1}}));
+    worker_->handle_command(command(++commands_, ResetVm{{test::worker_term, 1}}));
     executor_.run_for(1s);
     return std::ranges::count(provider_.calls(), call + " " + app1.value);
   };
@@ -214,7 +215,7 @@ TEST_F(HostChecksTest, AGuestWhoseAgentAnswersFailsDespiteItsBusyDisk) {
 TEST_F(HostChecksTest, AGuestWhoseAgentHasEndedGetsItsShutdownTimeout) {
   start_and_pass();
   provider_.set_guest_silent(app1, true);
-  worker_->event({VmEvent::What::guest_gone, app1});
+  worker_->handle_vm_event({VmEvent::What::guest_gone, app1});
   refuse();
   EXPECT_FALSE(becomes(Health::failing, 290s));
   EXPECT_TRUE(becomes(Health::failing, 30s));
@@ -223,7 +224,7 @@ TEST_F(HostChecksTest, AGuestWhoseAgentHasEndedGetsItsShutdownTimeout) {
 TEST_F(HostChecksTest, AGuestThatHasOutlivedItsAgentGetsNoSuchTime) {
   start_and_pass();
   provider_.set_guest_silent(app1, true);
-  worker_->event({VmEvent::What::guest_gone, app1});
+  worker_->handle_vm_event({VmEvent::What::guest_gone, app1});
   executor_.run_for(20s);
   refuse();
   EXPECT_TRUE(becomes(Health::failing, 50s));
@@ -233,7 +234,7 @@ TEST_F(HostChecksTest, AGuestThatIgnoresItsShutdownDoesNotFailMeanwhile) {
   start_and_pass();
   provider_.set_ignores_shutdown(app1, true);
   refuse();
-  worker_->command(command(++commands_, StopVm{{test::worker_term, 1}, 1min}));
+  worker_->handle_command(command(++commands_, StopVm{{test::worker_term, 1}, 1min}));
   EXPECT_FALSE(becomes(Health::failing, 2min));
   EXPECT_TRUE(seen()->forced_off);
 }

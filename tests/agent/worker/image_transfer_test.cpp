@@ -46,7 +46,8 @@ class ImageCopierTest : public ::testing::Test {
       return true;
     executor_.after(delay_, [this, from, to, message] {
       Host& host = *hosts_.at(to.value - 1);
-      if (const auto* asked = std::get_if<ImageRequest>(&message)) host.copier->asked(from, *asked);
+      if (const auto* asked = std::get_if<ImageRequest>(&message))
+        host.copier->serve_chunk(from, *asked);
       if (const auto* part = std::get_if<ImageBytes>(&message)) host.copier->received(from, *part);
     });
     return true;
@@ -60,7 +61,7 @@ class ImageCopierTest : public ::testing::Test {
   [[nodiscard]] ImageCopy copy() const { return hosts_[2]->copier->copies().at(0); }
   void begin_fast_copy() {
     delay_ = 2ms;
-    ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+    ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
     executor_.run_for(20ms);
     hosts_[0]->transfers.list().at(0)->rate = 600 << 20;
   }
@@ -81,7 +82,7 @@ class ImageCopierTest : public ::testing::Test {
 };
 
 TEST_F(ImageCopierTest, a_copy_is_complete_and_rate_limited) {
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   EXPECT_TRUE(copy().in_progress);
   executor_.run_for(1500ms);
   EXPECT_FALSE(is_there());
@@ -94,18 +95,18 @@ TEST_F(ImageCopierTest, a_copy_is_complete_and_rate_limited) {
   EXPECT_EQ(hosts_[2]->arrivals, 1);
   EXPECT_TRUE(copy().in_progress) << "the copy counts as running until a poll lists the image";
   executor_.run_for(5s);
-  hosts_[2]->copier->tidy();
+  hosts_[2]->copier->clean_up_stale_transfers();
   EXPECT_TRUE(hosts_[2]->copier->copies().empty());
 }
 
 TEST_F(ImageCopierTest, lost_chunks_are_requested_again) {
   lose_every_ = 50;
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   EXPECT_TRUE(executor_.run_until([this] { return is_there(); }, 2min));
 }
 
 TEST_F(ImageCopierTest, another_source_resumes_the_copy) {
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   executor_.run_for(1s);
   cut_.insert(HostId{1});
   executor_.run_for(ImageCopier::silence_timeout + ImageCopier::ask_again);
@@ -113,14 +114,14 @@ TEST_F(ImageCopierTest, another_source_resumes_the_copy) {
   EXPECT_EQ(copy().failure.count, 1);
   EXPECT_EQ(copy().failure.error, "node1 sent no data for 10 s");
   const int before = parts_;
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(2)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(2)).ok());
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
   EXPECT_LT(parts_ - before, static_cast<int>(image_bytes / chunk_bytes)) << "not from the start";
 }
 
 TEST_F(ImageCopierTest, a_corrupt_copy_is_discarded) {
   hosts_[0]->directory.set_corrupt(true);
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   executor_.run_for(5s);
   EXPECT_FALSE(is_there());
   EXPECT_EQ(copy().failure.error, "the copy of web.qcow2 has the wrong SHA-256 checksum");
@@ -129,18 +130,19 @@ TEST_F(ImageCopierTest, a_corrupt_copy_is_discarded) {
 TEST_F(ImageCopierTest, a_copy_fails_if_the_source_image_changed) {
   const CopyImage before = order(1);
   hosts_[0]->directory.set({{"web.qcow2", "b"}});
-  ASSERT_TRUE(hosts_[2]->copier->begin(before).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(before).ok());
   executor_.run_for(1s);
   EXPECT_FALSE(is_there());
   EXPECT_EQ(copy().failure.error, "node1: image web.qcow2 is not on this host");
 }
 
 TEST_F(ImageCopierTest, a_second_copy_and_unrequested_chunks_are_refused) {
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   CopyImage other = order(2);
   other.image = "other.qcow2";
-  EXPECT_FALSE(hosts_[2]->copier->begin(other).ok());
-  EXPECT_TRUE(hosts_[2]->copier->begin(order(2)).ok()) << "the same image is already being copied";
+  EXPECT_FALSE(hosts_[2]->copier->begin_copy(other).ok());
+  EXPECT_TRUE(hosts_[2]->copier->begin_copy(order(2)).ok())
+      << "the same image is already being copied";
   // Another host sends the chunk that was requested from node1.
   const std::string digest = digest_of(order(1).content);
   hosts_[2]->copier->received(HostId{2}, {"web.qcow2", digest, 0, std::string(100, '?'), ""});
@@ -148,7 +150,7 @@ TEST_F(ImageCopierTest, a_second_copy_and_unrequested_chunks_are_refused) {
 }
 
 TEST_F(ImageCopierTest, a_copy_follows_its_rate_and_then_leaves_the_budget) {
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   executor_.run_for(100ms);
   hosts_[0]->transfers.list().at(0)->rate = chunk_bytes / 3;
   const int before = parts_;
@@ -158,22 +160,22 @@ TEST_F(ImageCopierTest, a_copy_follows_its_rate_and_then_leaves_the_budget) {
   hosts_[0]->transfers.list().at(0)->rate = 200 << 20;
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 3s));
   executor_.run_for(3s);
-  hosts_[0]->copier->tidy();
+  hosts_[0]->copier->clean_up_stale_transfers();
   EXPECT_TRUE(hosts_[0]->transfers.list().empty());
 }
 
 TEST_F(ImageCopierTest, an_abandoned_copy_is_deleted) {
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(1)).ok());
   executor_.run_for(1s);
   cut_.insert(HostId{1});
   executor_.run_for(ImageCopier::silence_timeout + ImageCopier::ask_again);
-  hosts_[2]->copier->tidy();
+  hosts_[2]->copier->clean_up_stale_transfers();
   EXPECT_EQ(hosts_[2]->copier->copies().size(), 1U);
   executor_.run_for(ImageCopier::kept_for);
-  hosts_[2]->copier->tidy();
+  hosts_[2]->copier->clean_up_stale_transfers();
   EXPECT_TRUE(hosts_[2]->copier->copies().empty());
   const int before = parts_;
-  ASSERT_TRUE(hosts_[2]->copier->begin(order(2)).ok());
+  ASSERT_TRUE(hosts_[2]->copier->begin_copy(order(2)).ok());
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
   EXPECT_EQ(parts_ - before, static_cast<int>(image_bytes / chunk_bytes)) << "from the start";
 }

@@ -11,11 +11,11 @@ int count_link_failures_during(const ActionSpec& work, bool is_abandoned = false
   LocalInstance local;
   auto& links = local.vm.emplace().primary.links;
   links = {{ReplicaLink::State::attached, 1}, {ReplicaLink::State::attached, 2}};
-  local.note_link({});
-  local.note_begin(work);
-  if (is_abandoned) local.note_abandoned(work);
+  local.count_link_failures({});
+  local.note_action_begin(work);
+  if (is_abandoned) local.note_action_abandoned(work);
   for (ReplicaLink& link : links) link.state = ReplicaLink::State::failed;
-  local.note_link({});
+  local.count_link_failures({});
   return local.replication.count;
 }
 

@@ -27,13 +27,13 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
       start.instance.disk = Disk::shared;
       start.instance.image = start.instance.spec.image = shared_image_;
     }
-    worker_->command(command(1, start));
+    worker_->handle_command(command(1, start));
     ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
     Configure configure;
     configure.incarnation = {test::worker_term, 1};
     configure.address = "10.0.0.11";
     configure.digest = "network-digest";
-    worker_->command(command(2, configure));
+    worker_->handle_command(command(2, configure));
     ASSERT_TRUE(executor_.run_until([this] { return !seen()->network_digest.empty(); }, 10s));
   }
 
@@ -56,7 +56,7 @@ struct SharedDiskMonitorTest : NetworkMonitorTest {
 
 // With native AIO, no thread of QEMU shows that it waits.
 TEST_F(SharedDiskMonitorTest, AGuestIsNotHungWhileItsStorageIs) {
-  worker_->storage().watch({{shared_image_}, {shared_image_}, {shared_image_}});
+  worker_->storage().set_questions({{shared_image_}, {shared_image_}, {shared_image_}});
   executor_.run_for(10s);
   executor_.hanging = {"storage /shared/nfs"};
   provider_.set_guest_silent(app1, true);
@@ -94,7 +94,7 @@ TEST_F(NetworkMonitorTest, TheStopOfAHungGuestDoesNotWaitForItsShutdown) {
   provider_.set_guest_silent(app1, true);
   provider_.set_ignores_shutdown(app1, true);
   fault_ = "it does not answer";
-  worker_->command(command(
+  worker_->handle_command(command(
       3, StopVm{.incarnation = {test::worker_term, 1}, .grace = 5min, .hang_timeout = 30s}));
   executor_.run_for(30s);
   EXPECT_EQ(seen()->silence.phase, Silence::Phase::running);
@@ -106,7 +106,7 @@ TEST_F(NetworkMonitorTest, TheStopOfAHungGuestDoesNotWaitForItsShutdown) {
 // The VM is paused then, and only the next command can resume it.
 TEST_F(NetworkMonitorTest, ASlowStopEndsWithTheHostLease) {
   provider_.set_ignores_shutdown(app1, true);
-  worker_->command(command(3, StopVm{{test::worker_term, 1}, 5min}));
+  worker_->handle_command(command(3, StopVm{{test::worker_term, 1}, 5min}));
   executor_.run_for(20s);
   host_lease_.host_lease_valid = false;
   executor_.run_for(5s);

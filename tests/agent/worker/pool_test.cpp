@@ -69,14 +69,15 @@ class PoolTest : public ::testing::Test {
       PolledVm polled;
       polled.metadata.instance = vm(i);
       polled.primary.links = {{ReplicaLink::State::attached, 1}, {ReplicaLink::State::copying, 2}};
-      replicator_.follow(polled);
+      replicator_.track_progress(polled);
     }
   }
   ~PoolTest() override { (void)host_.free(); }
 
   static InstanceName vm(int i) { return {"vm-" + std::to_string(i)}; }
   void act(int i, ActionSpec work) {
-    perform({vm(i), {1}, std::move(work), "", {"shop"}}, context_, [](const ActionResult&) {});
+    perform_action({vm(i), {1}, std::move(work), "", {"shop"}}, context_,
+                   [](const ActionResult&) {});
   }
   void replicate(const InstanceName& name, Replicate::Step step) {
     replicator_.perform(name, {"shop"}, {step}, [](const Outcome&) {});

@@ -15,13 +15,13 @@ class StandbyWorker : public WorkerTest {
   void boot_standby(Duration wait = 5s) {
     StartStandby start{start_vm(1).instance, {worker_term, 1}};
     start.instance.timeouts.boot = 60s;
-    worker_->command(command(1, start));
+    worker_->handle_command(command(1, start));
     executor_.run_for(wait);
   }
   void take_over() {
     StartVm start = start_vm(2);
     start.standby = {worker_term, 1};
-    worker_->command(command(2, start));
+    worker_->handle_command(command(2, start));
     executor_.run_for(1s);
   }
   State state() const { return worker_->report().standbys.at(0).state; }
@@ -40,7 +40,7 @@ TEST_F(StandbyWorker, a_takeover_needs_no_boot_and_a_late_removal_spares_the_vm)
   take_over();
   EXPECT_TRUE(seen().value().takes_commands());
   EXPECT_TRUE(worker_->report().standbys.empty());
-  worker_->command(command(3, StopStandby{{worker_term, 1}}));
+  worker_->handle_command(command(3, StopStandby{{worker_term, 1}}));
   executor_.run_for(1s);
   EXPECT_TRUE(running());
 }
@@ -81,7 +81,7 @@ TEST_F(StandbyWorker, a_dead_standby_is_reported_until_it_is_removed) {
   provider_.crash(app1);
   executor_.run_for(1s);
   EXPECT_EQ(state(), State::failed);
-  worker_->command(command(2, StopStandby{{worker_term, 1}}));
+  worker_->handle_command(command(2, StopStandby{{worker_term, 1}}));
   executor_.run_for(1s);
   EXPECT_TRUE(worker_->report().standbys.empty());
 }

@@ -21,17 +21,17 @@ TEST(TaskQuestions, AClientNeverGetsTheAnswerToAnEarlierQuestion) {
     return question + std::to_string(++count);
   };
   const std::jthread thread([&] { task.answer_questions(std::chrono::minutes(1), answer); });
-  EXPECT_FALSE(task.ask("slow"));
+  EXPECT_FALSE(task.poll_answer("slow"));
   while (!is_busy) std::this_thread::yield();
-  EXPECT_FALSE(task.ask("next"));
+  EXPECT_FALSE(task.poll_answer("next"));
   is_busy = false;
   // No answer is kept, so an error can be retried.
   for (const char* expected : {"next2", "next3"}) {
     std::optional<std::string> got;
-    while (!(got = task.ask("next"))) std::this_thread::yield();
+    while (!(got = task.poll_answer("next"))) std::this_thread::yield();
     EXPECT_EQ(*got, expected);
   }
-  EXPECT_FALSE(task.ask("close"));
+  EXPECT_FALSE(task.poll_answer("close"));
 }
 
 }  // namespace

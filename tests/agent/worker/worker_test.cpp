@@ -10,7 +10,7 @@ using test::WorkerTest;
 const Term term = test::worker_term;
 
 TEST_F(WorkerTest, DoesNotReportAnImageBeforeCheckingIt) {
-  worker_->storage().watch({.images = {"/var/tmp/a.img"}});
+  worker_->storage().set_questions({.images = {"/var/tmp/a.img"}});
   EXPECT_TRUE(worker_->report().images_asked.empty());
   executor_.run_for(1s);
   EXPECT_EQ(worker_->report().images_asked, (std::vector<std::string>{"/var/tmp/a.img"}));
@@ -19,13 +19,13 @@ TEST_F(WorkerTest, DoesNotReportAnImageBeforeCheckingIt) {
 TEST_F(WorkerTest, AMountThatHangsAffectsOnlyItsOwnImages) {
   const std::string hung = "/shared/dead/a.img", other = "/shared/live/b.img";
   executor_.hanging = {"storage /shared/dead"};
-  worker_->storage().watch({{hung, other}, {hung, other}, {hung, other}});
+  worker_->storage().set_questions({{hung, other}, {hung, other}, {hung, other}});
   executor_.run_for(10s);
   const auto stalls = [&](const std::string& image) {
     VmMetadata vm;
     vm.disk = Disk::shared;
     vm.spec.image = image;
-    return worker_->storage().stalls(vm);
+    return worker_->storage().has_stalled_external_disk(vm);
   };
   EXPECT_TRUE(stalls(hung));
   EXPECT_FALSE(stalls(other));
@@ -41,7 +41,7 @@ TEST_F(WorkerTest, AMountThatHangsAffectsOnlyItsOwnImages) {
 TEST_F(WorkerTest, StartsThatFindADiskLockedDoNotAddUp) {
   provider_.fail_next("create", {FailureKind::locked, "it is locked"}, 3);
   for (std::uint64_t number = 1; number <= 4; ++number) {
-    worker_->command(command(number, start_vm(number)));
+    worker_->handle_command(command(number, start_vm(number)));
     executor_.run_for(1s);
     EXPECT_EQ(seen()->start.locked, number < 4);
     EXPECT_EQ(seen()->start.count, number < 4 ? 1 : 0);
@@ -49,7 +49,7 @@ TEST_F(WorkerTest, StartsThatFindADiskLockedDoNotAddUp) {
 }
 
 TEST_F(WorkerTest, StartsAVmAndReportsWhenItsGuestAnswers) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(1s);
   ASSERT_TRUE(running());
   EXPECT_FALSE(seen()->takes_commands());
@@ -62,7 +62,7 @@ TEST_F(WorkerTest, StartsAVmAndReportsWhenItsGuestAnswers) {
 // The disk's last incarnation must survive a power cut, so that the leader can find the newest
 // disk.
 TEST_F(WorkerTest, ReportsTheLastIncarnationOfADiskAfterARestart) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(5s);
   provider_.lose_power();
   make_worker({});
@@ -73,7 +73,7 @@ TEST_F(WorkerTest, ReportsTheLastIncarnationOfADiskAfterARestart) {
 
   provider_.lose_disks();
   provider_.fail_next("run", {FailureKind::other, "QEMU has ended"}, 1);
-  worker_->command(command(2, start_vm(2)));
+  worker_->handle_command(command(2, start_vm(2)));
   executor_.run_for(1s);
   provider_.lose_power();
   make_worker({});
@@ -84,7 +84,7 @@ TEST_F(WorkerTest, ReportsTheLastIncarnationOfADiskAfterARestart) {
 
 // The process still has the file open, so the VM keeps running.
 TEST_F(WorkerTest, WarnsOnceIfTheDiskOfARunningVmIsDeleted) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(20s);
   EXPECT_TRUE(warnings_.empty());
   provider_.lose_disks();
@@ -97,7 +97,7 @@ TEST_F(WorkerTest, WarnsOnceIfTheDiskOfARunningVmIsDeleted) {
 // Rule 17: a command is on disk before it has any effect.
 TEST_F(WorkerTest, BeginsNoCommandBeforeItIsStored) {
   disk_takes_ = 2s;
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(1900ms);
   ASSERT_EQ(begun_.size(), 1U);
   EXPECT_FALSE(seen().has_value());
@@ -107,9 +107,9 @@ TEST_F(WorkerTest, BeginsNoCommandBeforeItIsStored) {
 
 // This also holds for a command that was queued behind another.
 TEST_F(WorkerTest, BeginsNoQueuedCommandBeforeItIsStored) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   disk_takes_ = 5s;
-  worker_->command(command(2, ResetVm{{term, 1}}));
+  worker_->handle_command(command(2, ResetVm{{term, 1}}));
   executor_.run_for(3s);
   ASSERT_TRUE(running());
   for (const std::string& call : provider_.calls()) EXPECT_NE(call, "reset " + app1.value);
@@ -120,9 +120,9 @@ TEST_F(WorkerTest, BeginsNoQueuedCommandBeforeItIsStored) {
 
 // Rule 17: a command that is not above the high-water mark has no effect.
 TEST_F(WorkerTest, PerformsACommandOnce) {
-  worker_->command(command(2, start_vm(1)));
-  worker_->command(command(2, start_vm(1)));
-  worker_->command(command(1, StopVm{{term, 1}, 0ms, false}));
+  worker_->handle_command(command(2, start_vm(1)));
+  worker_->handle_command(command(2, start_vm(1)));
+  worker_->handle_command(command(1, StopVm{{term, 1}, 0ms, false}));
   executor_.run_for(5s);
   EXPECT_EQ(begun_.size(), 1U);
   EXPECT_TRUE(running());
@@ -134,7 +134,7 @@ TEST_F(WorkerTest, RefusesAnotherBootStateTermOrLeaseEpoch) {
   wrong[1].state_id = "another";
   wrong[2].id.term = {2, HostId{1}};
   wrong[3].lease_epoch = 2;
-  for (const Command& one : wrong) worker_->command(one);
+  for (const Command& one : wrong) worker_->handle_command(one);
   executor_.run_for(5s);
   EXPECT_TRUE(begun_.empty());
   EXPECT_FALSE(seen().has_value());
@@ -145,7 +145,7 @@ TEST_F(WorkerTest, RefusesAnotherBootStateTermOrLeaseEpoch) {
 // Rule 17: the host lease is checked when the action begins, and again before the CPUs run.
 TEST_F(WorkerTest, DoesNotBeginWithoutAHostLease) {
   disk_takes_ = 1s;
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(500ms);
   host_lease_.host_lease_valid = false;
   host_lease_.lease_epoch = 0;
@@ -157,7 +157,7 @@ TEST_F(WorkerTest, DoesNotBeginWithoutAHostLease) {
 
 TEST_F(WorkerTest, StartsNoCpuIfTheHostLeaseEndsDuringCreation) {
   executor_.call_takes = 300ms;
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(100ms);  // The command is stored, and the VM is being created.
   host_lease_.host_lease_valid = false;
   host_lease_.lease_epoch = 0;
@@ -171,7 +171,7 @@ TEST_F(WorkerTest, StartsNoCpuIfTheHostLeaseEndsDuringCreation) {
 TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
   provider_.listen([](const VmEvent&) {});  // No VM event triggers an earlier poll.
   executor_.call_takes = 5ms;
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   bool effect_without_end = true;
   for (int i = 0; i < 100; ++i) {
     executor_.run_for(1ms);
@@ -188,7 +188,7 @@ TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
 
 // Rule 18: a hanging hypervisor leaves the state of the VMs unknown.
 TEST_F(WorkerTest, KeepsItsLastInventoryWhileTheHypervisorHangs) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
   executor_.hanging.insert(poll_strand);
@@ -230,7 +230,7 @@ TEST_F(WorkerTest, HasNoInventoryBeforeTheFirstSuccessfulPoll) {
 // After a boot there are no VMs, but there may be disks. A late libvirtd must not make the VM
 // restart elsewhere on an empty disk.
 TEST_F(WorkerTest, AfterABootTheDisksAloneAreAnInventory) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(2s);
   provider_.set_hypervisor_answers(false);
   fresh_boot_ = true;
@@ -269,7 +269,7 @@ TEST_F(WorkerTest, AfterABootHasNoInventoryUntilTheDisksAreListed) {
 
 // A process exit is reported without a poll, and frees the VM's capacity.
 TEST_F(WorkerTest, ReportsAProcessExitWhileTheHypervisorHangs) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
   const int cpus_free = worker_->report().capacity.cpus_free;
@@ -286,21 +286,21 @@ TEST_F(WorkerTest, ReportsAProcessExitWhileTheHypervisorHangs) {
 
 // The exit of an earlier incarnation does not affect the current VM.
 TEST_F(WorkerTest, AppliesAProcessExitToItsIncarnationOnly) {
-  worker_->command(command(1, start_vm(2)));
+  worker_->handle_command(command(1, start_vm(2)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
   executor_.hanging.insert(poll_strand);
-  worker_->event({VmEvent::What::died, app1, {term, 1}});
+  worker_->handle_vm_event({VmEvent::What::died, app1, {term, 1}});
   executor_.run_for(1s);
   EXPECT_TRUE(running());
 }
 
 // libvirt lists an exited VM for a while, which must not make it present again.
 TEST_F(WorkerTest, PrefersAProcessExitToAnOutdatedPoll) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  worker_->event({VmEvent::What::died, app1, {term, 1}});
+  worker_->handle_vm_event({VmEvent::What::died, app1, {term, 1}});
   executor_.run_for(5s);
   EXPECT_EQ(seen()->presence, Presence::absent);
 }
@@ -308,7 +308,7 @@ TEST_F(WorkerTest, PrefersAProcessExitToAnOutdatedPoll) {
 // The instance must start without backoff once the hypervisor is back.
 TEST_F(WorkerTest, DoesNotCountAStartThatTheHypervisorDidNotAnswer) {
   provider_.fail_next("create", {FailureKind::unreachable, "libvirtd hangs"}, 1);
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(1s);
   ASSERT_EQ(answers_.size(), 1U);
   EXPECT_FALSE(answers_[0].ok);
@@ -317,14 +317,14 @@ TEST_F(WorkerTest, DoesNotCountAStartThatTheHypervisorDidNotAnswer) {
 
 TEST_F(WorkerTest, CountsFailedStartsAndReportsTheError) {
   provider_.fail_next("create", {FailureKind::no_capacity, "out of memory"}, 2);
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(1s);
-  worker_->command(command(2, start_vm(2)));
+  worker_->handle_command(command(2, start_vm(2)));
   executor_.run_for(1s);
   ASSERT_TRUE(seen());
   EXPECT_EQ(seen()->start.count, 2);
   EXPECT_EQ(seen()->start.error, "out of memory");
-  worker_->command(command(3, start_vm(3)));
+  worker_->handle_command(command(3, start_vm(3)));
   executor_.run_for(1s);
   EXPECT_EQ(seen()->start.count, 0);
 }
@@ -332,7 +332,7 @@ TEST_F(WorkerTest, CountsFailedStartsAndReportsTheError) {
 // Once the failure is forgotten, the planner stops the VM elsewhere to try this host again.
 TEST_F(WorkerTest, RemembersForADayThatAStartFailed) {
   provider_.fail_next("create", {FailureKind::no_capacity, "out of memory"}, 1);
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(23h);
   ASSERT_TRUE(seen());
   EXPECT_EQ(seen()->start.count, 1);
@@ -357,7 +357,7 @@ TEST_F(WorkerTest, ReportsNoScriptsOrSecrets) {
   RunScript run;
   run.text = "secret text";
   run.input.environment["CIERZO_ATTRIBUTE_PASSWORD"] = "secret";
-  worker_->command(command(1, run));
+  worker_->handle_command(command(1, run));
   executor_.run_for(10ms);
   const Report report = worker_->report();
   ASSERT_EQ(report.unfinished.size(), 1U);
@@ -370,7 +370,7 @@ TEST_F(WorkerTest, ReportsAMigrationWithoutTheSshKey) {
   disk_takes_ = 10s;
   MigrateVm migrate;
   migrate.instance.ssh.key = "secret";
-  worker_->command(command(1, migrate));
+  worker_->handle_command(command(1, migrate));
   executor_.run_for(10ms);
   const Action reported = worker_->report().unfinished.at(0).action;
   EXPECT_TRUE(std::get<MigrateVm>(reported.work).instance.ssh.key.empty());
@@ -378,10 +378,10 @@ TEST_F(WorkerTest, ReportsAMigrationWithoutTheSshKey) {
 
 // A booting guest ignores the power button.
 TEST_F(WorkerTest, RepeatsTheShutdownRequest) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   provider_.set_ignores_shutdown(app1, true);
-  worker_->command(command(2, StopVm{{term, 1}, 30s, false}));
+  worker_->handle_command(command(2, StopVm{{term, 1}, 30s, false}));
   executor_.run_for(2s);
   provider_.set_ignores_shutdown(app1, false);
   EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 10s))
@@ -390,10 +390,10 @@ TEST_F(WorkerTest, RepeatsTheShutdownRequest) {
 
 // A restart of libvirtd must not turn a shutdown into a power cut.
 TEST_F(WorkerTest, RepeatsAShutdownRequestThatHasFailed) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   provider_.fail_next("shutdown", {FailureKind::other, "no power button"}, 1);
-  worker_->command(command(2, StopVm{{term, 1}, 30s, false}));
+  worker_->handle_command(command(2, StopVm{{term, 1}, 30s, false}));
   executor_.run_for(2s);
   EXPECT_TRUE(running());
   EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 5s));
@@ -401,14 +401,14 @@ TEST_F(WorkerTest, RepeatsAShutdownRequestThatHasFailed) {
 
 // The guest may be shutting down after the first request, so a failed repeat must not destroy it.
 TEST_F(WorkerTest, KeepsTheGracePeriodIfARepeatedRequestFails) {
-  worker_->command(command(1, start_vm(1)));
+  worker_->handle_command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   const auto count = [this](const std::string& call) {
     const auto calls = provider_.calls();
     return std::count(calls.begin(), calls.end(), call + " " + app1.value);
   };
   provider_.set_ignores_shutdown(app1, true);
-  worker_->command(command(2, StopVm{{term, 1}, 30s, false}));
+  worker_->handle_command(command(2, StopVm{{term, 1}, 30s, false}));
   executor_.run_for(1s);
   ASSERT_EQ(count("shutdown"), 1);
   provider_.fail_next("shutdown", {FailureKind::timeout, "libvirtd hangs"}, 2);
@@ -443,16 +443,16 @@ TEST_F(WorkerTest, AdmitsAMigrationOnceAndOnlyIfAnnounced) {
   EXPECT_EQ(ask(HostId{3}, order.id), 0) << "the leader has not announced the migration";
   Command late = order;
   late.id.term = {2, HostId{1}};
-  worker_->command(late);
+  worker_->handle_command(late);
   EXPECT_EQ(ask(HostId{3}, late.id), 0) << "the announcement is from an old term";
-  worker_->command(order);
+  worker_->handle_command(order);
   EXPECT_EQ(ask(HostId{4}, order.id), 0) << "it comes from another host";
   EXPECT_EQ(ask(HostId{3}, order.id), 1);
   EXPECT_EQ(ask(HostId{3}, order.id), 1) << "once";
   Command earlier = order;
   --earlier.id.sequence;
   for (const Command& again : {order, earlier}) {
-    worker_->command(again);
+    worker_->handle_command(again);
     EXPECT_EQ(ask(HostId{3}, again.id), 1) << "an announcement that is repeated, or late";
   }
   worker_.reset();
