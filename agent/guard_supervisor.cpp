@@ -14,7 +14,7 @@ void GuardSupervisor::run() {
 }
 
 void GuardSupervisor::check() {
-  election_.set_guarded(guard_.alive(executor_.now()) && guard_.complete());
+  election_.set_guarded(guard_.alive(executor_.now()) && guard_.knows_all_vms());
   const std::uint64_t changes = guard_.changes();
   const std::string current = guard_.error(executor_.now());
   if (changes == changes_ && current == error_) return;

@@ -56,7 +56,7 @@ void ReplicatedCatalogWriter::write(std::vector<election::CatalogChange> changes
 void ReplicatedCatalogWriter::prepare_with(Prepare prepare) {
   prepare_ = std::move(prepare);
   for (const QueuedWrite& write : std::exchange(queued_, {}))
-    complete(write.id, WriteOutcome::refused, "the leader has changed; nothing was changed");
+    finish_write(write.id, WriteOutcome::refused, "the leader has changed; nothing was changed");
 }
 
 void ReplicatedCatalogWriter::propose_queued() {
@@ -186,17 +186,18 @@ void ReplicatedCatalogWriter::end_recording_loss(HostId host) {
 // A write is acknowledged only while the leader lease is still valid. (rule 10)
 void ReplicatedCatalogWriter::finish(const election::WriteCommitted& fact) {
   const bool leads = node_.has_leader_lease(executor_.now());
-  complete(fact.write, leads ? WriteOutcome::committed : WriteOutcome::unknown,
-           lease_ended_during_write);
+  finish_write(fact.write, leads ? WriteOutcome::committed : WriteOutcome::unknown,
+               lease_ended_during_write);
 }
 
 void ReplicatedCatalogWriter::finish(const election::WriteUnknown& fact) {
-  complete(fact.write, WriteOutcome::unknown, lease_ended_during_write);
+  finish_write(fact.write, WriteOutcome::unknown, lease_ended_during_write);
 }
 
 void ReplicatedCatalogWriter::finish(const election::WriteRefused& fact) {
   const auto [outcome, text] = outcome_of_refusal(fact.reason);
-  complete(fact.write, outcome, text + election::to_string(fact.quorum_status, node_.members()));
+  finish_write(fact.write, outcome,
+               text + election::to_string(fact.quorum_status, node_.members()));
 }
 
 election::WriteId ReplicatedCatalogWriter::add_pending(std::vector<std::string> keys,
@@ -206,8 +207,8 @@ election::WriteId ReplicatedCatalogWriter::add_pending(std::vector<std::string> 
   return id;
 }
 
-void ReplicatedCatalogWriter::complete(election::WriteId id, WriteOutcome outcome,
-                                       const std::string& why) {
+void ReplicatedCatalogWriter::finish_write(election::WriteId id, WriteOutcome outcome,
+                                           const std::string& why) {
   const auto ended = pending_.extract(id);
   if (ended && ended.mapped().done) ended.mapped().done(outcome, why);
   propose_queued();

@@ -109,7 +109,7 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
 
   void propose_queued();
   [[nodiscard]] election::WriteId add_pending(std::vector<std::string> keys, WriteDone done);
-  void complete(election::WriteId id, WriteOutcome outcome, const std::string& why);
+  void finish_write(election::WriteId id, WriteOutcome outcome, const std::string& why);
   void end_recording_loss(HostId host);
   void emit_members();
   void delete_maintenance(HostId host);

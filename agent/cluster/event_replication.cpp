@@ -55,7 +55,7 @@ void EventReplication::flush() {
   }
   if (archive_ != nullptr) {
     if (std::vector<Event> all = events_.replicable(from, false); !all.empty()) {
-      archive_->keep(std::move(all));
+      archive_->store_events(std::move(all));
     }
   }
   await_next_event();

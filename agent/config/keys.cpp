@@ -33,7 +33,7 @@ FenceDevice& fence_of(Draft& draft) {
 
 // Assigns the value if it was parsed successfully.
 template <class Value, class Target>
-void keep(std::optional<Value> value, Target& target) {
+void set_if_valid(std::optional<Value> value, Target& target) {
   if (value) target = static_cast<Target>(std::move(*value));
 }
 
@@ -77,9 +77,11 @@ const std::vector<Key>& keys() {
       {"host.id", "",
        "The ID of this host, from 1 to 65535, which must never change. In an election, the voter "
        "with the lowest ID is preferred as the leader.",
-       [](Draft& d, const Field& f) { keep(f.number(1, host_id_max), d.config.self.value); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.number(1, host_id_max), d.config.self.value);
+       }},
       {"host.name", "", "The name of this host. It must match the host's entry in `hosts`.",
-       [](Draft& d, const Field& f) { keep(f.name(), d.config.name); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.name(), d.config.name); }},
       {"listen", default_listen,
        "The address and port on which this agent accepts connections from other agents. The port "
        "is 7400 if you omit it. With redundant links, give a list that covers every link.",
@@ -90,10 +92,10 @@ const std::vector<Key>& keys() {
        "The ID of a host. `hosts` lists every host including this one, and only seeds the first "
        "start; change the members later with `agentctl host`.",
        [](Draft& d, const Field& f) {
-         keep(f.number(1, host_id_max), d.hosts.back().host.id.value);
+         set_if_valid(f.number(1, host_id_max), d.hosts.back().host.id.value);
        }},
       {"hosts[].name", "", "The name of the host, which must be unique in the cluster.",
-       [](Draft& d, const Field& f) { keep(f.name(), d.hosts.back().host.name); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.name(), d.hosts.back().host.name); }},
       {"hosts[].address", "",
        "The address of the host's agent with an optional port, such as `10.77.0.11`, "
        "`[fd00::1]:7400` or a DNS name. For redundant links, give a list of IP addresses, in the "
@@ -105,7 +107,7 @@ const std::vector<Key>& keys() {
          d.hosts.back().host.more_addresses.assign(all.begin() + 1, all.end());
        }},
       {"hosts[].key", "", "The public key of the host, in quotes. `agentctl keygen` prints it.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.hosts.back().host.key); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.hosts.back().host.key); }},
       {"hosts[].voter", "true if there are at most 7 hosts",
        "Whether the host counts toward quorum. Use an odd number of voters, at most 7.",
        [](Draft& d, const Field& f) { d.hosts.back().voter = f.boolean(); }},
@@ -113,7 +115,7 @@ const std::vector<Key>& keys() {
        "The fence agent that powers the host off when self-fencing is not enough, such as "
        "`fence_ipmilan` from the package fence-agents. Omit `fence` for a host without power "
        "fencing.",
-       [](Draft& d, const Field& f) { keep(f.text(), fence_of(d).agent); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), fence_of(d).agent); }},
       {"hosts[].fence.options", "none",
        "The options of the fence agent, such as `{ip: 192.0.2.21, username: cierzo}`. Give the "
        "password through `passwd_file` or `passwd_script`.",
@@ -121,29 +123,29 @@ const std::vector<Key>& keys() {
       {"hosts[].witness", "false",
        "Whether the host is a witness, a voter that runs no VMs and needs no libvirt. A witness "
        "lets a two-host cluster keep quorum when one host fails.",
-       [](Draft& d, const Field& f) { keep(f.boolean(), d.hosts.back().host.witness); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.boolean(), d.hosts.back().host.witness); }},
       {"secret_key_file", "",
        "The file with this host's secret key, which must have mode 0600. `agentctl keygen` creates "
        "it.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.secret_key_file); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.secret_key_file); }},
       {"hypervisor", default_hypervisor, "The libvirt URI of this host's hypervisor.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.hypervisor); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.config.hypervisor); }},
       {"images", default_images,
        "The directory of the base images that manifests name without a path.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.images); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.images); }},
       {"networks[].name", "",
        "The name of a guest network. The `interfaces` of a manifest refer to it.",
-       [](Draft& d, const Field& f) { keep(f.name(), d.config.networks.back().name); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.name(), d.config.networks.back().name); }},
       {"networks[].cidr", "none",
        "The address range of the network, such as `10.78.0.0/16` or `fd00:78::/64`. An interface "
        "is "
        "attached to the network that contains its static address. Without a range, the network has "
        "only DHCP and unmanaged interfaces.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().cidr); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.config.networks.back().cidr); }},
       {"networks[].bridge", "", "The bridge that connects VMs to the network on this host.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().bridge); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.config.networks.back().bridge); }},
       {"networks[].gateway", "none", "The default gateway of the guests in the network.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().gateway); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.config.networks.back().gateway); }},
       {"networks[].dns", "none",
        "The DNS server of the guests in the network, or a list of servers.",
        [](Draft& d, const Field& f) { d.config.networks.back().dns = f.texts(); }},
@@ -158,18 +160,20 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.networks.back().dhcp_servers = f.texts(); }},
       {"networks[].range", "none",
        "The IPv4 addresses that `agentctl create` gives to new VMs, such as `10.78.1.100-199`.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().range); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.config.networks.back().range); }},
       {"networks[].cluster", "false",
        "Whether the entry applies only to the first start. The cluster then stores it, and "
        "`agentctl network set` changes it. "
        "Any other entry is a network of this host alone, or gives this host's bridge for the "
        "cluster's network of that name.",
-       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.networks.back().of_cluster); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.boolean(), d.config.networks.back().of_cluster);
+       }},
       {"networks[].probe", "true",
        "Whether the host monitors the network: its uplink, and its VMs and gateway with ARP "
        "probes. Turn it off if "
        "the bridge's own interface is not in the guests' VLAN, or if a filter drops the probes.",
-       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.networks.back().probe); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.boolean(), d.config.networks.back().probe); }},
       {"filter.trusted_vms", "none",
        "The instance, or list of instances, that the packet filter lets reach the hosts' ports for "
        "agents and replicas, such as a router between the hosts. They may also be among the "
@@ -184,7 +188,9 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},
       {"capacity.cpus", "8 per host CPU that is not reserved",
        "The total number of virtual CPUs that VMs may have on this host.",
-       [](Draft& d, const Field& f) { keep(f.number(1, cpus_max), d.config.capacity.cpus); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.number(1, cpus_max), d.config.capacity.cpus);
+       }},
       {"capacity.reserved_memory",
        "512 MiB or 3% of the memory, whichever is more; 25% below 2 GiB",
        "The memory that is reserved for the host itself. It cannot be combined with "
@@ -194,14 +200,14 @@ const std::vector<Key>& keys() {
        "The number of CPUs that are reserved for the host itself. It cannot be combined with "
        "`capacity.cpus`.",
        [](Draft& d, const Field& f) {
-         keep(f.number(0, cpus_max), d.config.capacity.reserved_cpus);
+         set_if_valid(f.number(0, cpus_max), d.config.capacity.reserved_cpus);
        }},
       {"state", default_state,
        "The directory for this host's votes, its copy of the catalog, the events and the local VM "
        "disks. Never restore `state.db` in it from a backup.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.state); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.state); }},
       {"socket", default_socket, "The path of the control socket that `agentctl` connects to.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.socket); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.socket); }},
       {"control.admins", "none",
        "The group, or list of groups, with full access to the control socket. Members can become "
        "root on every host of the cluster.",
@@ -226,16 +232,18 @@ const std::vector<Key>& keys() {
        "The address and port of the web page, the metrics and the HTTP API, or `off`. Any address "
        "other than loopback requires `http.certificate` and `http.key`, and clients there need a "
        "login or a token. `cluster init` and `host join` set it to all addresses.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.http.listen); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.text(), d.config.http.listen); }},
       {"http.certificate", "none", "The PEM file with the TLS certificate and its chain.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.certificate); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.absolute_path(), d.config.http.certificate);
+       }},
       {"http.key", "none",
        "The PEM file with the certificate's private key, which must have mode 0600.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.key); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.http.key); }},
       {"http.anonymous", "true on loopback, otherwise false",
        "Whether local clients may read the status and the metrics without a token. `agentctl token "
        "create` makes tokens.",
-       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.http.anonymous); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.boolean(), d.config.http.anonymous); }},
       {"http.names", "none",
        "The DNS name, or list of names, under which browsers may reach the web page. `localhost` "
        "and IP addresses are always accepted, and so is any name if the listener has TLS and no "
@@ -244,30 +252,34 @@ const std::vector<Key>& keys() {
       {"hooks", default_hooks,
        "The directory of programs that run on events: this host gains or loses the leadership, a "
        "host is lost, a VM is replaced, or a circuit breaker opens.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.hooks); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.hooks); }},
       {"autoscale_programs", default_autoscale_programs,
        "The directory of the programs that `autoscale.program` in a manifest can name. Install "
        "them on every voter, because the leader runs them.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.autoscale_programs); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.absolute_path(), d.config.autoscale_programs);
+       }},
       {"upgrade.program", default_upgrade_program,
        "The program that `agentctl host upgrade` runs on this host. Only root may be able to "
        "change it.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.upgrade_program); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.upgrade_program); }},
       {"upgrade.reboot_program", default_reboot_program,
        "The program with which `agentctl host upgrade` reboots this host.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.reboot_program); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.reboot_program); }},
       {"guard.shared_memory", default_guard_memory,
        "The file through which the agent shares the host lease with the guard, the self-fencing "
        "watchdog. It must match `cierzo-guard --shared-memory`.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.shared_memory); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.absolute_path(), d.config.guard.shared_memory);
+       }},
       {"guard.program", "none",
        "The path of `cierzo-guard`, if the agent should start it. Leave it unset where systemd "
        "starts the guard.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.program); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.guard.program); }},
       {"guard.require", "true",
        "Whether this host runs VMs only while its guard is running. `false` disables self-fencing, "
        "so a network partition can make a VM run twice (split brain).",
-       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.guard.require); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.boolean(), d.config.guard.require); }},
       {"timing.profile", "default",
        "The set of default timeouts: `default`, or `fast` for quicker failover on a quiet network. "
        "The timeouts only seed a new cluster; change them later with `agentctl cluster timing`.",
@@ -307,46 +319,54 @@ const std::vector<Key>& keys() {
       {"timing.resync_interval", "30s",
        "How often the leader compares the desired and the observed state even if no change was "
        "reported. Each host uses its own value while it leads.",
-       [](Draft& d, const Field& f) { keep(f.duration(), d.config.resync_interval); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.duration(), d.config.resync_interval); }},
       {"recovery.mass_failure_threshold", "50%",
        "Mass-failure protection stops failover while more than this share of the hosts is lost or "
        "unreachable. Set the same value on every host.",
-       [](Draft& d, const Field& f) { keep(f.share(), d.config.mass_failure_share); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.share(), d.config.mass_failure_share); }},
       {"recovery.max_concurrent_starts", "0",
        "The largest number of VMs in the cluster that may be starting or booting at once. 0 means "
        "no limit.",
-       [](Draft& d, const Field& f) { keep(f.number(0, starts_limit), d.config.starts_max); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.number(0, starts_limit), d.config.starts_max);
+       }},
       {"recovery.max_concurrent_starts_per_host", "8",
        "The largest number of VMs on one host that may be starting or booting at once. A boot "
        "counts for at most 30 s. 0 means no limit. Set the same value on every host.",
-       [](Draft& d, const Field& f) { keep(f.number(0, starts_limit), d.config.host_starts_max); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.number(0, starts_limit), d.config.host_starts_max);
+       }},
       {"recovery.evacuate_degraded_hosts", "true",
        "Whether replicas and VMs move off a degraded host automatically. Set the same value on "
        "every host.",
-       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.evacuates_degraded_hosts); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.boolean(), d.config.evacuates_degraded_hosts);
+       }},
       {"recovery.failover_capacity", "1 with three or more hosts, otherwise 0",
        "The number of host failures for which the other hosts should have free capacity (N+1). "
        "`agentctl status`, `plan` and `apply` warn if they do not. Replicas reserve memory for "
        "that many failures, and at least for one.",
-       [](Draft& d, const Field& f) { keep(f.number(0, failover_hosts_max), d.config.reserve); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.number(0, failover_hosts_max), d.config.reserve);
+       }},
       {"recovery.hung_disk_timeout", "30s",
        "How long this host's disk may complete no write before its VMs fail over to their "
        "replicas. With `off`, they wait for the disk.",
        [](Draft& d, const Field& f) {
          d.config.hung_disk_timeout = {};
-         if (f.text() != "off") keep(f.duration(), d.config.hung_disk_timeout);
+         if (f.text() != "off") set_if_valid(f.duration(), d.config.hung_disk_timeout);
        }},
       {"recovery.boot_grace_period", "1m",
        "How long the cluster waits for a host after its shutdown, a full-cluster outage or a loss "
        "of quorum. After that its "
        "stateless VMs restart elsewhere on empty disks, and its stateful VMs without a replica "
        "keep waiting.",
-       [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_grace_period); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.duration(), d.config.boot_grace_period); }},
       {"retention.period", "7d",
        "How long this host keeps a superseded disk before it deletes it, such as `30m`, `12h` or "
        "`7d`.",
        [](Draft& d, const Field& f) {
-         keep(f.duration(retention_max), d.config.retention.period);
+         set_if_valid(f.duration(retention_max), d.config.retention.period);
        }},
       {"retention.min_free", "10% of the file system, at most 20 GiB",
        "The free disk space below which retained stateless disks are deleted early, oldest first. "
@@ -362,16 +382,20 @@ const std::vector<Key>& keys() {
       {"migration.shutdown_time", "5m",
        "How long this host live-migrates its VMs when it is powered off or rebooted. The VMs that "
        "have not left by then are shut down.",
-       [](Draft& d, const Field& f) { keep(f.duration(), d.config.shutdown_migration_time); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.duration(), d.config.shutdown_migration_time);
+       }},
       {"migration.link", "0",
        "The cluster link that carries live migrations and image copies from this host, counted "
        "from 0. While it is down, another link does.",
-       [](Draft& d, const Field& f) { keep(f.number(0, links_max - 1), d.config.migration_link); }},
+       [](Draft& d, const Field& f) {
+         set_if_valid(f.number(0, links_max - 1), d.config.migration_link);
+       }},
       {"replication.link", "0",
        "The cluster link that carries replicated disks from this host, counted from 0. While it "
        "is down, new replicas use another link.",
        [](Draft& d, const Field& f) {
-         keep(f.number(0, links_max - 1), d.config.replication_link);
+         set_if_valid(f.number(0, links_max - 1), d.config.replication_link);
        }},
       {"replication.scrub_rate_limit", "50 MiB",
        "The most data per second that a scrub reads on this host, or 0 for no limit.",
@@ -398,17 +422,17 @@ const std::vector<Key>& keys() {
        "runs no VMs with `disk: rbd`.",
        [](Draft& d, const Field& f) { d.config.ceph.monitors = f.texts(); }},
       {"ceph.pool", "", "The Ceph pool of the RBD disks. Set the same pool on every host.",
-       [](Draft& d, const Field& f) { keep(f.name(), d.config.ceph.pool); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.name(), d.config.ceph.pool); }},
       {"ceph.user", "cierzo", "The Ceph user, without `client.`.",
-       [](Draft& d, const Field& f) { keep(f.name(), d.config.ceph.user); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.name(), d.config.ceph.user); }},
       {"ceph.keyring", "/etc/ceph/ceph.client.USER.keyring",
        "The keyring with the key of the Ceph user, as `ceph auth get` writes it. Only root needs "
        "to read it.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.ceph.keyring); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.absolute_path(), d.config.ceph.keyring); }},
       {"ceph.prefix", "cierzo",
        "The start of the names of this cluster's RBD images. Set the same prefix on every host, "
        "and different ones for clusters that share a pool.",
-       [](Draft& d, const Field& f) { keep(f.name(), d.config.ceph.prefix); }},
+       [](Draft& d, const Field& f) { set_if_valid(f.name(), d.config.ceph.prefix); }},
       {"types", "none",
        "A directory of custom resource types, or a list of them. The built-in types and "
        "`/etc/cierzo/types` are always searched.",
@@ -417,7 +441,7 @@ const std::vector<Key>& keys() {
        "How this host runs VMs: `kvm`, `qemu` for emulation, or `auto` to use KVM where it is "
        "available.",
        [](Draft& d, const Field& f) {
-         keep(f.one_of({"auto", "kvm", "qemu"}), d.config.virtualization);
+         set_if_valid(f.one_of({"auto", "kvm", "qemu"}), d.config.virtualization);
        }},
       {"log.level", "info",
        "The lowest level that is logged: `debug`, `info`, `warning` or `error`.",

@@ -92,7 +92,7 @@ EventStore::EventStore(const std::string& directory, std::size_t rows_max,
 
 EventStore::~EventStore() { writer_.join(); }
 
-void EventStore::keep(std::vector<Event> events) {
+void EventStore::store_events(std::vector<Event> events) {
   if (events.empty() || waiting_ + events.size() > waiting_max) return;
   waiting_ += events.size();
   asio::post(writer_, [this, taken = std::move(events)] {

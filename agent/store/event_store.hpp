@@ -32,7 +32,7 @@ class EventStore final : public EventArchive {
   EventStore& operator=(const EventStore&) = delete;
 
   [[nodiscard]] std::vector<Event> loaded() override { return std::exchange(loaded_, {}); }
-  void keep(std::vector<Event> events) override;
+  void store_events(std::vector<Event> events) override;
 
  private:
   void begin();

@@ -62,7 +62,7 @@ class EventArchive {
   // Returns the events that earlier runs of the agent kept, oldest first.
   [[nodiscard]] virtual std::vector<Event> loaded() = 0;
   // Appends the events and returns at once. Some are dropped if the disk is too slow for too long.
-  virtual void keep(std::vector<Event> events) = 0;
+  virtual void store_events(std::vector<Event> events) = 0;
 };
 
 }  // namespace cierzo

@@ -53,12 +53,13 @@ class LossSimulation {
         siblings_(cluster.desired.size()) {}
 
   // Places every instance where it is or will be. Returns false if that would take too long.
-  bool settle();
+  bool place_all_instances();
   // Describes the first loss of `number` hosts or of a zone for which the capacity is insufficient.
   // With `try_all` it goes on to the other losses, which completes shortage().
   Reason first_without_capacity(std::size_t number, bool try_all = false);
   [[nodiscard]] const CapacityShortage& shortage() const { return shortage_; }
-  // Returns where the instances are now, by priority. Call it once, instead of settle().
+  // Returns where the instances are now, by priority. Call it once, instead of
+  // place_all_instances().
   Locations locate();
   // Returns what the loss would do to these instances, and leaves the hosts as they were.
   std::vector<LossEffect> try_loss(const Locations& all, const std::set<HostId>& lost);
@@ -267,7 +268,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   if (needs_replica_host(instance)) add_replicated(placed, *on, false);
 }
 
-bool LossSimulation::settle() {
+bool LossSimulation::place_all_instances() {
   std::vector<Placed> missing;
   for (const std::size_t i : by_priority(cluster_.desired)) {
     for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
@@ -618,7 +619,7 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
   }
   const int number = losses_to_survive(cluster);
   LossSimulation simulation(cluster);
-  if (!simulation.settle()) {
+  if (!simulation.place_all_instances()) {
     return {.unplaced = 1,
             .why_unplaced = {ReasonCode::concurrency_limit, "too many VMs are waiting"}};
   }
@@ -653,7 +654,7 @@ Reason missing_failover_capacity(ClusterState cluster) {
     if (host.state == HostState::online && !host.inventory_known) return {};
   }
   LossSimulation simulation(cluster);
-  if (!simulation.settle()) return {};
+  if (!simulation.place_all_instances()) return {};
   return simulation.first_without_capacity(static_cast<std::size_t>(number));
 }
 

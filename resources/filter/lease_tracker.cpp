@@ -168,7 +168,8 @@ void LeaseTracker::adopt(const Lease& lease, Time now) {
   unchecked_ = lease;
 }
 
-void LeaseTracker::settle(const std::string& address, const std::string& other_user, Time now) {
+void LeaseTracker::record_conflict_check(const std::string& address, const std::string& other_user,
+                                         Time now) {
   if (!unchecked_ || unchecked_->address != address) return;
   const Lease lease = *std::exchange(unchecked_, std::nullopt);
   if (other_user.empty()) return grant(lease, now);

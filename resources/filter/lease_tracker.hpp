@@ -50,10 +50,10 @@ class LeaseTracker {
   void end();
 
   // Returns a lease that awaits the check that no other system has its address. A new one does not
-  // count before settle(), and an adopted one counts until then.
+  // count before record_conflict_check(), and an adopted one counts until then.
   [[nodiscard]] const std::optional<Lease>& unchecked() const { return unchecked_; }
   // `other_user` names the system that has the address, and is empty if there is none.
-  void settle(const std::string& address, const std::string& other_user, Time now);
+  void record_conflict_check(const std::string& address, const std::string& other_user, Time now);
 
   [[nodiscard]] const ObservedInterface& state() const { return state_; }
 

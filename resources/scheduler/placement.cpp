@@ -571,7 +571,7 @@ void CapacityLedger::give_back(HostId id, const Instance& instance) {
   affinity_.remove(id, instance);
 }
 
-void CapacityLedger::keep(HostId id, const Instance& instance) {
+void CapacityLedger::protect_from_dependents(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   kept_ = true;
@@ -579,7 +579,7 @@ void CapacityLedger::keep(HostId id, const Instance& instance) {
   capacity->cpus_kept += instance.vcpus;
 }
 
-void CapacityLedger::forget_kept() {
+void CapacityLedger::clear_protected_capacity() {
   if (!kept_) return;
   kept_ = false;
   for (FreeCapacity& capacity : hosts_) {

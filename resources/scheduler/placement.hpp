@@ -98,9 +98,9 @@ class CapacityLedger {
                                                   const InFlight* command) const;
   // Sets the memory of a standby aside, unless its replica has done that.
   void reserve_for_standby(HostId id, const VmSpec& spec);
-  // Protects capacity from the instance's dependents, until forget_kept() is called.
-  void keep(HostId id, const Instance& instance);
-  void forget_kept();
+  // Protects capacity from the instance's dependents, until clear_protected_capacity() is called.
+  void protect_from_dependents(HostId id, const Instance& instance);
+  void clear_protected_capacity();
 
  private:
   void set_reserved(HostId id, const Instance& instance, const HostView* primary);

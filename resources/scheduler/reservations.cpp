@@ -37,7 +37,7 @@ Reservations::Reservations(const ClusterState& cluster, const StateIndex& index)
 void Reservations::begin_resource() {
   siblings_of_.reset();
   claimants_.clear();
-  ledger_.forget_kept();
+  ledger_.clear_protected_capacity();
 }
 
 void Reservations::note_start(HostId on, const Instance& instance) {
@@ -90,7 +90,7 @@ void Reservations::release_destination(const Instance& instance) {
 void Reservations::claim(const Claim& claim, bool holds_dependents) {
   claims_.push_back(claim);
   if (holds_dependents) claimants_.push_back(claim.instance);
-  ledger_.keep(claim.on, *claim.instance);
+  ledger_.protect_from_dependents(claim.on, *claim.instance);
 }
 
 const Instance* Reservations::claimant_before(const Type& type, const Instance& instance) const {

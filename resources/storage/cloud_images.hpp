@@ -12,7 +12,7 @@ struct CloudImage {
   std::string file, checksums;
   std::string user;       // The account that gets the SSH keys.
   std::string disk_size;  // That of a new VM. Empty if the image's own size is enough.
-  bool runs_commands;     // Its guest agent permits guest-exec.
+  bool runs_commands;     // Its guest agent allows guest-exec.
 
   // Returns its name in the image directory.
   [[nodiscard]] std::string image() const { return name + ".qcow2"; }

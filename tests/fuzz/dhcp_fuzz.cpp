@@ -20,7 +20,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   tracker.see_reply(frame, {});
   if (const auto lease = tracker.unchecked()) {
     if (!lease->address.starts_with("10.0.0.") || lease->address == "10.0.0.1") std::abort();
-    tracker.settle(lease->address, "", {});
+    tracker.record_conflict_check(lease->address, "", {});
   }
   tracker.see_request(frame);
   return 0;

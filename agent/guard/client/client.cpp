@@ -192,7 +192,7 @@ bool GuardClient::alive(Time now) const {
 std::string GuardClient::error(Time now) const {
   if (shm() == nullptr) return why_not_open_;
   if (!alive(now)) return std::string("the guard is not running or hangs; ") + start_hint;
-  if (!complete()) return "the guard is waiting for libvirtd to list the running VMs";
+  if (!knows_all_vms()) return "the guard is waiting for libvirtd to list the running VMs";
   return {};
 }
 
@@ -232,7 +232,7 @@ void GuardClient::disarm() {
   guard::futex_wake(shm()->doorbell);
 }
 
-bool GuardClient::complete() const { return shm() != nullptr && shm()->complete != 0; }
+bool GuardClient::knows_all_vms() const { return shm() != nullptr && shm()->complete != 0; }
 
 void GuardClient::set_complete(std::uint64_t mapping_id) {
   const std::lock_guard lock(mutex_);

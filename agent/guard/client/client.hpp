@@ -34,7 +34,7 @@ class GuardClient : public Guard {
   void set_durations(Duration host_lease, Duration destroy_after) override;
   void set_ordinary_lease(Duration length) override;
   void disarm() override;
-  [[nodiscard]] bool complete() const override;
+  [[nodiscard]] bool knows_all_vms() const override;
   void set_complete(std::uint64_t mapping_id) override;
   [[nodiscard]] std::uint64_t mapping_id() const override;
   void set_released(const InstanceName& name, bool released) override;

@@ -48,7 +48,7 @@ class Guard {
   // True if the guard manages every VM that may be running. This holds after the first full poll of
   // libvirt since boot, and stays true because no VM runs before the guard has it. Until then the
   // host sends no stamps.
-  [[nodiscard]] virtual bool complete() const = 0;
+  [[nodiscard]] virtual bool knows_all_vms() const = 0;
   // Any thread. Records a full poll, if the mapping has not changed since the poll began with this
   // `mapping_id`.
   virtual void set_complete(std::uint64_t mapping_id) = 0;
@@ -90,7 +90,7 @@ class NoGuard : public Guard {
   void set_deadline(Time deadline, Time) override { deadline_ = deadline; }
   void set_durations(Duration, Duration) override {}
   void disarm() override { deadline_ = Time{}; }
-  [[nodiscard]] bool complete() const override { return true; }
+  [[nodiscard]] bool knows_all_vms() const override { return true; }
   void set_complete(std::uint64_t) override {}
   [[nodiscard]] std::uint64_t mapping_id() const override { return 0; }
   void set_released(const InstanceName&, bool) override {}

@@ -215,7 +215,7 @@ void LeaseWatch::check_new_leases() {
     const std::string other = !macs.empty() ? print_mac(*macs.begin())
                               : target.vlan == 0 && is_own_address(address) ? "its host"
                                                                             : "";
-    tap->tracker.settle(address, other, lease_clock());
+    tap->tracker.record_conflict_check(address, other, lease_clock());
   }
 }
 

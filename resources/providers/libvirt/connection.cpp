@@ -236,7 +236,7 @@ bool serve(const State& state) {
 }
 
 // The reconnecting thread. Its state may outlive the Link. The event loop outlives its connections.
-void keep(const State& state) {
+void keep_connected(const State& state) {
   const auto loop = event_loop();
   std::int64_t failures = 0;
   std::unique_lock lock(state->mutex);
@@ -266,7 +266,7 @@ Link::Link(std::string uri, std::shared_ptr<VmEventSink> sink)
   state_->uri = std::move(uri);
   state_->sink = std::move(sink);
   std::thread([state = state_] {
-    keep(state);
+    keep_connected(state);
     const std::lock_guard lock(state->mutex);
     state->ended = true;
     state->changed.notify_all();

@@ -20,7 +20,7 @@ class ReplicatedLogs : public ::testing::Test {
       return true;
     }
     std::vector<Event> loaded() override { return disk; }
-    void keep(std::vector<Event> kept) override {
+    void store_events(std::vector<Event> kept) override {
       disk.insert(disk.end(), kept.begin(), kept.end());
     }
 

@@ -112,9 +112,9 @@ TEST_F(GuardProcess, a_poll_completes_only_the_mapping_that_it_began_with) {
     return client_->mapping_id() != mapping_id && client_->alive(clock_.now());
   }));
   client_->set_complete(mapping_id);
-  EXPECT_FALSE(client_->complete());
+  EXPECT_FALSE(client_->knows_all_vms());
   client_->set_complete(client_->mapping_id());
-  EXPECT_TRUE(client_->complete());
+  EXPECT_TRUE(client_->knows_all_vms());
 }
 
 TEST_F(GuardProcess, pauses_again_after_a_foreign_sigcont) {
@@ -222,7 +222,7 @@ TEST_F(GuardProcess, a_restarted_agent_finds_the_registered_processes) {
   client_->set_complete(client_->mapping_id());
   const Time deadline = client_->deadline();
   connect();
-  EXPECT_TRUE(client_->complete());
+  EXPECT_TRUE(client_->knows_all_vms());
   EXPECT_EQ(client_->deadline(), deadline);
   host_lease(0ms);
   EXPECT_TRUE(becomes(child, 'T'));

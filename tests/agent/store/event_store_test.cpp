@@ -37,8 +37,8 @@ class EventFileTest : public testing::Test {
 TEST_F(EventFileTest, KeepsTheNewestAcrossRestarts) {
   {
     EventStore file(directory_.path, 3, warn());
-    for (std::uint64_t number = 1; number <= 5; ++number) file.keep({event(number)});
-    file.keep({event(5)});
+    for (std::uint64_t number = 1; number <= 5; ++number) file.store_events({event(number)});
+    file.store_events({event(5)});
   }
   const std::vector<Event> kept = loaded(3);
   ASSERT_EQ(kept.size(), 3U);
@@ -57,7 +57,7 @@ TEST_F(EventFileTest, ACorruptFileLosesOnlyTheHistory) {
   {
     EventStore file(directory_.path, 3, warn());
     EXPECT_TRUE(file.loaded().empty());
-    file.keep({event(1)});
+    file.store_events({event(1)});
   }
   ASSERT_EQ(warnings_.size(), 1U);
   EXPECT_TRUE(warnings_[0].find("are unreadable") != std::string::npos) << warnings_[0];
@@ -66,7 +66,7 @@ TEST_F(EventFileTest, ACorruptFileLosesOnlyTheHistory) {
 
 TEST_F(EventFileTest, AMissingDirectoryOnlyCausesWarnings) {
   EventStore file(directory_.path + "/nowhere", 3, warn());
-  file.keep({event(1)});
+  file.store_events({event(1)});
   EXPECT_EQ(warnings_.size(), 2U);
 }
 

@@ -37,7 +37,7 @@ class Recorder : public NoGuard {
     registered.insert(domain.name);
     return {};
   }
-  [[nodiscard]] bool complete() const override { return complete_; }
+  [[nodiscard]] bool knows_all_vms() const override { return complete_; }
   void set_complete(std::uint64_t) override { complete_ = true; }
   std::set<InstanceName> registered;
 
@@ -73,7 +73,7 @@ class GuardRegistration : public ::testing::Test, protected test::FakeAgent {
 TEST_F(GuardRegistration, IsCompleteOnceEveryProcessIsRegistered) {
   start();
   EXPECT_EQ(guard_.registered.size(), 2U);
-  EXPECT_TRUE(guard_.complete());
+  EXPECT_TRUE(guard_.knows_all_vms());
 }
 
 // A VM whose process is unknown may still be running. (rule 18)
@@ -82,10 +82,10 @@ TEST_F(GuardRegistration, IsIncompleteWhileAProcessIsUnknown) {
   start();
   EXPECT_EQ(guard_.registered, std::set<InstanceName>{InstanceName{"shop-app-1"}});
   executor_.run_for(1min);
-  EXPECT_FALSE(guard_.complete());
+  EXPECT_FALSE(guard_.knows_all_vms());
   provider_.unreadable.clear();
   executor_.run_for(10s);
-  EXPECT_TRUE(guard_.complete());
+  EXPECT_TRUE(guard_.knows_all_vms());
 }
 
 // The VMs of libvirt's test driver have no processes, so there is nothing to guard.
@@ -93,7 +93,7 @@ TEST_F(GuardRegistration, IsCompleteIfVmsHaveNoProcesses) {
   provider_.unreadable = {InstanceName{"shop-app-1"}, InstanceName{"shop-app-2"}};
   provider_.has_processes = false;
   start();
-  EXPECT_TRUE(guard_.complete());
+  EXPECT_TRUE(guard_.knows_all_vms());
 }
 
 }  // namespace

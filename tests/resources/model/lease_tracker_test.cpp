@@ -44,7 +44,7 @@ class LeaseTrackerTest : public testing::Test {
   std::string lease_after(const DhcpFrame& reply, const DhcpFrame& request = {dhcp_request}) {
     tracker_.see_request(request.bytes());
     tracker_.see_reply(reply.bytes(), now_);
-    tracker_.settle(reply.address, "", now_);
+    tracker_.record_conflict_check(reply.address, "", now_);
     return address();
   }
   [[nodiscard]] std::string address() const { return tracker_.state().lease.address; }
@@ -78,7 +78,7 @@ TEST_F(LeaseTrackerTest, TheAddressOfAnotherSystemIsRefused) {
   tracker_.see_request(DhcpFrame{dhcp_request}.bytes());
   tracker_.see_reply(DhcpFrame{}.bytes(), now_);
   EXPECT_EQ(address(), "") << "it has not been checked yet";
-  tracker_.settle("10.0.0.50", "02:00:00:00:00:09", now_);
+  tracker_.record_conflict_check("10.0.0.50", "02:00:00:00:00:09", now_);
   EXPECT_EQ(address(), "");
   EXPECT_NE(tracker_.state().problem.find("in use by 02:00:00:00:00:09"), std::string::npos);
   EXPECT_EQ(lease_after({}, {.type = dhcp_request, .options = "\x3d\x07\x01\x52\x54\0\0\0\x01"s}),
@@ -114,7 +114,7 @@ TEST_F(LeaseTrackerTest, AnythingThatTheServerMayTakeForAReleaseEndsTheLease) {
 TEST_F(LeaseTrackerTest, AnAdoptedLeaseCountsAtOnceAndReplacesNoOther) {
   tracker_.adopt({"10.0.0.60", 60}, now_);
   EXPECT_EQ(address(), "10.0.0.60");
-  tracker_.settle("10.0.0.60", "its host", now_);
+  tracker_.record_conflict_check("10.0.0.60", "its host", now_);
   EXPECT_EQ(address(), "");
   lease_after({});
   tracker_.adopt({"10.0.0.60", 60}, now_);

@@ -43,7 +43,7 @@ class SimulatedGuard : public Guard {
   void set_deadline(Time deadline, Time now) override;
   void set_durations(Duration host_lease, Duration destroy_after) override;
   void disarm() override;
-  [[nodiscard]] bool complete() const override { return complete_; }
+  [[nodiscard]] bool knows_all_vms() const override { return complete_; }
   void set_complete(std::uint64_t mapping_id) override {
     complete_ = complete_ || mapping_id == mapping_id_;
   }

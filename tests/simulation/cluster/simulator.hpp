@@ -208,7 +208,7 @@ class Simulator {
     std::string random_id() override { return "id-" + std::to_string(++simulator_.ids_); }
     void agent_stopped() override { simulator_.end_agent_soon(host_); }
     std::vector<Event> loaded() override { return host_.history; }
-    void keep(std::vector<Event> events) override;
+    void store_events(std::vector<Event> events) override;
 
    private:
     struct OnDemand {

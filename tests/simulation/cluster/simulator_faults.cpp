@@ -136,7 +136,7 @@ void Simulator::AgentEnvironment::test_address(HostId host, const std::string& a
                         [done = std::move(done), reached] { done(reached); });
 }
 
-void Simulator::AgentEnvironment::keep(std::vector<Event> events) {
+void Simulator::AgentEnvironment::store_events(std::vector<Event> events) {
   std::vector<Event>& history = host_.history;
   history.insert(history.end(), events.begin(), events.end());
   if (history.size() <= 2 * events_kept_max) return;
