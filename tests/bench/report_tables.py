@@ -1,6 +1,11 @@
-"""Formats the JSON result of each benchmark as lines of Markdown, for `report`."""
+"""Formats the JSON result of each benchmark as lines of Markdown, for `report`.
 
-import statistics
+A number in a result is that of one run, or a report_figures.Figure.
+"""
+
+import operator
+
+from report_figures import merge, remark, values_of, verdict
 
 
 def table(head, rows):
@@ -17,19 +22,11 @@ def unit(value, name, digits=None):
     return f"{value:,.{digits}f} {name}" if digits is not None else f"{value:,} {name}"
 
 
-def spread(seconds):
-    """The median of some times with their range, or None."""
-    if not seconds:
-        return None
-    median = unit(statistics.median(seconds), "s", 1)
-    return f"{median} ({min(seconds):.1f} to {max(seconds):.1f})" if seconds[1:] else median
-
-
-def at_most(value, goal):
-    """The cells of a ratio and of its upper limit."""
-    if value is None:
-        return [None, f"at most {goal}"]
-    return [f"{value:.2f}", f"at most {goal}" + (": missed" if value > goal else "")]
+def goals(result, rows):
+    """Returns a table. A row has a key, its label, its unit, its digits and its upper limit."""
+    return table(["", "measured", "goal"],
+                 [[what, unit(result[key], name, digits), verdict(result[key], limit)]
+                  for key, what, name, digits, limit in rows])
 
 
 def peers(result):
@@ -64,39 +61,26 @@ def peers(result):
 def standby(result):
     """Formats the outages with and without a standby, and the speed of a live migration."""
     def seconds(section):
-        return spread(result.get(section, {}).get("each_s"))
+        return unit(result.get(section, {}).get("seconds"), "s", 1)
 
     def speed(side):
         return unit(result.get("migration", {}).get(side, {}).get("mib_per_second"), "MiB/s", 0)
 
-    def ratio(name):
-        return result[name] and f"{result[name]:.2f}"
+    def ratio(name, limit, at_least=False):
+        return result[name] and f"{result[name]:.2f}", verdict(result[name], limit, at_least)
     rows = [["`web` example, against a failover without a standby", seconds("web"),
-             seconds("web_cold"), *at_most(result["standby_ratio"], 0.45)],
+             seconds("web_cold"), *ratio("standby_ratio", 0.45)],
             ["Debian with PostgreSQL, against a failover without a standby", seconds("debian"),
-             seconds("debian_cold"), *at_most(result["debian_ratio"], 0.2)],
+             seconds("debian_cold"), *ratio("debian_ratio", 0.2)],
             ["`web` example, against unfenced Pacemaker's order to restart", seconds("web"),
-             seconds("pacemaker"), *at_most(result["pacemaker_ratio"], 0.4)],
+             seconds("pacemaker"), *ratio("pacemaker_ratio", 0.4)],
             ["the same with the `fast` profile", seconds("web_fast"),
-             seconds("pacemaker"), *at_most(result["fast_pacemaker_ratio"], 0.25)],
+             seconds("pacemaker"), *ratio("fast_pacemaker_ratio", 0.25)],
             ["live migration, against plain libvirt with TLS", speed("cierzo"),
-             speed("libvirt_tls"), ratio("migration_ratio"), "at least 0.8"],
-            ["acknowledged writes that were lost", result["lost_writes"], None, None, 0]]
+             speed("libvirt_tls"), *ratio("migration_ratio", 0.8, at_least=True)],
+            ["acknowledged writes that were lost", result["lost_writes"], None, None,
+             verdict(result["lost_writes"], 0)]]
     return table(["", "Cierzo", "baseline", "ratio", "goal"], rows)
-
-
-def recovery(result):
-    """Formats the predicted and the measured outages."""
-    def cells(section):
-        cuts = section.get("cuts", ())
-        return [*(spread([cut[key] for cut in cuts]) for key in ("predicted_s", "outage_s")),
-                max((f"{cut['error']:.2f}" for cut in cuts), key=float, default=None),
-                *at_most(section.get("prediction_error"), 0.25)]
-    titles = {"web": "`web` example", "web_cold": "the same without standbys",
-              "debian": "Debian with PostgreSQL, without a standby"}
-    rows = [[title, *cells(result.get(name, {}))] for name, title in titles.items()]
-    return table(["", "predicted", "outage", "largest error", "median error", "goal"],
-                 [*rows, ["all power cuts", *cells(result)]])
 
 
 def harm(result):
@@ -104,25 +88,33 @@ def harm(result):
     def cells(row):
         if "outage_s" not in row:
             return [None, None, None, "not measured"]
-        remarks = {"rebooted": row["rebooted"], "a host was marked as degraded": row["degraded"],
-                   "the twin stayed slow": row.get("twin_recovered") is False,
-                   **{f"`{key}` is exceeded": True for key in row["exceeded"]}}
+        remarks = [remark("rebooted", row["rebooted"]),
+                   row["degraded"] and "a host was marked as degraded",
+                   remark("the database stayed slow", row.get("recovered"), operator.not_),
+                   remark("the twin stayed slow", row.get("twin_recovered"), operator.not_),
+                   *(f"**missed** `{key}`" for key in row["exceeded"])]
         return [unit(row["outage_s"], "s", 1), unit(row["twin_outage_s"], "s", 1),
-                f"not in {row['seconds']:.0f} s" if row.get("recovered") is False
-                else unit(row.get("degraded_recovery_s"), "s", 1),
-                "; ".join(text for text, applies in remarks.items() if applies)]
+                unit(row.get("degraded_recovery_s"), "s", 1), "; ".join(filter(None, remarks))]
     return [*table(["fault and host", "outage with Cierzo", "outage of the twin",
                     "back at 80 % of the writes", "remarks"],
                    [[f"`{name}`", *cells(result.get(name, {}))] for name in result["rows"]]), "",
-            *table(["", "measured", "at most"],
-                   [[f"`{key}`", result[key], limit] for key, limit in result["limits"].items()])]
+            *table(["", "measured", "goal"],
+                   [[f"`{key}`", result[key], verdict(result[key], values_of(limit)[0])]
+                    for key, limit in result["limits"].items()])]
 
 
-def _failover_row(result, section, name):
-    row = result.get(section) or {}
-    if name + "_p50_ms" not in row:
-        return None
-    return f"{row[name + '_p50_ms']:,.0f} / {row[name + '_p99_ms']:,.0f}"
+def recovery(result):
+    """Formats the predicted and the measured outages."""
+    def cells(section):
+        cuts, error = section.get("cuts", ()), section.get("prediction_error")
+        return [*(unit(merge([cut[key] for cut in cuts], len(cuts)), "s", 1)
+                  for key in ("predicted_s", "outage_s")),
+                error and f"{error:.2f}", verdict(error, 0.25)]
+    titles = {"web": "`web` example", "web_cold": "the same without standbys",
+              "debian": "Debian with PostgreSQL, without a standby"}
+    rows = [[title, *cells(result.get(name, {}))] for name, title in titles.items()]
+    return table(["", "predicted", "outage", "error", "goal"],
+                 [*rows, ["median of the services", *cells(result)]])
 
 
 FAILOVER = (  # A row's label, and the (section, name) of each column's result.
@@ -138,26 +130,19 @@ FAILOVER = (  # A row's label, and the (section, name) of each column's result.
 
 def failover(result):
     """Formats the failover times."""
-    rows = [[what, *(place and _failover_row(result, *place) for place in places)]
-            for what, *places in FAILOVER]
-    runs = (result.get("pacemaker") or {}).get("runs")
-    lines = [*table(["p50 / p99 in ms", "Cierzo, default", "Cierzo, `fast`",
-                     "Pacemaker, defaults", "etcd, 100/500"], rows), "",
-             f"{result['runs']} power cuts of each kind"
-             + (f", {runs} for Pacemaker" if runs else "")
-             + ". With few runs, p99 is the maximum."]
-    lines += [f"{name} was not measured." for name, section in (("Pacemaker", "pacemaker"),
-                                                                ("etcd", "etcd"))
-              if result.get(section) is None]
-    return lines
+    def cell(section, name):
+        return unit((result.get(section) or {}).get(name + "_p50_ms"), "ms", 0) or "not measured"
+    return table(["", "Cierzo, default", "Cierzo, `fast`", "Pacemaker, defaults", "etcd, 100/500"],
+                 [[what, *(place and cell(*place) for place in places)]
+                  for what, *places in FAILOVER])
 
 
 def first_page(result):
     """Formats the deployment time of the web example."""
     return table(
-        ["", "baseline", "`agentctl apply`", "ratio"],
+        ["", "baseline", "`agentctl apply`", "ratio", "goal"],
         [[f"image {what}", unit(row["by_hand_s"], "s", 1), unit(row["apply_s"], "s", 1),
-          f"{row['ratio']:.2f}"] for what, row in (
+          f"{row['ratio']:.2f}", verdict(row["ratio"], 1.1)] for what, row in (
               ("not in the page cache", result["first page"]["cold"]),
               ("in the page cache", result["first page"]["warm"]))])
 
@@ -166,10 +151,11 @@ def web(result):
     """Formats the availability of the web example."""
     took = {"restarted_s": "restarted after", "out_s": "removed from the balancer after",
             "serves_s": "serving again after", "seconds": "done after"}
-    return table(["event", "recovery", "requests", "failed", "slowest"], [
+    return table(["event", "recovery", "requests", "failed", "goal", "slowest"], [
         [phase,
          ", ".join(f"{words} {row[key]:.1f} s" for key, words in took.items() if row.get(key)),
-         f"{row['pages']:,}", row["failed"], unit(row["slowest_s"], "s", 1)]
+         f"{row['pages']:,}", row["failed"],
+         verdict(row["failed"], None if "killed" in phase else 0), unit(row["slowest_s"], "s", 1)]
         for phase, row in result.items() if "pages" in row])
 
 
@@ -196,99 +182,100 @@ def scale(result):
             ("voter_cpu_percent", "idle CPU of a voter", "%", 2),
             ("leader_cpu_percent", "idle CPU of the leader", "%", 2),
             ("failover_s", "a non-voter fails, until its failover is ordered", "s", 2),
-            ("leader_failover_s", "the same for the leader", "s", 2),
-            ("elections", "spurious elections", "elections", 0),
-            ("self_fenced_hosts", "spurious self-fencing", "hosts", 0)]
+            ("leader_failover_s", "the same for the leader", "s", 2)]
     return [*table(["", *(f"{one['hosts']} hosts, {one['vms']:,} VMs" for one in both)],
                    [[what, *(unit(one[key], name, digits) for one in both)]
                     for key, what, name, digits in rows]), "",
-            f"Both clusters have {both[0]['voters']} voters. In the large one, a non-voter uses "
-            f"{result['idle_ratio']:.2f} times the CPU, and a failover takes "
-            f"{result['failover_ratio']:.2f} times as long."]
+            f"Both clusters have {both[0]['voters']} voters. The goals are for the large one.", "",
+            *goals(result, [
+                ("idle_ratio", "idle CPU of a non-voter, over the small cluster", "times", 2, 1.5),
+                ("failover_ratio", "time of a failover, over the small cluster", "times", 2, 1.5),
+                ("elections", "spurious elections", "elections", 0, 0),
+                ("self_fenced_hosts", "spurious self-fencing", "hosts", 0, 0)])]
 
 
-def apply(result):
+def apply(result, limit=1.1):
     """Formats the VM start times."""
-    return table(["VMs", "`agentctl apply`", "libvirt loop", "ratio"],
+    return table(["VMs", "`agentctl apply`", "libvirt loop", "ratio", "goal"],
                  [[count, unit(row["apply_s"], "s", 2), unit(row["loop_s"], "s", 2),
-                   f"{row['ratio']:.2f}"] for count, row in result["vms"].items()])
+                   f"{row['ratio']:.2f}", verdict(row["ratio"], limit)]
+                  for count, row in result["vms"].items()])
+
+
+def lab(result):
+    """Formats the start time of a lab."""
+    return apply(result, 1.15)
 
 
 def pauses(result):
-    """Formats the rate of spurious self-fencing."""
+    """Formats the spurious self-fencing of all runs together."""
     rows = [[f"`{profile}`", {"idle": "idle", "busy": "a busy loop on every core"}[name],
-             f"{row['seconds'] / 60:g} min", row["pauses"], f"{row['pauses_per_hour']:g}",
-             f"{row['elections_per_hour']:g}"]
+             f"{sum(values_of(row['seconds'])) / 60:g} min", sum(values_of(row["elections"])),
+             sum(values_of(row["pauses"])), verdict(row["pauses"], 0)]
             for profile, rows in result.items() for name, row in rows.items()]
-    return table(["profile", "CPU load", "duration", "pauses", "pauses per hour",
-                  "elections per hour"], rows)
+    return table(["profile", "CPU load", "duration", "elections", "pauses", "goal"], rows)
 
 
 def storage(result):
     """Formats the cost of replicated disks and of RBD."""
-    rows = [("flush_ratio", "4 KiB write and flush in the guest, over a local disk", "times", 2),
-            ("failover_ratio", "power cut until writes succeed, over a stateless VM", "times", 2),
-            ("stall_s", "longest write stall when the replica's or another host dies", "s", 1),
-            ("lost_writes", "acknowledged writes that were lost", "writes", 0),
-            ("resync_mib_per_s", "resync without a rate limit", "MiB/s", 0)]
-    return table(["", "`disk: replicated`", "`disk: rbd`"],
-                 [[what, *(unit(kind[key], name, digits) for kind in (result, result["rbd"]))]
-                  for key, what, name, digits in rows])
+    rows = [
+        ("flush_ratio", "4 KiB write and flush in the guest, over a local disk", "times", 2, 2),
+        ("failover_ratio", "power cut until writes succeed, over a stateless VM", "times", 2, 1.25),
+        ("stall_s", "longest write stall when the replica's or another host dies", "s", 1, 3.5),
+        ("lost_writes", "acknowledged writes that were lost", "writes", 0, 0)]
+    rate = ("resync_mib_per_s", "resync without a rate limit", "MiB/s", 0, None)
+    return ["With `disk: replicated`:", "", *goals(result, [*rows, rate]), "",
+            "With `disk: rbd`:", "", *goals(result["rbd"], rows)]
 
 
 def resync(result):
     """Formats the cost of resyncs and snapshots."""
-    rows = [("restart_share", "bytes sent for a stop and a start", "times", 3),
-            ("drain_share", "bytes sent for a drain with two hosts", "times", 3),
-            ("third_host_share", "bytes sent for a drain whose third host has no copy", "times", 3),
-            ("replica_return_share", "bytes sent when the replica's host returns", "times", 3),
-            ("crash_share", "bytes sent after a power cut of the VM's host", "times", 3),
-            ("single_copy_share", "time with one current copy in a drain", "times", 3),
-            ("snapshot_stall_s", "longest write stall during a snapshot", "s", 2)]
-    return table(["", "measured"],
-                 [[what, unit(result[key], name, digits)] for key, what, name, digits in rows])
+    return goals(result, [
+        ("restart_share", "bytes sent for a stop and a start", "times", 3, 0.05),
+        ("drain_share", "bytes sent for a drain with two hosts", "times", 3, 0.05),
+        ("third_host_share", "the same if a third host needs a full copy", "times", 3, None),
+        ("replica_return_share", "bytes sent when the replica's host returns", "times", 3, 0.05),
+        ("crash_share", "bytes sent after a power cut of the VM's host", "times", 3, 0.05),
+        ("single_copy_share", "time with one current copy in a drain", "times", 3, 0.1),
+        ("snapshot_stall_s", "longest write stall during a snapshot", "s", 2, 1)])
 
 
 def large(result):
-    """Formats the figures of a large disk and of patching, beside their goals."""
-    rows = [("large_snapshot_stall_s", "longest write stall during a snapshot", "s", 1, 3),
-            ("large_single_copy_s", "time with one current copy after a migration", "s", 1, 10),
-            ("large_failover_ratio", "power cut until writes succeed, over a small disk",
-             "times", 2, 1.3),
-            ("patch_share", "bytes sent while three hosts reboot in turn, over the disk's data",
-             "times", 3, 0.1)]
-    return table(["", "measured", "goal"],
-                 [[what, unit(result[key], name, digits),
-                   f"at most {unit(goal, name)}: {'met' if result[key] <= goal else '**missed**'}"]
-                  for key, what, name, digits, goal in rows])
+    """Formats the figures of a large disk and of patching."""
+    return goals(result, [
+        ("large_snapshot_stall_s", "longest write stall during a snapshot", "s", 1, 3),
+        ("large_single_copy_s", "time with one current copy after a migration", "s", 1, 10),
+        ("large_failover_ratio", "power cut until writes succeed, over a small disk",
+         "times", 2, 1.3),
+        ("patch_share", "bytes sent while three hosts reboot in turn, over the disk's data",
+         "times", 3, 0.1)])
 
 
 def backup(result):
     """Formats the cost of backups."""
-    rows = [("time_ratio", "first backup of the running VM, over plain restic", "times", 2),
-            ("sparse_ratio", "first backup of a 200 GiB disk, over a small one with the same data",
-             "times", 2),
-            ("second_backup_time_share", "time of a backup after 1 % has changed, over the first",
-             "times", 2),
-            ("frozen_s", "longest write stall in the guest", "s", 2),
-            ("second_backup_share", "data added after 1 % has changed, over the first backup",
-             "times", 3),
-            ("agent_memory_ratio", "the agent's peak memory, over that with a 64 MiB disk",
-             "times", 2)]
-    return table(["", "measured"],
-                 [[what, unit(result[key], name, digits)] for key, what, name, digits in rows])
+    return goals(result, [
+        ("time_ratio", "first backup of the running VM, over plain restic", "times", 2, 1.3),
+        ("sparse_ratio", "first backup of a 200 GiB disk, over a small one with the same data",
+         "times", 2, 1.3),
+        ("second_backup_time_share", "time of a backup after 1 % has changed, over the first",
+         "times", 2, 0.2),
+        ("frozen_s", "longest write stall in the guest", "s", 2, 1),
+        ("second_backup_share", "data added after 1 % has changed, over the first backup",
+         "times", 3, 0.06),
+        ("agent_memory_ratio", "the agent's peak memory, over that with a 64 MiB disk",
+         "times", 2, None)])
 
 
 def guard_delay(result):
     """Formats the self-fencing delay."""
-    words = {"idle": "idle", "busy": "two busy loops per core",
-             "memory": "memory pressure"}
-    return table(["", "pauses", "p50", "p99", "longest"],
-                 [[what, result[name]["pauses"], *(unit(result[name][key], "ms", 1)
-                                                   for key in ("p50_ms", "p99_ms", "max_ms"))]
+    words = {"idle": "idle", "busy": "two busy loops per core", "memory": "memory pressure"}
+    return table(["", "pauses in each run", "median", "longest", "goal"],
+                 [[what, result[name]["pauses"], unit(result[name]["p50_ms"], "ms", 1),
+                   unit(result[name]["max_ms"], "ms", 1), verdict(result[name]["max_ms"], 50)]
                   for name, what in words.items()])
 
 
 def thesis(result):
-    """Formats the rows of `tests/system/thesis`."""
-    return table(result[0].keys(), [row.values() for row in result])
+    """Formats the rows of `tests/system/thesis`, given by their scenario."""
+    rows = list(result.values())
+    return table(rows[0].keys(), [row.values() for row in rows])

@@ -1,0 +1,49 @@
+"""tests/bench/report, with a script in place of a benchmark."""
+
+import importlib.machinery
+import json
+import math
+import pathlib
+import types
+
+import pytest
+
+BENCH = pathlib.Path(__file__).resolve().parents[1] / "bench"
+
+
+@pytest.fixture(name="measure")
+def measure_fixture(tmp_path, monkeypatch):
+    """A function that lets the next runs print `results`. It returns the success and the page."""
+    monkeypatch.syspath_prepend(BENCH)
+    report = types.ModuleType("report")
+    importlib.machinery.SourceFileLoader("report", str(BENCH / "report")).exec_module(report)
+    (tmp_path / "fake").write_text('read -r line <"$0.in" && sed -i 1d "$0.in" && echo "$line"\n',
+                                   encoding="utf-8")
+    report.RESULTS, report.environment, report.busy_percent = tmp_path, lambda _: {}, lambda: 0
+    report.output_of = lambda *_: "abc"
+    monkeypatch.setattr(report.os, "sync", lambda: None)
+    report.SECTIONS = {"fake": report.Section(
+        "Fake", f"sh {tmp_path}/fake", 1,
+        lambda result: report.report_tables.goals(result["disk"], [("s", "stall", "s", 1, 3)]), "")}
+
+    def measure(runs, *results):
+        (tmp_path / "fake.in").write_text(
+            "".join(json.dumps({"disk": one}) + "\n" for one in results), encoding="utf-8")
+        return (report.add_missing_runs("fake", runs, tmp_path, math.inf),
+                "\n".join(report.document()))
+    return measure
+
+
+def test_the_next_call_adds_the_missing_runs_and_one_bad_run_misses_the_goal(measure):
+    is_complete, page = measure(3, {"s": 1}, {"s": 3})
+    assert not is_complete and "| 3.0 (1.0 to 3.0) s | at most 3: met |" in page
+    is_complete, page = measure(3, {"s": 9}, {"s": 99})
+    assert is_complete and "| 3.0 (1.0 to 9.0) s | at most 3: **missed** in 1 of 3 runs |" in page
+    assert "Attempt 3 ended with exit status 1." in page
+
+
+def test_a_figure_says_that_a_run_lacks_it(measure):
+    assert "Not measured" in measure(1, {"problem": "it hung"})[1]
+    _, page = measure(2, {"s": 4})
+    assert "| 4.0 (1 of 2 runs) s | at most 3: **missed** |" in page
+    assert "Attempt 1 did not measure disk (it hung)." in page
