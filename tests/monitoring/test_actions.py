@@ -53,7 +53,7 @@ def test_every_remedy_has_an_action():
         return {name for file in REPOSITORY.glob(files)
                 for name in re.findall(pattern, file.read_text("utf-8"))}
     remedies = found(r'\{"(\w+)"(?:, \{|\})', "agent/problems/*.cpp")
-    assert {"retry", "rebalance"} < remedies <= found(r"(\w+): \{label:", "agent/ui/actions/*.js")
+    assert {"retry", "rebalance"} < remedies <= found(r"(\w+):\s+\{\s*label:", "agent/ui/actions/*.js")
 
 
 def test_the_page_may_load_only_the_files_of_the_agent(page):

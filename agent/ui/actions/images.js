@@ -10,7 +10,8 @@ const piece_bytes = 1 << 20;
 export const is_iso = (name) => name.endsWith(".iso");
 
 // Returns the usable images of an ImagesView.
-export const image_names = ({images}) => [...new Set(images.filter((row) => !row.unusable).map((row) => row.image))].sort();
+export const image_names =
+  ({images}) => [...new Set(images.filter((row) => !row.unusable).map((row) => row.image))].sort();
 
 function ignore_transient(error) {
   if (![0, 409, 429].includes(error.status)) throw error;
@@ -22,9 +23,13 @@ async function upload(job, files, report) {
   for (const file of files) {
     for (let offset = 0, piece; piece?.size !== 0; offset += piece_bytes, ++sent) {
       piece = file.slice(offset, offset + piece_bytes);
-      if (file.name) report(`Uploaded ${size(Math.min(offset, file.size))} of ${size(file.size)}. Keep this tab open.`);
-      // The host refuses a piece until its task has started. Pieces are numbered, so a repeated one has no effect.
-      while (!await request("PUT", path`v1/jobs/${job.id}/input?after=${sent}`, piece).catch(ignore_transient)) {
+      if (file.name)
+        report(`Uploaded ${size(Math.min(offset, file.size))} of ${
+          size(file.size)}. Keep this tab open.`);
+      // The host refuses a piece until its task has started. Pieces are numbered, so a repeated one
+      // has no effect.
+      while (!await request("PUT", path`v1/jobs/${job.id}/input?after=${sent}`, piece)
+                .catch(ignore_transient)) {
         if (!is_open(await get(path`v1/jobs/${job.id}`))) return;
         await pause(300);
       }
@@ -49,24 +54,42 @@ export async function import_cloud_image(cloud_image, image, report) {
     await pause(1000);
     job = await get(path`v1/jobs/${job.id}`).catch(keep_waiting) ?? job;
   }
-  if (job.state !== "succeeded") throw new ApiError(409, {...job, error: `${image} was not imported: ${job.message || job.state}`});
+  if (job.state !== "succeeded")
+    throw new ApiError(409,
+                       {...job, error: `${image} was not imported: ${job.message || job.state}`});
 }
 
 export const image_actions = {
-  import_image: {label: "Import image", role: "admin", dialog: () => ({
-    fields: [input("image", "Name", {required: true, placeholder: "debian-13.qcow2"}), input("url", "URL", {type: "url"}),
-      input("file", "Or a file of this computer", {type: "file"}), input("sha256", "SHA-256 checksum (optional)", {pattern: "[0-9a-f]{64}"})],
-    run({image, url, file, sha256}, _, report) {
-      if (!url === !file) throw field_error("url", "Give either a URL or a file.");
-      // The rest of a URL may be a secret, and `source` appears in messages.
-      return begin_import(image, {url, sha256, source: file ? file.name : new URL(url).host, bytes: file ? file.size : 0}, file, report);
-    },
-  })},
+  import_image: {
+    label: "Import image",
+    role: "admin",
+    dialog: () => ({
+      fields: [
+        input("image", "Name", {required: true, placeholder: "debian-13.qcow2"}),
+        input("url", "URL", {type: "url"}),
+        input("file", "Or a file of this computer", {type: "file"}),
+        input("sha256", "SHA-256 checksum (optional)", {pattern: "[0-9a-f]{64}"})
+      ],
+      run({image, url, file, sha256}, _, report) {
+        if (!url === !file) throw field_error("url", "Give either a URL or a file.");
+        // The rest of a URL may be a secret, and `source` appears in messages.
+        return begin_import(
+          image,
+          {url, sha256, source: file ? file.name : new URL(url).host, bytes: file ? file.size : 0},
+          file, report);
+      },
+    })
+  },
 
-  delete_image: {label: "Delete", role: "admin", danger: true, dialog: (image) => ({
-    fields: checkbox("forget_revisions", "Give up the old revisions that name this image"),
-    preview: (values) => post("v1/images/delete", {image, ...values, dry_run: true}),
-    name: () => image,
-    run: (values) => post("v1/images/delete", {image, ...values}),
-  })},
+  delete_image: {
+    label: "Delete",
+    role: "admin",
+    danger: true,
+    dialog: (image) => ({
+      fields: checkbox("forget_revisions", "Give up the old revisions that name this image"),
+      preview: (values) => post("v1/images/delete", {image, ...values, dry_run: true}),
+      name: () => image,
+      run: (values) => post("v1/images/delete", {image, ...values}),
+    })
+  },
 };

@@ -5,9 +5,11 @@ import {checkbox, href, input} from "../lib/widgets.js";
 import {find_resource} from "../live/store.js";
 
 // What an apply refuses unless the user allows it.
-export const apply_options = () => checkbox("new_disks", "Allow changes that replace or remove disks of stateful VMs");
+export const apply_options = () =>
+  checkbox("new_disks", "Allow changes that replace or remove disks of stateful VMs");
 
-// A restart needs no checkbox, because the plan names each one, and the user confirms the plan by name.
+// A restart needs no checkbox, because the plan names each one, and the user confirms the plan by
+// name.
 export const with_restarts = (options) => ({...options, allow_restart: true});
 
 export const resource_actions = {
@@ -16,54 +18,90 @@ export const resource_actions = {
   new_resource: {label: "New resource", href: () => href("editor")},
   edit: {label: "Edit manifest", href: (name) => href("editor", name)},
 
-  start: {label: "Start", dialog: (name) => ({
-    text: "All of its VMs start, including those that were stopped one by one.",
-    run: () => post(path`v1/resources/${name}/start`),
-  })},
+  start: {
+    label: "Start",
+    dialog: (name) => ({
+      text: "All of its VMs start, including those that were stopped one by one.",
+      run: () => post(path`v1/resources/${name}/start`),
+    })
+  },
 
-  stop: {label: "Stop", dialog(name) {
-    const vms = find_resource(name).instances, in_cloud = vms.filter((vm) => vm.cloud).length;
-    return {
-      text: [`This shuts down ${count(vms.length - in_cloud, "VM")}, and keeps the disks.`,
-        in_cloud > 0 && ` It also terminates ${count(in_cloud, "cloud instance")}, whose disks are deleted.`],
-      name: () => in_cloud > 0 && name,
-      run: () => post(path`v1/resources/${name}/stop`),
-    };
-  }},
+  stop: {
+    label: "Stop",
+    dialog(name) {
+      const vms = find_resource(name).instances, in_cloud = vms.filter((vm) => vm.cloud).length;
+      return {
+        text: [
+          `This shuts down ${count(vms.length - in_cloud, "VM")}, and keeps the disks.`,
+          in_cloud > 0 &&
+            ` It also terminates ${count(in_cloud, "cloud instance")}, whose disks are deleted.`
+        ],
+        name: () => in_cloud > 0 && name,
+        run: () => post(path`v1/resources/${name}/stop`),
+      };
+    }
+  },
 
-  scale: {label: "Scale", dialog(name) {
-    const {scale} = find_resource(name);
-    // A role that the user leaves alone may be autoscaled in the meantime.
-    const changed = (values) => Object.fromEntries(scale.filter(({role, desired}) => values["role " + role] !== desired)
-      .map(({role}) => [role, values["role " + role]]));
-    const send = (values, dry_run) => post(path`v1/resources/${name}/scale`, {roles: changed(values), dry_run});
-    return {
-      fields: scale.map(({role, desired, addresses}) =>
-        input("role " + role, `Instances of ${role} (at most ${addresses})`, {type: "number", min: 0, max: addresses, value: desired, required: true})),
-      preview: async (values) => (Object.keys(changed(values)).length ? send(values, true) : {message: "Change a number to see the effects."}),
-      name: (_, values) => scale.some(({role, desired}) => values["role " + role] < desired) && name,
-      run: (values) => send(values, false),
-    };
-  }},
+  scale: {
+    label: "Scale",
+    dialog(name) {
+      const {scale} = find_resource(name);
+      // A role that the user leaves alone may be autoscaled in the meantime.
+      const changed = (values) =>
+        Object.fromEntries(scale.filter(({role, desired}) => values["role " + role] !== desired)
+                             .map(({role}) => [role, values["role " + role]]));
+      const send = (values, dry_run) =>
+        post(path`v1/resources/${name}/scale`, {roles: changed(values), dry_run});
+      return {
+        fields:
+          scale.map(({role, desired, addresses}) => input(
+                      "role " + role, `Instances of ${role} (at most ${addresses})`,
+                      {type: "number", min: 0, max: addresses, value: desired, required: true})),
+        preview: async (values) =>
+          (Object.keys(changed(values)).length ? send(values, true)
+                                               : {message: "Change a number to see the effects."}),
+        name: (_, values) =>
+          scale.some(({role, desired}) => values["role " + role] < desired) && name,
+        run: (values) => send(values, false),
+      };
+    }
+  },
 
-  retry: {label: "Retry", dialog: (name, instance) => ({
-    title: `Retry ${instance || name}`,
-    text: "This closes the circuit breakers and resets the backoff, so that failed services are repaired now.",
-    run: () => post(path`v1/resources/${name}/retry`, {instance}),
-  })},
+  retry: {
+    label: "Retry",
+    dialog: (name, instance) => ({
+      title: `Retry ${instance || name}`,
+      text:
+        "This closes the circuit breakers and resets the backoff, so that failed services are repaired now.",
+      run: () => post(path`v1/resources/${name}/retry`, {instance}),
+    })
+  },
 
-  roll_back: {label: "Roll back", danger: true, dialog: (name, revision = 0) => ({
-    title: `Roll ${name} back to ${revision ? "revision " + revision : "its previous revision"}`,
-    fields: apply_options(),
-    preview: (options) => post("v1/plan", {rollback: {[name]: revision}, ...with_restarts(options)}),
-    name: () => name,
-    run: (options, {changes}) => post("v1/apply",
-      {rollback: {[name]: revision}, ...with_restarts(options), planned: Object.fromEntries(changes.map((row) => [row.name, row.before]))}),
-  })},
+  roll_back: {
+    label: "Roll back",
+    danger: true,
+    dialog: (name, revision = 0) => ({
+      title: `Roll ${name} back to ${revision ? "revision " + revision : "its previous revision"}`,
+      fields: apply_options(),
+      preview: (options) =>
+        post("v1/plan", {rollback: {[name]: revision}, ...with_restarts(options)}),
+      name: () => name,
+      run: (options, {changes}) => post("v1/apply", {
+        rollback: {[name]: revision},
+        ...with_restarts(options),
+        planned: Object.fromEntries(changes.map((row) => [row.name, row.before]))
+      }),
+    })
+  },
 
-  delete: {label: "Delete", danger: true, dialog: (name) => ({
-    preview: () => get(path`v1/plan/deletion/${name}`),
-    name: () => name,
-    run: (_, {changes}) => request("DELETE", path`v1/manifests/${name}?planned=${changes[0].before}`),
-  })},
+  delete: {
+    label: "Delete",
+    danger: true,
+    dialog: (name) => ({
+      preview: () => get(path`v1/plan/deletion/${name}`),
+      name: () => name,
+      run: (_, {changes}) =>
+        request("DELETE", path`v1/manifests/${name}?planned=${changes[0].before}`),
+    })
+  },
 };

@@ -1,9 +1,10 @@
-// One connection to a console (docs/design/CONSOLE_RELAY.md). It has the members of a WebSocket that noVNC needs, and passes
-// on only the bytes of the guest.
+// One connection to a console (docs/design/CONSOLE_RELAY.md). It has the members of a WebSocket
+// that noVNC needs, and passes on only the bytes of the guest.
 import {api_url} from "../lib/api.js";
 import {authorization} from "../login/session.js";
 
-const silence_ms = 25000;  // An open console gets a message every 2 s, and the agent reports its own timeouts sooner.
+const silence_ms = 25000;  // An open console gets a message every 2 s, and the agent reports its
+                           // own timeouts sooner.
 const part_bytes = 16384;
 
 export class Channel {
@@ -14,21 +15,26 @@ export class Channel {
   onerror = null;
   onmessage = null;
   onclose = null;
-  ended;  // A promise of {status, body: ErrorView}. The status is 0 if the agent has given no reason.
+  ended;  // A promise of {status, body: ErrorView}. The status is 0 if the agent has given no
+          // reason.
   #socket;
   #resolve;
   #watchdog;
 
-  // `greeting` is a ConsoleGreeting without the credential. `opened` gets the name of the VM's host.
+  // `greeting` is a ConsoleGreeting without the credential. `opened` gets the name of the VM's
+  // host.
   constructor(vm, greeting, opened) {
     this.ended = new Promise((resolve) => { this.#resolve = resolve; });
-    const socket = this.#socket = new WebSocket(api_url(`v1/instances/${encodeURIComponent(vm)}/console`).href.replace("http", "ws"));
+    const socket = this.#socket = new WebSocket(
+      api_url(`v1/instances/${encodeURIComponent(vm)}/console`).href.replace("http", "ws"));
     socket.binaryType = this.binaryType;
-    socket.onopen = () => socket.send(JSON.stringify({...greeting, authorization: authorization().Authorization}));
+    socket.onopen = () =>
+      socket.send(JSON.stringify({...greeting, authorization: authorization().Authorization}));
     socket.onclose = () => this.close();
     socket.onmessage = (message) => {
       this.#expect_message();
-      if (typeof message.data !== "string") return message.data.byteLength && this.onmessage(message);
+      if (typeof message.data !== "string")
+        return message.data.byteLength && this.onmessage(message);
       const state = JSON.parse(message.data);
       if (state.status !== 200) return this.close(state);
       this.readyState = WebSocket.OPEN;
@@ -37,10 +43,12 @@ export class Channel {
     this.#expect_message();
   }
 
-  // Input without a connection is dropped, because the guest may be in another state by the time there is one.
+  // Input without a connection is dropped, because the guest may be in another state by the time
+  // there is one.
   send(bytes) {
     if (this.readyState !== WebSocket.OPEN) return;
-    for (let from = 0; from < bytes.length; from += part_bytes) this.#socket.send(bytes.subarray(from, from + part_bytes));
+    for (let from = 0; from < bytes.length; from += part_bytes)
+      this.#socket.send(bytes.subarray(from, from + part_bytes));
   }
 
   close(reason = {status: 0, body: {error: `there is no connection to ${location.host}`}}) {
@@ -48,7 +56,8 @@ export class Channel {
     this.readyState = WebSocket.CLOSED;
     clearTimeout(this.#watchdog);
     this.#socket.close();
-    queueMicrotask(() => this.onclose?.({code: 1000}));  // noVNC expects the event after its own call has returned.
+    queueMicrotask(() => this.onclose?.(
+                     {code: 1000}));  // noVNC expects the event after its own call has returned.
     this.#resolve(reason);
   }
 

@@ -4,14 +4,20 @@ import keysyms from "novnc/core/input/keysymdef.js";
 import RFB from "novnc/core/rfb.js";
 import {fill, make} from "../lib/dom.js";
 
-const shifted = /[A-Z~!@#$%^&*()_+{}|:"<>?]/;  // On a US keyboard. QEMU does not press Shift by itself.
-const key_ms = 40;  // QEMU drops keys that arrive much faster.
+const shifted =
+  /[A-Z~!@#$%^&*()_+{}|:"<>?]/;  // On a US keyboard. QEMU does not press Shift by itself.
+const key_ms = 40;               // QEMU drops keys that arrive much faster.
 
 export function make_view(display, tools) {
   let viewer = null;
   // A phone shows no keyboard for a canvas, and a password manager cannot paste into one.
-  const text = make("input", {"aria-label": "Text to type", placeholder: "Text to type", autocomplete: "off",
-    autocapitalize: "off", spellcheck: "false"});
+  const text = make("input", {
+    "aria-label": "Text to type",
+    placeholder: "Text to type",
+    autocomplete: "off",
+    autocapitalize: "off",
+    spellcheck: "false"
+  });
   let typing = Promise.resolve();
 
   async function type_line(target, line) {
@@ -32,17 +38,30 @@ export function make_view(display, tools) {
   }
 
   fill(tools, make("form", {onsubmit}, text, make("button", {class: "button"}, "Enter")),
-    make("button", {class: "button", onclick: () => { viewer?.sendCtrlAltDel(); viewer?.focus(); }}, "Ctrl-Alt-Del"));
+       make("button", {
+         class: "button",
+         onclick: () => {
+           viewer?.sendCtrlAltDel();
+           viewer?.focus();
+         }
+       },
+            "Ctrl-Alt-Del"));
 
-  return {attach(channel) {
-    const opened = Object.assign(new RFB(display, channel), {scaleViewport: true, background: "#000"});
-    opened.addEventListener("connect", () => {
-      viewer = opened;
-      Object.assign(display.querySelector("canvas"), {tabIndex: 0, ariaLabel: "Screen of the VM"});
-      opened.focus();
-    });
-    opened.addEventListener("disconnect", () => { viewer = null; });
-    opened.addEventListener("credentialsrequired", () => channel.close({status: 403,
-      body: {error: "the VM's template sets a VNC password; use `display: vnc` instead"}}));
-  }};
+  return {
+    attach(channel) {
+      const opened =
+        Object.assign(new RFB(display, channel), {scaleViewport: true, background: "#000"});
+      opened.addEventListener("connect", () => {
+        viewer = opened;
+        Object.assign(display.querySelector("canvas"),
+                      {tabIndex: 0, ariaLabel: "Screen of the VM"});
+        opened.focus();
+      });
+      opened.addEventListener("disconnect", () => { viewer = null; });
+      opened.addEventListener("credentialsrequired", () => channel.close({
+        status: 403,
+        body: {error: "the VM's template sets a VNC password; use `display: vnc` instead"}
+      }));
+    }
+  };
 }

@@ -5,7 +5,19 @@ import {show_answer} from "../actions/reports.js";
 import {apply_options, with_restarts} from "../actions/resources.js";
 import {get, path, post, request} from "../lib/api.js";
 import {fill, make} from "../lib/dom.js";
-import {banner, bullets, failure, heading, href, input, note, section, toolbar, values_of, warnings} from "../lib/widgets.js";
+import {
+  banner,
+  bullets,
+  failure,
+  heading,
+  href,
+  input,
+  note,
+  section,
+  toolbar,
+  values_of,
+  warnings
+} from "../lib/widgets.js";
 import {follow_answer} from "../live/jobs.js";
 import {expect_resource, reload_data} from "../live/store.js";
 import {drafts} from "./drafts.js";
@@ -16,48 +28,76 @@ const example = `generic:
     vm_mem: 1 GiB
     vm: {ip: dhcp, image: debian.qcow2}
 `;
-const origins = {generated: "This text was generated from the stored resource, so it has no comments and shows no secrets.",
-  redacted: "The stored text may contain another user's secrets, so this text was generated without them."};
+const origins = {
+  generated:
+    "This text was generated from the stored resource, so it has no comments and shows no secrets.",
+  redacted:
+    "The stored text may contain another user's secrets, so this text was generated without them."
+};
 
 // The agent reads no file of a host for a manifest, so the request brings them.
 function file_fields(files, on_change) {
-  const row = ([name, text]) => make("div", {class: "fields"}, input("path", "Path, as the manifest names it", {value: name}),
+  const row = ([name, text]) => make(
+    "div", {class: "fields"}, input("path", "Path, as the manifest names it", {value: name}),
     make("textarea", {rows: 6, spellcheck: "false", "aria-label": "Content of the file"}, text));
-  const oninput = () => on_change(Object.fromEntries([...rows.children].map((one) => [values_of(one).path, one.lastChild.value]).filter(([name]) => name)));
+  const oninput = () =>
+    on_change(Object.fromEntries([...rows.children]
+                                   .map((one) => [values_of(one).path, one.lastChild.value])
+                                   .filter(([name]) => name)));
   const rows = make("div", {oninput}, Object.entries(files).map(row));
-  return make("details", {open: rows.children.length > 0}, make("summary", {}, "Files that the manifest names, such as user_data"), rows,
-    make("button", {class: "button", onclick: () => rows.appendChild(row(["", ""])).querySelector("input").focus()}, "Add a file"));
+  return make("details", {open: rows.children.length > 0},
+              make("summary", {}, "Files that the manifest names, such as user_data"), rows,
+              make("button", {
+                class: "button",
+                onclick: () => rows.appendChild(row(["", ""])).querySelector("input").focus()
+              },
+                   "Add a file"));
 }
 
 function show_errors(error, code) {
   const diagnostics = error.body?.diagnostics || [];
   if (!diagnostics.length) return failure(error);
   return banner("bad", error.message, bullets(diagnostics.map((one) => {
-    if (!one.line) return one.message;
-    const place = `line ${one.line}, column ${one.column}`;
-    if (one.file !== "manifest") return `${one.file}, ${place}: ${one.message}`;
-    code.mark(one);
-    return [make("button", {class: "place", onclick: () => code.go_to(one)}, place), ": ", one.message];
-  })));
+                  if (!one.line) return one.message;
+                  const place = `line ${one.line}, column ${one.column}`;
+                  if (one.file !== "manifest") return `${one.file}, ${place}: ${one.message}`;
+                  code.mark(one);
+                  return [
+                    make("button", {class: "place", onclick: () => code.go_to(one)}, place), ": ",
+                    one.message
+                  ];
+                })));
 }
 
 // Returns a warning if the apply would replace something else than what the user has opened.
 function find_conflict(draft, {name, before, renamed_from, change}) {
   if (!before || change === "unchanged") return "";
-  if (draft.name !== (renamed_from || name)) return `${renamed_from || name} already exists, and this manifest replaces it`;
-  return before === String(draft.revision) ? "" : `${name} has changed since you opened it, and this manifest replaces revision ${before}`;
+  if (draft.name !== (renamed_from || name))
+    return `${renamed_from || name} already exists, and this manifest replaces it`;
+  return before === String(draft.revision)
+    ? ""
+    : `${name} has changed since you opened it, and this manifest replaces revision ${before}`;
 }
 
 function mount_editor(element, name, draft, mount_code) {
   let round = 0;
-  const area = make("div"), result = make("div", {id: "plan", class: "preview", "aria-live": "polite"});
+  const area = make("div"),
+        result = make("div", {id: "plan", class: "preview", "aria-live": "polite"});
   const options = make("div", {class: "fields", oninput: forget_plan}, apply_options());
   const apply = make("button", {id: "apply", class: "button primary"}, "Apply");
-  const discard = () => { drafts.delete(name); load_editor(element, name); };
-  fill(element, section("Manifest", make("button", {class: "button", onclick: discard}, "Discard changes"), area,
-    origins[draft.origin] && note(origins[draft.origin]), file_fields(draft.files, (files) => edit({files})), options),
-  section("Plan", [make("button", {id: "make-plan", class: "button", onclick: plan}, "Plan"), apply], result));
-  const code = mount_code(area, draft.manifest, {on_change: (manifest) => edit({manifest}), on_submit: plan});
+  const discard = () => {
+    drafts.delete(name);
+    load_editor(element, name);
+  };
+  fill(element,
+       section("Manifest", make("button", {class: "button", onclick: discard}, "Discard changes"),
+               area, origins[draft.origin] && note(origins[draft.origin]),
+               file_fields(draft.files, (files) => edit({files})), options),
+       section("Plan",
+               [make("button", {id: "make-plan", class: "button", onclick: plan}, "Plan"), apply],
+               result));
+  const code =
+    mount_code(area, draft.manifest, {on_change: (manifest) => edit({manifest}), on_submit: plan});
 
   // Only the text that was planned can be applied.
   function forget_plan() {
@@ -73,16 +113,19 @@ function mount_editor(element, name, draft, mount_code) {
 
   async function plan() {
     forget_plan();
-    const mine = round, body = {manifest: draft.manifest, files: draft.files}, query = new URLSearchParams(with_restarts(values_of(options)));
+    const mine = round, body = {manifest: draft.manifest, files: draft.files},
+          query = new URLSearchParams(with_restarts(values_of(options)));
     fill(result, note("Planning …"));
     const view = await post("v1/plan/manifest?" + query, body).catch((error) => error);
     if (mine !== round) return;
     if (view instanceof Error) return fill(result, show_errors(view, code));
-    const [change] = view.changes, title = "Apply " + change.name, conflict = find_conflict(draft, change);
+    const [change] = view.changes, title = "Apply " + change.name,
+          conflict = find_conflict(draft, change);
     const report = () => [conflict && warnings([conflict]), show_answer(view)];
     const run = async () => {
       apply.disabled = true;
-      const answer = await request("PUT", path`v1/manifests/${change.name}?planned=${change.before}&` + query, body);
+      const answer = await request(
+        "PUT", path`v1/manifests/${change.name}?planned=${change.before}&` + query, body);
       if (mine !== round) return answer;  // The user has typed on.
       drafts.delete(name);
       expect_resource(change.name);
@@ -91,9 +134,11 @@ function mount_editor(element, name, draft, mount_code) {
     };
     fill(result, report());
     apply.disabled = false;
-    apply.onclick = () => (conflict || (change.before && change.effects.length) ?
-      open_dialog({title, label: "Apply", danger: true, text: report(), name: () => change.name, run}) :
-      run().then((answer) => follow_answer(title, answer), show_refusal));
+    apply.onclick = () =>
+      (conflict || (change.before && change.effects.length)
+         ? open_dialog(
+             {title, label: "Apply", danger: true, text: report(), name: () => change.name, run})
+         : run().then((answer) => follow_answer(title, answer), show_refusal));
   }
 
   function show_refusal(error) {
@@ -105,11 +150,15 @@ function mount_editor(element, name, draft, mount_code) {
 }
 
 function load_editor(element, name) {
-  const draft = drafts.get(name) ?? (name ? get(path`v1/manifests/${name}`) : {manifest: example, files: {}});
-  Promise.all([draft, import("./code.js")]).then(([loaded, {mount_code}]) => mount_editor(element, name, loaded, mount_code),
-    (error) => fill(element, failure(error)));
+  const draft =
+    drafts.get(name) ?? (name ? get(path`v1/manifests/${name}`) : {manifest: example, files: {}});
+  Promise.all([draft, import("./code.js")])
+    .then(([loaded, {mount_code}]) => mount_editor(element, name, loaded, mount_code),
+          (error) => fill(element, failure(error)));
   return fill(element, note("Loading …"));
 }
 
-export const editor_screen = (_, name) => [heading(name ? "Edit " + name : "New resource", "Nothing changes until you apply the plan."),
-  load_editor(make("div", {class: "columns editor"}), name)];
+export const editor_screen =
+  (_, name) => [heading(name ? "Edit " + name : "New resource",
+                        "Nothing changes until you apply the plan."),
+                load_editor(make("div", {class: "columns editor"}), name)];

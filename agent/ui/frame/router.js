@@ -17,7 +17,8 @@ import {storage_screen} from "../screens/storage.js";
 import {logs_screen, vm_screen, vms_screen} from "../screens/vm.js";
 import {headline} from "./header.js";
 
-// `show(view, name)` returns the elements of a screen. With `find`, the screen is open only while its object exists.
+// `show(view, name)` returns the elements of a screen. With `find`, the screen is open only while
+// its object exists.
 const screens = new Map([
   ["", {show: overview_screen, menu: "Overview"}],
   ["vms", {show: vms_screen, menu: "VMs"}],
@@ -53,7 +54,8 @@ function find_obstacle({find, noun, role = "reader"}, name) {
 
 addEventListener("hashchange", announce);
 
-// The router listens before its screens do, so it closes a screen before that could miss its object.
+// The router listens before its screens do, so it closes a screen before that could miss its
+// object.
 export function mount_router(frame) {
   let view = null, shown = null, fragment = location.hash;
   frame.on_close(() => view.close());
@@ -65,13 +67,17 @@ export function mount_router(frame) {
     view?.close();
     view = new View();
     fill(at("screen"), obstacle || screens.get(kind).show(view, name));
-    fill(at("menu"), [...screens].map(([key, {menu, role = "reader"}]) =>
-      menu && has_role(role) && make("a", {href: href(key), "aria-current": key === kind && "page"}, menu)));
+    fill(at("menu"),
+         [...screens].map(
+           ([key, {menu, role = "reader"}]) => menu && has_role(role) &&
+             make("a", {href: href(key), "aria-current": key === kind && "page"}, menu)));
     if (fragment === location.hash) return;
     document.querySelector("dialog")?.close();
     scrollTo(0, 0);
     // After the Back key, the focus returns to the tile that the user has opened.
-    ([...document.querySelectorAll("#hosts a")].find((tile) => tile.hash === fragment) || at("main")).focus({preventScroll: true});
+    ([...document.querySelectorAll("#hosts a")].find((tile) => tile.hash === fragment) ||
+     at("main"))
+      .focus({preventScroll: true});
     fragment = location.hash;
   });
 }

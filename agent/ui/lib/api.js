@@ -1,4 +1,5 @@
-// Requests to the agent's HTTP API. A request is never retried here, because a change may already have been made.
+// Requests to the agent's HTTP API. A request is never retried here, because a change may already
+// have been made.
 import {authorization} from "../login/session.js";
 import {reword_advice} from "./advice.js";
 
@@ -13,7 +14,8 @@ export class ApiError extends Error {
 }
 
 // An error of the user's input, as the agent would report it.
-export const field_error = (field, message) => new ApiError(400, {error: message, diagnostics: [{field, message}]});
+export const field_error = (field, message) =>
+  new ApiError(400, {error: message, diagnostics: [{field, message}]});
 
 // All scripts are in ui/. The URL is relative to them, so that a reverse proxy can add a prefix.
 export const api_url = (path) => new URL("../" + path, import.meta.url);
@@ -21,9 +23,15 @@ export const api_url = (path) => new URL("../" + path, import.meta.url);
 // Returns the JSON of the response, or throws an ApiError.
 export async function request(method, path, body, headers = authorization()) {
   const lost = () => { throw new ApiError(0, {error: "the agent has not answered"}); };
-  const answer = await fetch(api_url(path), {method, cache: "no-store", headers,
-    body: body instanceof Blob ? body : JSON.stringify(body), signal: AbortSignal.timeout(timeout_ms)}).catch(lost);
-  if (!answer.ok) throw new ApiError(answer.status, reword_advice(await answer.json().catch(() => ({}))));
+  const answer = await fetch(api_url(path), {
+                   method,
+                   cache: "no-store",
+                   headers,
+                   body: body instanceof Blob ? body : JSON.stringify(body),
+                   signal: AbortSignal.timeout(timeout_ms)
+                 }).catch(lost);
+  if (!answer.ok)
+    throw new ApiError(answer.status, reword_advice(await answer.json().catch(() => ({}))));
   return answer.json().catch(lost);
 }
 
@@ -45,4 +53,5 @@ export async function post_until_answered(target, body) {
 
 // The same for a request about backups. Its ID lets the agent recognize a repetition.
 export const post_backup = (verb, body) =>
-  post_until_answered("v1/backups/" + verb, {...body, request_id: crypto.getRandomValues(new Uint32Array(4)).join("-")});
+  post_until_answered("v1/backups/" + verb,
+                      {...body, request_id: crypto.getRandomValues(new Uint32Array(4)).join("-")});

@@ -2,12 +2,16 @@
 import {seen} from "./store.js";
 
 export const has_vm = (vm) => Boolean(vm.host) && vm.state !== "stopped" && vm.state !== "absent";
-export const count_vms_on = (host) => seen.vms.filter(({vm}) => vm.host === host && has_vm(vm)).length;
-const hands_over_replica = (host) => seen.vms.some(({vm}) => vm.replication?.syncing_to && vm.replication.in_sync.includes(host));
+export const count_vms_on = (host) =>
+  seen.vms.filter(({vm}) => vm.host === host && has_vm(vm)).length;
+const hands_over_replica = (host) =>
+  seen.vms.some(({vm}) => vm.replication?.syncing_to && vm.replication.in_sync.includes(host));
 
 // The owner of a single VM has named its resource, unless the VM has a name of its own.
 export const vm_title = (vm, resource) =>
-  (resource.instances.length === 1 && vm.roles.some((role) => vm.name.endsWith(`-${role}-1`)) ? resource.name : vm.name);
+  (resource.instances.length === 1 && vm.roles.some((role) => vm.name.endsWith(`-${role}-1`))
+     ? resource.name
+     : vm.name);
 
 const transitional = ["starting", "booting", "configuring", "draining", "stopping"];
 
@@ -18,12 +22,14 @@ export function classify_vm(vm, resource) {
   if (vm.health === "flapping") return ["bad", "flapping"];
   if (vm.reason_code === "health_check_unknown") return ["warn", "health unknown"];
   if (vm.reason_code === "guest_unresponsive") return ["warn", "not responding"];
-  if (vm.state === "running" && disk && disk.state !== "in_sync") return [disk.blocked ? "warn" : "busy", "disk " + disk_word(disk)];
+  if (vm.state === "running" && disk && disk.state !== "in_sync")
+    return [disk.blocked ? "warn" : "busy", "disk " + disk_word(disk)];
   if (vm.state === "running") return ["ok", "running"];
   if (transitional.includes(vm.state)) return ["busy", vm.state];
   if (vm.state === "paused") return ["warn", "paused"];
   if (vm.state === "stopped") return ["off", "stopped"];
-  if (vm.state !== "absent" || (local && !vm.host)) return local ? ["unseen", "unknown"] : ["warn", vm.state];
+  if (vm.state !== "absent" || (local && !vm.host))
+    return local ? ["unseen", "unknown"] : ["warn", vm.state];
   if (resource.ensure !== "running") return ["off", "stopped"];
   return resource.state === "converging" ? ["busy", "waiting"] : ["warn", "not running"];
 }
@@ -45,10 +51,17 @@ export function classify_host(host) {
   if (host.state === "online") {
     if (host.degraded) return ["warn", "degraded"];
     if (host.reason && !host.healthy) return ["warn", "needs attention"];
-    if (host.drain !== "no") return ["busy", count_vms_on(host.name) || hands_over_replica(host.name) ? "draining" : "drained"];
+    if (host.drain !== "no")
+      return [
+        "busy", count_vms_on(host.name) || hands_over_replica(host.name) ? "draining" : "drained"
+      ];
     return host.maintenance ? ["busy", "maintenance"] : ["ok", "online"];
   }
-  const words = {lost: ["bad", "lost"], unreachable: ["warn", "unreachable"], stopped: ["off", "stopped"]};
+  const words = {
+    lost: ["bad", "lost"],
+    unreachable: ["warn", "unreachable"],
+    stopped: ["off", "stopped"]
+  };
   return words[host.state] || ["warn", host.state];
 }
 
@@ -56,8 +69,11 @@ export const autoscaled = (resource) => (resource.scale || []).filter((scale) =>
 
 export function classify_resource({ensure, state}) {
   if (ensure === "absent") return ["busy", "being deleted"];
-  return [{running: "ok", stopped: "off", converging: "busy", failed: "bad"}[state] || "warn", state];
+  return [
+    {running: "ok", stopped: "off", converging: "busy", failed: "bad"}[state] || "warn", state
+  ];
 }
 
-export const classify_job = ({state}) => [{succeeded: "ok", failed: "bad", running: "busy"}[state] || "off", state];
+export const classify_job =
+  ({state}) => [{succeeded: "ok", failed: "bad", running: "busy"}[state] || "off", state];
 export const is_open = (job) => job.state === "waiting" || job.state === "running";

@@ -7,11 +7,12 @@ export const seen = {
   connection: "opening",  // Then "open" or "lost".
   status: null,
   status_at: 0,  // When the agent last confirmed the status.
-  error: "",  // Why the agent has no newer status.
-  vms: [],  // {vm, resource} for each instance of the status.
-  events: [],  // The newest first.
+  error: "",     // Why the agent has no newer status.
+  vms: [],       // {vm, resource} for each instance of the status.
+  events: [],    // The newest first.
   event_ids: new Set(),
-  changes: 0,  // Counts the user's actions and the jobs that have ended. Polled data is loaded again when it rises.
+  changes: 0,  // Counts the user's actions and the jobs that have ended. Polled data is loaded
+               // again when it rises.
 };
 
 export const listeners = new Set();
@@ -32,11 +33,13 @@ export function reload_data() {
 }
 
 export const find_host = (name) => seen.status.hosts.find((host) => host.name === name);
-export const find_resource = (name) => seen.status.resources.find((resource) => resource.name === name);
+export const find_resource = (name) =>
+  seen.status.resources.find((resource) => resource.name === name);
 export const find_vm = (name) => seen.vms.find(({vm}) => vm.name === name);
 
 export function take_status(status) {
-  const vms = status.resources.flatMap((resource) => resource.instances.map((vm) => ({vm, resource})));
+  const vms =
+    status.resources.flatMap((resource) => resource.instances.map((vm) => ({vm, resource})));
   Object.assign(seen, {status, vms, status_at: Date.now(), error: ""});
 }
 
@@ -47,7 +50,9 @@ export function take_events(events) {
     seen.event_ids.add(event.id);
     seen.events.push(event);
   }
-  seen.events.sort((a, b) => (a.time < b.time ? 1 : a.time > b.time ? -1 : b.sequence - a.sequence));
+  seen.events.sort((a, b) => (a.time < b.time     ? 1
+                                : a.time > b.time ? -1
+                                                  : b.sequence - a.sequence));
   for (const gone of seen.events.splice(events_max)) seen.event_ids.delete(gone.id);
 }
 

@@ -4,12 +4,16 @@ import {authorization} from "../login/session.js";
 import {announce, seen, take_events, take_status} from "./store.js";
 
 export const silence_ms = 7000;  // The agent sends a keep-alive every 2 s.
-const hidden_ms = 30000;  // A hidden page disconnects, because browsers limit the connections per host.
+const hidden_ms =
+  30000;  // A hidden page disconnects, because browsers limit the connections per host.
 
 function take(event, payload) {
-  if (event === "agent") seen.agent = payload;
-  else if (event === "events") take_events(payload.events);
-  else seen.connection = "open";  // Only now, so that a connection that closes at once does not count.
+  if (event === "agent")
+    seen.agent = payload;
+  else if (event === "events")
+    take_events(payload.events);
+  else
+    seen.connection = "open";  // Only now, so that a connection that closes at once does not count.
   if (event === "status") take_status(payload);
   if (event === "error") seen.error = payload.error;
   if (event === "unchanged" && !seen.error) seen.status_at = Date.now();
@@ -38,10 +42,14 @@ let line = null, wake = () => {}, hiding;
 async function follow() {
   line = new AbortController();
   let timer;
-  const on_life = () => { clearTimeout(timer); timer = setTimeout(() => line.abort(), silence_ms); };
+  const on_life = () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => line.abort(), silence_ms);
+  };
   on_life();
   try {
-    const answer = await fetch(api_url("v1/live"), {signal: line.signal, cache: "no-store", headers: authorization()});
+    const answer = await fetch(api_url("v1/live"),
+                               {signal: line.signal, cache: "no-store", headers: authorization()});
     if (answer.ok) return await read_stream(answer.body, on_life);
     if (answer.status !== 403) throw new ApiError(answer.status, {});
     // A token that is limited to some resources may only poll.
@@ -64,8 +72,10 @@ export function reconnect() {
 export async function watch(sign_in) {
   document.addEventListener("visibilitychange", () => {
     clearTimeout(hiding);
-    if (document.hidden) hiding = setTimeout(() => line.abort(), hidden_ms);
-    else wake();
+    if (document.hidden)
+      hiding = setTimeout(() => line.abort(), hidden_ms);
+    else
+      wake();
   });
   for (let delay = 500;; delay = Math.min(5000, delay * 2)) {
     const began = Date.now();
@@ -79,6 +89,9 @@ export async function watch(sign_in) {
     // A restarted agent is back within a second, so only the second failure in a row counts.
     seen.connection = seen.connection === "open" ? "opening" : "lost";
     announce();
-    await new Promise((resolve) => { wake = resolve; if (!document.hidden) setTimeout(resolve, delay); });
+    await new Promise((resolve) => {
+      wake = resolve;
+      if (!document.hidden) setTimeout(resolve, delay);
+    });
   }
 }

@@ -31,21 +31,28 @@ export class View {
     return parent;
   }
 
-  // Returns an element that shows build(select()). It is built again when the JSON of select() changes.
+  // Returns an element that shows build(select()). It is built again when the JSON of select()
+  // changes.
   live(select, build) {
-    return this.list(make("div"), () => [{key: "only", data: select()}], ({data}) => make("div", {}, build(data)));
+    return this.list(make("div"), () => [{key: "only", data: select()}],
+                     ({data}) => make("div", {}, build(data)));
   }
 
-  // Calls `load` every `every_ms` while the page is visible, and at once when the JSON of `cause()` changes. Returns an
-  // object with the last `value`, its time `at`, and the `error` of the last attempt.
+  // Calls `load` every `every_ms` while the page is visible, and at once when the JSON of `cause()`
+  // changes. Returns an object with the last `value`, its time `at`, and the `error` of the last
+  // attempt.
   poll(load, every_ms = 10000, cause = () => seen.changes) {
     const result = {value: null, at: 0, error: null, loading_since: 0};
     let next = 0, loaded_for;
     this.on_change(async () => {
       const now_for = JSON.stringify(cause());
-      if (result.loading_since || document.hidden || (Date.now() < next && now_for === loaded_for)) return;
+      if (result.loading_since || document.hidden || (Date.now() < next && now_for === loaded_for))
+        return;
       [result.loading_since, loaded_for] = [Date.now(), now_for];
-      Object.assign(result, await load().then((value) => ({value, at: Date.now(), error: null}), (error) => ({error})), {loading_since: 0});
+      Object.assign(
+        result,
+        await load().then((value) => ({value, at: Date.now(), error: null}), (error) => ({error})),
+        {loading_since: 0});
       next = Date.now() + (result.error ? Math.min(every_ms, retry_ms) : every_ms);
       announce();
     });
@@ -59,7 +66,11 @@ export class View {
       const why = result.error?.message || (is_late ? "the agent has not answered yet" : "");
       return {value: result.value, why, old: why && result.value && age(result.at)};
     };
-    return this.live(select, ({value, why, old}) => [value ? build(value) : !why && note("Loading …"),
-      why && banner("warn", old ? `This is ${old} old:` : "Not available:", why)]);
+    return this.live(
+      select,
+      ({value,
+        why,
+        old}) => [value ? build(value) : !why && note("Loading …"),
+                  why && banner("warn", old ? `This is ${old} old:` : "Not available:", why)]);
   }
 }

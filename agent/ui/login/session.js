@@ -1,5 +1,5 @@
-// The session of this browser tab. Its token is in sessionStorage, so it is gone when the tab closes, and the browser
-// never sends it by itself as it would a cookie.
+// The session of this browser tab. Its token is in sessionStorage, so it is gone when the tab
+// closes, and the browser never sends it by itself as it would a cookie.
 import {api_url, request} from "../lib/api.js";
 import {draw_form} from "./form.js";
 
@@ -10,9 +10,11 @@ const link_code = () => location.hash.match(/^#code=(.*)/)?.[1];
 const is_page = (name) => location.pathname.endsWith(`/ui/${name}.html`);
 
 // Returns the headers that authorize a request.
-export const authorization = () => (stored_token() ? {Authorization: "Bearer " + stored_token()} : {});
+export const authorization = () =>
+  (stored_token() ? {Authorization: "Bearer " + stored_token()} : {});
 
-// Returns {user, role}, or null if nobody has signed in. The role is seat, reader, operator or admin.
+// Returns {user, role}, or null if nobody has signed in. The role is seat, reader, operator or
+// admin.
 export const session = () => identity;
 
 // Whether a link was refused or a session has ended, which the next form explains.
@@ -32,25 +34,30 @@ function forget() {
 // Students have a page of their own, and the console is for everybody.
 const suits_page = (role) => is_page("console") || is_page("seat") === (role === "seat");
 
-// A link works only once, so the tabs of one origin pass their session to those that show the form. An API token is not
-// passed on, because signing out would not end it in the other tabs.
+// A link works only once, so the tabs of one origin pass their session to those that show the form.
+// An API token is not passed on, because signing out would not end it in the other tabs.
 const tabs = new BroadcastChannel("session");
 let take_offer = null;
 function offer_session() {
-  if (identity && stored_token()?.startsWith("cierzo_session_")) tabs.postMessage({token: stored_token(), role: identity.role});
+  if (identity && stored_token()?.startsWith("cierzo_session_"))
+    tabs.postMessage({token: stored_token(), role: identity.role});
 }
-tabs.onmessage = ({data}) => (data.token ? suits_page(data.role) && take_offer?.(data.token) : offer_session());
+tabs.onmessage = ({data}) =>
+  (data.token ? suits_page(data.role) && take_offer?.(data.token) : offer_session());
 
 // `credentials` is a LoginRequest, or {token}. Throws an ApiError.
 async function log_in(credentials) {
   const {token} = credentials;
-  if (token) return remember(token, await request("GET", "v1/session", undefined, {Authorization: "Bearer " + token}));
+  if (token)
+    return remember(
+      token, await request("GET", "v1/session", undefined, {Authorization: "Bearer " + token}));
   const view = await request("POST", "v1/login", credentials);
   remember(view.token, view);
   offer_session();
 }
 
-// Redeems the code of a link, or continues the tab's session. Call it once, before anything reads the URL's fragment.
+// Redeems the code of a link, or continues the tab's session. Call it once, before anything reads
+// the URL's fragment.
 export async function start_session() {
   // Pasting a link into a tab that shows the page changes only the fragment.
   addEventListener("hashchange", () => link_code() && location.reload());
@@ -60,7 +67,8 @@ export async function start_session() {
     await log_in({code}).catch((error) => { notice = error; });
   }
   if (!identity && stored_token()) {
-    identity = JSON.parse(sessionStorage.getItem("identity"));  // It stands if the agent does not answer.
+    identity =
+      JSON.parse(sessionStorage.getItem("identity"));  // It stands if the agent does not answer.
     await log_in({token: stored_token()}).catch((error) => error.status === 401 && end_session());
   }
   if (identity?.role === "seat" && !suits_page("seat")) location.replace(api_url("ui/seat.html"));
@@ -71,7 +79,8 @@ function end_session() {
   forget();
 }
 
-// Draws the form in `container`, and resolves when the user has signed in. Call it after status 401.
+// Draws the form in `container`, and resolves when the user has signed in. Call it after status
+// 401.
 export function sign_in(container) {
   const method = is_page("seat") || identity?.role === "seat" ? "seat" : "account";
   end_session();
@@ -80,19 +89,23 @@ export function sign_in(container) {
       await log_in(credentials);
       take_offer = null;
       container.replaceChildren();
-      if (suits_page(identity.role)) resolve();
-      else location.assign(api_url(identity.role === "seat" ? "ui/seat.html" : ""));
+      if (suits_page(identity.role))
+        resolve();
+      else
+        location.assign(api_url(identity.role === "seat" ? "ui/seat.html" : ""));
     };
     draw_form(container, method, submit, notice);
     notice = "";
-    take_offer = (token) => submit({token}).catch(() => {});  // The other tab's session may have ended too.
+    take_offer = (token) =>
+      submit({token}).catch(() => {});  // The other tab's session may have ended too.
     tabs.postMessage({});
   });
 }
 
 // Ends the session, in all tabs. This tab forgets its token even if the agent does not answer.
 export async function sign_out() {
-  const ended = stored_token()?.startsWith("cierzo_session_") && request("DELETE", "v1/session").catch(() => {});
+  const ended = stored_token()?.startsWith("cierzo_session_") &&
+    request("DELETE", "v1/session").catch(() => {});
   forget();
   await ended;
 }

@@ -1,4 +1,5 @@
-// The document of one console: console.html#vm=NAME&kind=serial|vnc. It connects, and decides when to reconnect.
+// The document of one console: console.html#vm=NAME&kind=serial|vnc. It connects, and decides when
+// to reconnect.
 import {Channel} from "../console/channel.js";
 import {at, set_text} from "../lib/dom.js";
 import {apply_theme} from "../lib/theme.js";
@@ -7,7 +8,13 @@ import {sign_in, start_session} from "../login/session.js";
 const wanted = new URLSearchParams(location.hash.slice(1));
 const vm = wanted.get("vm"), kind = wanted.get("kind") === "vnc" ? "vnc" : "serial";
 const client = crypto.getRandomValues(new Uint32Array(4)).join("-");
-const tones = {connecting: "busy", connected: "ok", reconnecting: "warn", "in-use": "warn", ended: "bad"};
+const tones = {
+  connecting: "busy",
+  connected: "ok",
+  reconnecting: "warn",
+  "in-use": "warn",
+  ended: "bad"
+};
 const final_statuses = [400, 403, 404, 413];
 const stable_ms = 5000;  // A connection that lasts this long resets the backoff.
 
@@ -16,14 +23,17 @@ function show(state, text, action = "") {
   document.body.dataset.state = state;
   at("state").className = tones[state];
   set_text(at("state"), text);
-  return new Promise((onclick) => Object.assign(at("action"), {onclick, textContent: action, hidden: !action}));
+  return new Promise(
+    (onclick) => Object.assign(at("action"), {onclick, textContent: action, hidden: !action}));
 }
 
-// The delay grows from 1 s to 30 s, so that the forgotten tabs of a stopped lab cost the leader little.
-const back_off = (failures) => new Promise((resolve) => setTimeout(resolve, Math.min(30000, 1000 * 1.15 ** failures)));
+// The delay grows from 1 s to 30 s, so that the forgotten tabs of a stopped lab cost the leader
+// little.
+const back_off = (failures) =>
+  new Promise((resolve) => setTimeout(resolve, Math.min(30000, 1000 * 1.15 ** failures)));
 
 async function stay_connected(view) {
-  for (let failures = 0, force = false; ; failures++) {
+  for (let failures = 0, force = false;; failures++) {
     let opened_at = Infinity;
     const channel = new Channel(vm, {vnc: kind === "vnc", force, client}, (host) => {
       opened_at = performance.now();
@@ -43,7 +53,8 @@ async function stay_connected(view) {
     } else if (final_statuses.includes(status)) {
       await show("ended", `Disconnected: ${body.error}`, "Reconnect");
     } else {
-      await Promise.race([show("reconnecting", `Reconnecting: ${body.error}`, "Try now"), back_off(failures)]);
+      await Promise.race(
+        [show("reconnecting", `Reconnecting: ${body.error}`, "Try now"), back_off(failures)]);
       continue;
     }
     show("connecting", "Connecting …");
@@ -63,7 +74,8 @@ function release_keyboard(key) {
 async function start() {
   apply_theme();
   addEventListener("hashchange", () => location.reload());
-  if (!vm) return show("ended", "This address names no VM. Open the console from the page of a VM.");
+  if (!vm)
+    return show("ended", "This address names no VM. Open the console from the page of a VM.");
   document.title = `${vm} · Cierzo`;
   set_text(at("vm"), vm);
   for (const each of ["serial", "vnc"]) at(each).href = "#" + new URLSearchParams({vm, kind: each});
@@ -71,8 +83,10 @@ async function start() {
   at("display").addEventListener("keydown", release_keyboard, true);
   show("connecting", "Connecting …");
   await start_session();
-  const {make_view} = await (kind === "vnc" ? import("../console/screen.js") : import("../console/terminal.js"));
+  const {make_view} =
+    await (kind === "vnc" ? import("../console/screen.js") : import("../console/terminal.js"));
   await stay_connected(make_view(at("display"), at("tools")));
 }
 
-start().catch((error) => show("ended", `The console has failed: ${error.message}`, "Reload").then(() => location.reload()));
+start().catch((error) => show("ended", `The console has failed: ${error.message}`, "Reload")
+                           .then(() => location.reload()));

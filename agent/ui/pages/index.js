@@ -21,8 +21,10 @@ function open_frame() {
   last_user = user;
   frame = new View();
   for (const mount of [follow_jobs, mount_header, mount_router, mount_job_bar]) mount(frame);
-  fill(at("user"), user && make("span", {}, `${user} (${role})`),
-    make("button", {class: "quiet", onclick: user ? leave : () => ask_to_sign_in().then(reconnect)}, user ? "Sign out" : "Sign in"));
+  fill(
+    at("user"), user && make("span", {}, `${user} (${role})`),
+    make("button", {class: "quiet", onclick: user ? leave : () => ask_to_sign_in().then(reconnect)},
+         user ? "Sign out" : "Sign in"));
 }
 
 async function ask_to_sign_in() {
@@ -46,6 +48,8 @@ apply_theme(at("theme"));
 at("skip").onclick = () => at("main").focus();
 setInterval(announce, 1000);
 await start_session();
-if (!session() && has_notice()) await ask_to_sign_in();
-else open_frame();
+if (!session() && has_notice())
+  await ask_to_sign_in();
+else
+  open_frame();
 watch(ask_to_sign_in);

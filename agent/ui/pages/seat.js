@@ -6,14 +6,24 @@ import {explain} from "../login/form.js";
 import {session, sign_in, sign_out, start_session} from "../login/session.js";
 
 // With rel=opener, the new tab gets a copy of the session.
-const console_link = (vm, kind, label) => make("a", {class: "button", target: "_blank", rel: "opener",
-  href: "console.html#" + new URLSearchParams({vm: vm.instance, kind}), "aria-label": `${label} of ${vm.instance}`}, label);
+const console_link = (vm, kind, label) => make("a", {
+  class: "button",
+  target: "_blank",
+  rel: "opener",
+  href: "console.html#" + new URLSearchParams({vm: vm.instance, kind}),
+  "aria-label": `${label} of ${vm.instance}`
+},
+                                               label);
 
 function draw_seat({lab, user, vms}) {
   fill(at("headline"), `${user} in ${lab}`);
-  fill(at("content"), make("ul", {id: "seat-vms"}, vms.map((vm) => make("li", {},
-    make("div", {}, make("h2", {}, vm.instance), make("code", {}, `ssh ${user}@${vm.address}`)),
-    console_link(vm, "serial", "Terminal"), vm.has_display && console_link(vm, "vnc", "Screen")))));
+  fill(at("content"),
+       make("ul", {id: "seat-vms"},
+            vms.map((vm) => make("li", {},
+                                 make("div", {}, make("h2", {}, vm.instance),
+                                      make("code", {}, `ssh ${user}@${vm.address}`)),
+                                 console_link(vm, "serial", "Terminal"),
+                                 vm.has_display && console_link(vm, "vnc", "Screen")))));
 }
 
 async function ask_for_card() {
@@ -29,9 +39,11 @@ async function show_seat() {
     draw_seat(await request("GET", "v1/seat"));
   } catch (error) {
     if (error.status === 401) return ask_for_card();
-    fill(at("content"), make("div", {class: "fields"},
-      make("p", {role: "alert"}, error.status === 503 ? "The lab is unavailable at the moment." : explain(error)),
-      make("button", {class: "button", onclick: show_seat}, "Try again")));
+    fill(at("content"),
+         make("div", {class: "fields"},
+              make("p", {role: "alert"},
+                   error.status === 503 ? "The lab is unavailable at the moment." : explain(error)),
+              make("button", {class: "button", onclick: show_seat}, "Try again")));
   }
 }
 

@@ -5,9 +5,18 @@ import {seen} from "../live/store.js";
 
 const events_shown = 150;
 const steps = ["action", "start", "outputs"];  // Event kinds that are hidden by default.
-const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", degraded: "warn", link: "warn", leader: "leader"};
+const event_tones = {
+  "host-lost": "bad",
+  "circuit-breaker": "warn",
+  "mass-failure": "warn",
+  fence: "warn",
+  degraded: "warn",
+  link: "warn",
+  leader: "leader"
+};
 
-const names = (event, word) => `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
+const names = (event, word) =>
+  `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
 
 function draw_events(list, events, word, all) {
   const items = [];
@@ -24,7 +33,9 @@ function draw_events(list, events, word, all) {
     if (title) return make("li", {class: "day"}, title);
     const tone = event_tones[event.kind] || "off";
     const fresh = Date.now() - Date.parse(event.time) < 5000 ? " new" : "";
-    return make("li", {class: tone + fresh}, make("time", {datetime: event.time}, clock(event.time)), icon(tone === "leader" ? "leads" : tone), make("p", {}, event.message));
+    return make("li", {class: tone + fresh},
+                make("time", {datetime: event.time}, clock(event.time)),
+                icon(tone === "leader" ? "leads" : tone), make("p", {}, event.message));
   });
 }
 
@@ -40,23 +51,36 @@ function draw_strip(strip, events) {
   }
   draw(strip, bars.map((bar, index) => ({key: String(index), ...bar})), (bar) => {
     const element = make("i", {class: bar.number ? bar.tone : "off"});
-    element.style.setProperty("--high", bar.number ? Math.min(100, 12 + 12 * Math.log2(1 + bar.number)) + "%" : "1px");
+    element.style.setProperty(
+      "--high", bar.number ? Math.min(100, 12 + 12 * Math.log2(1 + bar.number)) + "%" : "1px");
     return element;
   });
 }
 
-// Shows the events for which `is_wanted` is true, and those of `older()`, which the live view may lack.
+// Shows the events for which `is_wanted` is true, and those of `older()`, which the live view may
+// lack.
 export function event_column(view, is_wanted = () => true, older = () => []) {
-  const strip = make("div", {class: "strip", "aria-hidden": "true"}), list = make("ol", {id: "events", tabindex: 0, "aria-label": "Events"});
+  const strip = make("div", {class: "strip", "aria-hidden": "true"}),
+        list = make("ol", {id: "events", tabindex: 0, "aria-label": "Events"});
   const update = () => {
-    const events = [...seen.events.filter(is_wanted), ...older().filter(({id}) => !seen.event_ids.has(id)).reverse()];
+    const events = [
+      ...seen.events.filter(is_wanted),
+      ...older().filter(({id}) => !seen.event_ids.has(id)).reverse()
+    ];
     draw_events(list, events, filter.value.trim().toLowerCase(), all.checked);
     draw_strip(strip, events);
   };
-  const filter = make("input", {type: "search", placeholder: "Filter by host, VM or text", "aria-label": "Filter events", oninput: update});
+  const filter = make("input", {
+    type: "search",
+    placeholder: "Filter by host, VM or text",
+    "aria-label": "Filter events",
+    oninput: update
+  });
   const all = make("input", {type: "checkbox", onchange: update});
   view.on_change(update);
   return make("section", {class: "events"}, make("header", {}, make("h2", {}, "Events")), strip,
-    make("p", {class: "scale", "aria-hidden": "true"}, make("span", {}, "an hour ago"), make("span", {}, "now")),
-    make("div", {class: "filter"}, filter, make("label", {}, all, " Show all actions")), list);
+              make("p", {class: "scale", "aria-hidden": "true"}, make("span", {}, "an hour ago"),
+                   make("span", {}, "now")),
+              make("div", {class: "filter"}, filter, make("label", {}, all, " Show all actions")),
+              list);
 }

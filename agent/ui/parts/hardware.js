@@ -6,26 +6,56 @@ import {count, size} from "../lib/format.js";
 import {banner, dotted, note, section, table, toolbar} from "../lib/widgets.js";
 import {find_vm} from "../live/store.js";
 
-const firmware_names = {bios: "BIOS", uefi: "UEFI", "uefi-secure": "UEFI with Secure Boot"};
+const firmware_names = {
+  bios: "BIOS",
+  uefi: "UEFI",
+  "uefi-secure": "UEFI with Secure Boot"
+};
 
 // Each row has the device, its setting, and its buttons.
 function list_devices(vm, settings) {
   const {values, volumes, interfaces, cdroms} = settings;
-  const all_bytes = find_vm(vm)?.vm.disk_bytes, image_size = all_bytes && !volumes.length ? size(all_bytes) : "as large as its image";
-  return [["Memory and CPUs", dotted(values.vm_mem, count(Number(values.vm_ncpu), "vCPU")), action("resize_vm", vm)],
+  const all_bytes = find_vm(vm)?.vm.disk_bytes,
+        image_size = all_bytes && !volumes.length ? size(all_bytes) : "as large as its image";
+  return [
+    [
+      "Memory and CPUs", dotted(values.vm_mem, count(Number(values.vm_ncpu), "vCPU")),
+      action("resize_vm", vm)
+    ],
     ["Root disk", dotted(values.disk_size ?? image_size, values.disk), action("grow_disk", vm)],
-    ...volumes.map((name) => ["Disk " + name, dotted(values[`volumes.${name}.size`], values[`volumes.${name}.mount`]),
-      [action("grow_disk", vm, name), action("remove_disk", vm, name)]]),
-    ...Array.from({length: interfaces}, (_, index) => [`Interface ${index + 1}`, describe_interface(settings, index),
-      [action("edit_interface", vm, index), interfaces > 1 && action("remove_interface", vm, index)]]),
-    ...cdroms.map((name, index) => [`CD ${index + 1}`, name, [action("change_cd", vm, index), action("remove_cd", vm, index)]]),
-    ["Firmware", dotted(firmware_names[values.firmware ?? "bios"], values.tpm === "true" && "TPM 2.0")]];
+    ...volumes.map(
+      (name) => ["Disk " + name,
+                 dotted(values[`volumes.${name}.size`], values[`volumes.${name}.mount`]),
+                 [action("grow_disk", vm, name), action("remove_disk", vm, name)]]),
+    ...Array.from({length: interfaces},
+                  (_, index) => [`Interface ${index + 1}`, describe_interface(settings, index),
+                                 [
+                                   action("edit_interface", vm, index),
+                                   interfaces > 1 && action("remove_interface", vm, index)
+                                 ]]),
+    ...cdroms.map(
+      (name, index) => [`CD ${index + 1}`, name,
+                        [action("change_cd", vm, index), action("remove_cd", vm, index)]]),
+    [
+      "Firmware",
+      dotted(firmware_names[values.firmware ?? "bios"], values.tpm === "true" && "TPM 2.0")
+    ]
+  ];
 }
 
 export function hardware_section(view, vm) {
   const buttons = ["add_disk", "add_interface", "add_cd"].map((name) => action(name, vm));
-  return section("Hardware", buttons, view.polled(view.poll(() => load_hardware(vm)), (settings) => make("div", {class: "change"},
-    settings.values.link === "down" && banner("warn", "The network of this VM is disconnected.", toolbar(action("connect_network", vm))),
-    table(list_devices(vm, settings), "", {Device: (row) => row[0], Setting: (row) => row[1], "": (row) => row[2] && toolbar(row[2])}),
-    note(sharing_note(settings)))));
+  return section(
+    "Hardware", buttons,
+    view.polled(view.poll(() => load_hardware(vm)),
+                (settings) => make("div", {class: "change"},
+                                   settings.values.link === "down" &&
+                                     banner("warn", "The network of this VM is disconnected.",
+                                            toolbar(action("connect_network", vm))),
+                                   table(list_devices(vm, settings), "", {
+                                     Device: (row) => row[0],
+                                     Setting: (row) => row[1],
+                                     "": (row) => row[2] && toolbar(row[2])
+                                   }),
+                                   note(sharing_note(settings)))));
 }

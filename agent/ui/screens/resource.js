@@ -15,17 +15,26 @@ import {vm_section} from "../parts/vm_list.js";
 
 function draw_heading(resource) {
   const {name, ensure, instances, scale, backup, recovery} = resource;
-  return heading(name, dotted(state(...classify_resource(resource)), `resource of type ${resource.type}`, backup && "backup: " + backup.text,
-    recovery?.seconds > 0 && `predicted recovery: ${recovery.seconds.toFixed(1)} s (largest part: ${recovery.largest.part})`),
-    ensure !== "absent" && toolbar(
-      (ensure === "stopped" || instances.some((vm) => vm.state === "stopped")) && action("start", name),
-      ensure === "running" && [action("stop", name), action("retry", name)],
-      scale.length > 0 && action("scale", name), action("edit", name), action("clone", name), action("delete", name)));
+  return heading(
+    name,
+    dotted(state(...classify_resource(resource)), `resource of type ${resource.type}`,
+           backup && "backup: " + backup.text,
+           recovery?.seconds > 0 &&
+             `predicted recovery: ${recovery.seconds.toFixed(1)} s (largest part: ${
+               recovery.largest.part})`),
+    ensure !== "absent" &&
+      toolbar((ensure === "stopped" || instances.some((vm) => vm.state === "stopped")) &&
+                action("start", name),
+              ensure === "running" && [action("stop", name), action("retry", name)],
+              scale.length > 0 && action("scale", name), action("edit", name),
+              action("clone", name), action("delete", name)));
 }
 
 const draw_history = (name, {revisions}) => table(revisions, "No revisions.", {
   Revision: (row) => row.revision,
-  Change: (row) => [row.change, row.change !== "created" && row.details.map((detail) => make("small", {}, detail))],
+  Change:
+    (row) => [row.change,
+              row.change !== "created" && row.details.map((detail) => make("small", {}, detail))],
   Made: (row) => [date(row.time), make("small", {}, row.user)],
   "": (row) => row !== revisions[0] && toolbar(action("roll_back", name, row.revision)),
 });
@@ -33,12 +42,21 @@ const draw_history = (name, {revisions}) => table(revisions, "No revisions.", {
 export function resource_screen(view, name) {
   const resource = () => find_resource(name);
   const is_own = (other) => other === name || resource().instances.some((vm) => vm.name === other);
-  const description = poll_description(view, "resource", name), plots_of = follow_scaling(view, () => [resource()]);
-  return [view.live(resource, draw_heading), problem_list(view, is_own), columns([
-    vm_section(view, (one) => one.resource.name === name),
-    view.live(() => plots_of(resource()), (plots) => plots.map(draw_scaling)),
-    snapshot_section(view, name), backup_section(view, name),
-    section("History", null, view.polled(view.poll(() => get(path`v1/resources/${name}/history`)), (history) => draw_history(name, history))),
-    section("Details", null, view.polled(description, (found) => fact_list(fact_rows(found)))),
-  ], event_column(view, ({subject}) => is_own(subject), () => description.value?.events || []))];
+  const description = poll_description(view, "resource", name),
+        plots_of = follow_scaling(view, () => [resource()]);
+  return [
+    view.live(resource, draw_heading), problem_list(view, is_own),
+    columns(
+      [
+        vm_section(view, (one) => one.resource.name === name),
+        view.live(() => plots_of(resource()), (plots) => plots.map(draw_scaling)),
+        snapshot_section(view, name),
+        backup_section(view, name),
+        section("History", null,
+                view.polled(view.poll(() => get(path`v1/resources/${name}/history`)),
+                            (history) => draw_history(name, history))),
+        section("Details", null, view.polled(description, (found) => fact_list(fact_rows(found)))),
+      ],
+      event_column(view, ({subject}) => is_own(subject), () => description.value?.events || []))
+  ];
 }

@@ -19,30 +19,50 @@ const draw_repositories = ({repositories}) => table(repositories, "No repositori
   "": (row) => toolbar(action("unlock_repository", row.name)),
 });
 
-const draw_disks = (answer) => [table(answer.disks, "No retained disks.", {
-  Disk: (row) => [link("vm", row.instance), make("small", {}, dotted(row.id, size(row.bytes)))],
-  Host: (row) => link("host", row.host),
-  Retained: (row) => [date(row.retained_at), make("small", {}, row.reason)],
-  Expires: (row) => date(row.expires_at),
-  "": (row) => (row.restoring ? "being restored" : toolbar(action("restore_disk", row.instance, row.id), action("purge_disk", row.instance, row.id))),
-}), warnings(answer.warnings)];
+const draw_disks =
+  (answer) => [table(answer.disks, "No retained disks.", {
+                 Disk: (row) => [link("vm", row.instance),
+                                 make("small", {}, dotted(row.id, size(row.bytes)))],
+                 Host: (row) => link("host", row.host),
+                 Retained: (row) => [date(row.retained_at), make("small", {}, row.reason)],
+                 Expires: (row) => date(row.expires_at),
+                 "": (row) => (row.restoring ? "being restored"
+                                             : toolbar(action("restore_disk", row.instance, row.id),
+                                                       action("purge_disk", row.instance, row.id))),
+               }),
+               warnings(answer.warnings)];
 
-const draw_images = ({images}) => table([...new Set(images.map((row) => row.image))].map((name) => images.filter((row) => row.image === name)), "No images.", {
-  Name: (copies) => copies[0].image,
-  Size: (copies) => copies[0].bytes > 0 && size(copies[0].bytes),
-  Hosts: (copies) => [copies.map((row) => row.host).join(", "), copies.map((row) => row.reason && make("small", {}, `${row.host}: ${row.reason}`))],
-  "": (copies) => toolbar(action("delete_image", copies[0].image)),
-});
+const draw_images = ({images}) =>
+  table([...new Set(images.map((row) => row.image))].map(
+          (name) => images.filter((row) => row.image === name)),
+        "No images.", {
+          Name: (copies) => copies[0].image,
+          Size: (copies) => copies[0].bytes > 0 && size(copies[0].bytes),
+          Hosts: (copies) => [copies.map((row) => row.host).join(", "),
+                              copies.map((row) => row.reason &&
+                                           make("small", {}, `${row.host}: ${row.reason}`))],
+          "": (copies) => toolbar(action("delete_image", copies[0].image)),
+        });
 
 export function storage_screen(view) {
   const polled = (target, build) => view.polled(view.poll(() => get(target)), build);
-  return [heading("Storage"),
-    section("Disk space", null, view.list(make("div", {class: "hosts"}),
-      () => seen.status.hosts.filter((host) => host.disk_total_bytes || host.state !== "online").map((host) => ({key: host.name, host})),
-      ({host}) => make("article", {class: "host"}, make("h3", {}, link("host", host.name)), disk_meter(host) || note(`Unknown: the host is ${host.state}.`)))),
+  return [
+    heading("Storage"),
+    section(
+      "Disk space", null,
+      view.list(
+        make("div", {class: "hosts"}),
+        () => seen.status.hosts.filter((host) => host.disk_total_bytes || host.state !== "online")
+                .map((host) => ({key: host.name, host})),
+        ({host}) => make("article", {class: "host"}, make("h3", {}, link("host", host.name)),
+                         disk_meter(host) || note(`Unknown: the host is ${host.state}.`)))),
     backup_section(view),
-    section("Backup jobs", null, view.polled(jobs, (rows) => job_table(rows.filter((job) => job.repository).slice(-jobs_shown)))),
-    section("Repositories", action("add_repository"), polled("v1/backups/repositories", draw_repositories)),
+    section("Backup jobs", null,
+            view.polled(
+              jobs, (rows) => job_table(rows.filter((job) => job.repository).slice(-jobs_shown)))),
+    section("Repositories", action("add_repository"),
+            polled("v1/backups/repositories", draw_repositories)),
     snapshot_section(view), section("Retained disks", null, polled("v1/disks", draw_disks)),
-    section("Images", action("import_image"), polled("v1/images", draw_images))];
+    section("Images", action("import_image"), polled("v1/images", draw_images))
+  ];
 }
