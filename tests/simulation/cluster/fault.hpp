@@ -2,6 +2,7 @@
 // generated from a seed, printed, shortened and replayed.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
