@@ -9,8 +9,10 @@ target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${cierzo_ver
 
 # These two read untrusted input and are fuzzed, so they must build with clang and without the rest.
 include(proto/wire.cmake)
-cierzo_library(config config DEPENDS election model LINKS PkgConfig::ZMQ)
-target_compile_definitions(cierzo_config PRIVATE CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
+cierzo_library(config config DEPENDS election model LINKS PkgConfig::ZMQ SEPARATE config/builtin_types.cpp)
+# Only this file knows where the clone is, so that clones can share the compiler cache for all others.
+set_source_files_properties(config/builtin_types.cpp PROPERTIES
+  COMPILE_DEFINITIONS CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
 cierzo_library(proto proto proto/jobs DEPENDS config monitor wire)
 
 if(CIERZO_PURE_ONLY)

@@ -60,11 +60,12 @@ def serves(deployment):
 
 
 @pytest.fixture(scope="module")
-def cluster():
+def cluster(request):
     """The thesis' hosts."""
     directory = enclosure.scratch() / "thesis-torque"
     directory.mkdir()
-    with thesis.thesis_cluster("torque", directory) as created:
+    kills_daemons = any("killed" in test.name for test in request.session.items)
+    with thesis.thesis_cluster("torque", directory, fast_checks=kills_daemons) as created:
         created.start_agents()
         yield created
 

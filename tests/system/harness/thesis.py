@@ -8,7 +8,7 @@ TORQUE and AppScale are fakes (tests/fakes) in the mini image. CIERZO_TORQUE_IMA
 with the real TORQUE; see CONTRIBUTING.md.
 
 The types are the built-in ones with health checks every 2 s, which shortens the tests that kill
-each daemon.
+each daemon. Other tests are faster without `fast_checks`, because the checks load emulated guests.
 """
 
 import os
@@ -161,7 +161,7 @@ def type_with_fast_checks(kind, directory):
     return copy.parent
 
 
-def thesis_cluster(kind, directory, hosts=3):
+def thesis_cluster(kind, directory, hosts=3, fast_checks=True):
     """Returns a cluster for the thesis' manifest of one type. `directory` must be empty."""
     modules = directory / "puppet" / "modules"
     for path, text in FILES.items():
@@ -173,7 +173,7 @@ def thesis_cluster(kind, directory, hosts=3):
     make_images(kind, tmp)
     # The manifests leave vm_mem at its default of 1 GiB, and put all VMs on one host.
     return Cluster(hosts=hosts, network=NETWORK, memory="6 GiB",
-                   types=[type_with_fast_checks(kind, directory)],
+                   types=[type_with_fast_checks(kind, directory)] if fast_checks else [],
                    own={"/etc/puppet": directory / "puppet", "/var/tmp": tmp})
 
 
