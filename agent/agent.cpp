@@ -252,7 +252,7 @@ void Agent::publish_health() {
 
 void Agent::received(HostId from, PeerMessage message) {
   if (const auto* election_message = std::get_if<election::Message>(&message)) {
-    // Only the loss of this host lets its VMs fail over. (rule 37.8)
+    // Only the loss of this host lets its VMs fail over. (rule 37.8: agent restart on hung disks)
     if (worker_.cannot_fence_hung_vms() && reach_.probe_quorum_of_others()) return;
     return election_.receive(from, *election_message);
   }
@@ -444,7 +444,8 @@ std::string Agent::explain_loss(const election::HostStatus& host) const {
   const std::string text =
       "no heartbeat " +
       (host.seen ? fmt::format("for {:.1f} s", silence.count()) : "since the election");
-  // A confirmation cuts an extended lease short, so the lease may not have expired. (rule 34.8)
+  // A confirmation cuts an extended lease short, so the lease may not have expired.
+  // (rule 34.8: fencing during maintenance)
   if (host.fencing_record) return text + ". An administrator confirmed that it is down.";
   const auto is_there = [&](const auto& entry) { return entry.second.host == host.id; };
   const bool has_released =
@@ -465,7 +466,7 @@ void Agent::handle(const election::StateJoined&) {
   events_.add("start", config_.name, config_.name + " received the cluster's state");
 }
 
-// A recovery must leave a trace in the event log. (rule 22)
+// A recovery must leave a trace in the event log. (rule 22: bootstrap and recovery)
 void Agent::handle(const election::ClusterRecovered& fact) {
   const char* what =
       fact.here ? "recovered the cluster and is its only voter" : "joined the recovered cluster";

@@ -59,7 +59,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
 
   // Handles a message from another agent. The transport has authenticated `from`.
   void received(HostId from, PeerMessage message);
-  // A broken connection is only a hint that the peer may be down. (rule 11)
+  // A broken connection is only a hint that the peer may be down. (rule 11: broken connections)
   void connection_broken(HostId peer) { election_.connection_broken(peer); }
   // The transport refuses the peer for its protocol version; an empty `reason` ends that. This is
   // only reported: the peer counts as unreachable, because none of its messages arrives.

@@ -20,7 +20,8 @@ namespace {
 
 constexpr Duration forward_valid_max = std::chrono::minutes(1);  // Caps Forward::valid.
 
-// Warns that the leader of a recovered cluster has the only copy of the catalog. (rule 22)
+// Warns that the leader of a recovered cluster has the only copy of the catalog.
+// (rule 22: bootstrap and recovery)
 std::string sole_voter_warning(const election::Members& members,
                                const election::Catalog& committed) {
   const bool alone = members.voters().size() < 2 && members.all().size() > 1;

@@ -16,7 +16,8 @@ constexpr Duration stop_record_retry = std::chrono::milliseconds(100);
 void GracefulStop::begin() {
   if (std::exchange(begun_, true)) return;
   worker_.prepare_for_agent_stop();
-  // The disk may hold up this process or the next, and a stopped host is never lost. (rule 37.8)
+  // The disk may hold up this process or the next, and a stopped host is never lost.
+  // (rule 37.8: agent restart on hung disks)
   if (worker_.has_only_hung_vms() || worker_.cannot_fence_hung_vms()) {
     log::warning(
         "stopping while the disk hangs: the VMs fail over unless the agent returns at once");
@@ -42,7 +43,8 @@ void GracefulStop::request_record(Time give_up) {
   executor_.after(give_up + stop_record_retry - executor_.now(), [this] { finish(false); });
 }
 
-// Without the record other hosts take over the VMs, so the guard must stay armed. (rule 14)
+// Without the record other hosts take over the VMs, so the guard must stay armed.
+// (rule 14: lost and stopped hosts)
 void GracefulStop::finish(bool recorded) {
   if (std::exchange(finished_, true)) return;
   if (!recorded) {

@@ -1,6 +1,7 @@
 // Stops the agent without disturbing its VMs: asks the leader to record this host as stopped, so
-// that nothing is failed over (rule 14), and gives up the leadership (rule 8). If no leader
-// confirms the record within 3 s, the agent stops anyway and the guard stays armed. Main loop only.
+// that nothing is failed over (rule 14: lost and stopped hosts), and gives up the leadership
+// (rule 8: releasing a term). If no leader confirms the record within 3 s, the agent stops anyway
+// and the guard stays armed. Main loop only.
 #pragma once
 #include "agent/api/router.hpp"
 #include "agent/cluster/election_driver.hpp"

@@ -1,5 +1,5 @@
 // Sends the agent's heartbeat to the guard and watches the guard's health. A host without a working
-// guard requests no host lease, so it may run no VMs. Main loop only. (rule 13)
+// guard requests no host lease, so it may run no VMs. Main loop only. (rule 13: self-fencing)
 #pragma once
 #include <cstdint>
 #include <optional>

@@ -15,24 +15,32 @@
 namespace cierzo::election {
 
 struct Record {
-  std::string cluster;  // The cluster ID. Empty until this host has joined a cluster. (rule 22)
+  // The cluster ID. Empty until this host has joined a cluster. (rule 22: bootstrap and recovery)
+  std::string cluster;
   // True if this host founded the cluster or was admitted to it, and so remembers all its promises.
-  // Otherwise it has lost its state, or never had any, and must not vote. (rule 22)
+  // Otherwise it has lost its state, or never had any, and must not vote.
+  // (rule 22: bootstrap and recovery)
   bool votes = false;
-  std::string state_id;  // Random, created with the state directory. (rules 17, 22)
-  Term promised;         // The highest promised term. Its owner got the promise. (rule 4)
-  Term promised_before;  // The previous promise. (rule 15)
-  Term last_led;         // The highest term of a received heartbeat. (rules 12, 15, 17)
-  std::uint64_t host_lease_interruptions = 0;  // Counted in the term `last_led`. (rule 17)
+  // Random, created with the state directory.
+  // (rule 17: command fencing; rule 22: bootstrap and recovery)
+  std::string state_id;
+  Term promised;         // The highest promised term. Its owner got the promise. (rule 4: voting)
+  Term promised_before;  // The previous promise. (rule 15: inherited host leases)
+  // The highest term of a received heartbeat.
+  // (rule 12: host lease; rule 15: inherited host leases; rule 17: command fencing)
+  Term last_led;
+  // Counted in the term `last_led`. (rule 17: command fencing)
+  std::uint64_t host_lease_interruptions = 0;
   LongestLeases longest;
   std::optional<Timing> timing;  // The last timing in use on this host, if any.
-  // On the founder: the voters that still need Found, with their state IDs. (rule 22)
+  // On the founder: the voters that still need Found, with their state IDs.
+  // (rule 22: bootstrap and recovery)
   std::map<HostId, std::string> founding;
   // The membership learned from other hosts, while it is newer than that of the local catalog. A
-  // non-voter stores no catalog. (rule 23)
+  // non-voter stores no catalog. (rule 23: membership changes)
   Configuration members;
   // Clusters that were recovered from this one while this host had a leader. The host ignores their
-  // calls to join, even after that leader is gone. (rule 22)
+  // calls to join, even after that leader is gone. (rule 22: bootstrap and recovery)
   std::vector<std::string> rivals;
   bool operator==(const Record&) const = default;
 };

@@ -78,8 +78,9 @@ inline bool has(const Mutations& mutations, Mutation mutation) {
   return mutations.test(static_cast<std::size_t>(mutation));
 }
 
-// Returns the clause of rule 25 that is disabled, or 0. The planner and the fake driver receive
-// mutations in this form. A clause of another rule is added to 100 times the number of that rule.
+// Returns the clause of rule 25 (disk replication) that is disabled, or 0. The planner and the fake
+// driver receive mutations in this form. A clause of another rule is added to 100 times the number
+// of that rule.
 int disabled_clause(const Mutations& mutations);
 
 // Convert between a mutation and its name, such as "4-own".

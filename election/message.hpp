@@ -18,11 +18,11 @@
 namespace cierzo::election {
 
 // Sent to all voters by a voter without an unexpired grant. It is the challenge to lower IDs and a
-// probe to the others, and promises nothing. (rule 2)
+// probe to the others, and promises nothing. (rule 2: challenge and pre-vote)
 struct Election {
   Term term;        // The highest term that the sender has seen.
   Time at{};        // The sender's clock. Identifies the round and measures the round trip.
-  Stamp members{};  // The sender's Configuration::as_of. (rule 23)
+  Stamp members{};  // The sender's Configuration::as_of. (rule 23: membership changes)
 };
 
 enum class AnswerKind {
@@ -37,21 +37,27 @@ struct Answer {
   Time at{};  // Echoes Election::at.
 };
 
-// Asks for votes in `term`. The leader lease runs from its first sending. (rules 4, 5)
+// Asks for votes in `term`. The leader lease runs from its first sending.
+// (rule 4: voting; rule 5: taking office)
 struct Coordinator {
   Term term;
   Timing timing;
-  Configuration members{};  // The sender's membership, without the text. (rule 23)
+  // The sender's membership, without the text. (rule 23: membership changes)
+  Configuration members{};
 };
 
 struct Accept {
-  Term term;             // The accepted term.
-  Stamp catalog;         // The stamp of the sender's catalog. (rule 5)
-  Term last_led;         // The term of the last heartbeat that the sender received. (rule 15)
-  Term promised_before;  // The promise before `term`. Duplicates repeat it. (rule 15)
+  Term term;      // The accepted term.
+  Stamp catalog;  // The stamp of the sender's catalog. (rule 5: taking office)
+  // The term of the last heartbeat that the sender received. (rule 15: inherited host leases)
+  Term last_led;
+  // The promise before `term`. Duplicates repeat it. (rule 15: inherited host leases)
+  Term promised_before;
   LongestLeases longest;
-  Configuration members{};  // The sender's; with the text if the versions differ. (rule 23)
-  std::string key{};        // The sender's public key, which identifies its computer. (rule 22)
+  // The sender's; with the text if the versions differ. (rule 23: membership changes)
+  Configuration members{};
+  // The sender's public key, which identifies its computer. (rule 22: bootstrap and recovery)
+  std::string key{};
 };
 
 // Rejects a Coordinator, a Heartbeat or a Store.
@@ -64,40 +70,51 @@ struct Refuse {
 
 struct Heartbeat {
   Term term;
-  std::uint64_t seq = 0;         // Rises within the term. The Coordinator is 0. (rule 9)
-  std::optional<BootTime> echo;  // The receiver's newest stamp. Grants a host lease. (rule 12)
-  Stamp committed;               // The stamp of the newest committed catalog. (rule 20)
+  // Rises within the term. The Coordinator is 0. (rule 9: leader lease renewal)
+  std::uint64_t seq = 0;
+  // The receiver's newest stamp. Grants a host lease. (rule 12: host lease)
+  std::optional<BootTime> echo;
+  Stamp committed;  // The stamp of the newest committed catalog. (rule 20: catalog writes)
   Timing timing;
-  Time at{};  // The leader's clock at sending. Forwarded requests echo it. (rule 10)
+  // The leader's clock at sending. Forwarded requests echo it. (rule 10: leader lease check)
+  Time at{};
   // Network maintenance: the receiver's VMs may run for this long after `echo`. Zero ends an
-  // extension, and no value leaves it as it is. (rule 34)
+  // extension, and no value leaves it as it is. (rule 34: long leases)
   std::optional<Duration> extension{};
 };
 
 struct HeartbeatAck {
   Term term;
   std::uint64_t seq = 0;
-  bool granted = false;  // Only granted acknowledgments renew the leader lease. (rule 9)
+  // Only granted acknowledgments renew the leader lease. (rule 9: leader lease renewal)
+  bool granted = false;
   // The sender's clock at sending. A host without a guard sends zero, and so gets no host lease.
-  // (rules 12, 13)
+  // (rule 12: host lease; rule 13: self-fencing)
   BootTime stamp;
-  Term promised;                  // Lets the leader outbid a higher promise. (rule 12)
+  Term promised;                  // Lets the leader outbid a higher promise. (rule 12: host lease)
   Stamp catalog;                  // The stamp of the sender's durable catalog, as in Stored.
   Term host_lease_term;           // The term of the sender's valid host lease, or zero.
-  std::uint64_t lease_epoch = 0;  // 0 without a valid host lease. (rule 17)
-  bool has_state = false;        // If false, the sender must be admitted before it votes. (rule 22)
-  std::string state_id;          // Random, created with the state directory. (rules 17, 22)
-  std::string run;               // Random, created at each start of the agent. (rule 14)
+  std::uint64_t lease_epoch = 0;  // 0 without a valid host lease. (rule 17: command fencing)
+  // If false, the sender must be admitted before it votes. (rule 22: bootstrap and recovery)
+  bool has_state = false;
+  // Random, created with the state directory.
+  // (rule 17: command fencing; rule 22: bootstrap and recovery)
+  std::string state_id;
+  std::string run;  // Random, created at each start of the agent. (rule 14: lost and stopped hosts)
   std::string inventory_digest;  // Opaque here.
-  Stamp members;                 // The sender's Members::version(). (rule 23)
-  Duration lease_left{};         // The time until the sender's guard pauses its VMs. (rule 34)
+  Stamp members;                 // The sender's Members::version(). (rule 23: membership changes)
+  // The time until the sender's guard pauses its VMs. (rule 34: long leases)
+  Duration lease_left{};
 };
 
-// Replicates a write, or a new leader's re-stamped catalog. (rules 5, 20)
+// Replicates a write, or a new leader's re-stamped catalog.
+// (rule 5: taking office; rule 20: catalog writes)
 struct Store {
   Term term;
   CatalogDelta delta;
-  std::string admits;  // If set, admits the host with this state ID. (rules 22, 23)
+  // If set, admits the host with this state ID.
+  // (rule 22: bootstrap and recovery; rule 23: membership changes)
+  std::string admits;
 };
 
 struct Stored {
@@ -106,7 +123,7 @@ struct Stored {
   bool whole_wanted = false;  // The delta did not apply, so the sender needs the whole catalog.
 };
 
-// The sender gives up this term forever. (rule 8)
+// The sender gives up this term forever. (rule 8: releasing a term)
 struct Release {
   Term term;
   // The preferred next leader, or 0. The other voters wait one leader lease before they stand.
@@ -114,7 +131,7 @@ struct Release {
   HostId successor{};
 };
 
-// A new leader requests the catalog of a voter that accepted it. (rule 5)
+// A new leader requests the catalog of a voter that accepted it. (rule 5: taking office)
 struct Fetch {
   Term term;
 };
@@ -124,12 +141,14 @@ struct FetchReply {
   Catalog catalog;
 };
 
-// Asks whether the receiver has state (rule 22), and for a newer membership (rule 23). Sent by a
-// voter without state, and by any host that has had no leader for a while.
+// Asks whether the receiver has state (rule 22: bootstrap and recovery), and for a newer membership
+// (rule 23: membership changes). Sent by a voter without state, and by any host that has had no
+// leader for a while.
 struct StateQuery {
   Time at{};                   // Identifies the round, like Election::at.
   std::vector<HostId> voters;  // The voters in the sender's configuration file.
-  Configuration members{};     // The sender's membership, without the text. (rule 23)
+  // The sender's membership, without the text. (rule 23: membership changes)
+  Configuration members{};
 };
 
 struct StateAnswer {
@@ -137,20 +156,23 @@ struct StateAnswer {
   bool has_state = false;
   bool same_voters = false;  // The sender's configuration lists the same voters.
   std::string state_id;
-  Configuration members{};  // Set if the sender's membership is newer. (rule 23)
+  // Set if the sender's membership is newer. (rule 23: membership changes)
+  Configuration members{};
 };
 
 // The lowest voter has founded the cluster, because no voter had state. Applies only if the
-// receiver still has the state ID with which it answered. (rule 22)
+// receiver still has the state ID with which it answered. (rule 22: bootstrap and recovery)
 struct Found {
   std::string state_id;
 };
 
-// The committed membership, for a host that stores no catalog or was removed. (rule 23)
+// The committed membership, for a host that stores no catalog or was removed.
+// (rule 23: membership changes)
 struct MembersNews {
   Term term;
   Configuration members;
-  // The clusters that this one was recovered from. It calls their hosts to join. (rule 22)
+  // The clusters that this one was recovered from. It calls their hosts to join.
+  // (rule 22: bootstrap and recovery)
   std::vector<std::string> former{};
 };
 

@@ -57,14 +57,15 @@ Node::State::State(Config given, Durable durable, Time now)
   if (record.longest.include(timing)) record_changed = true;
   read_long_leases(now);
   // An earlier run may have acknowledged the end of an extension. A deadline that no ordinary lease
-  // explains is an extension, which a Release does not lower. (rule 34)
+  // explains is an extension, which a Release does not lower. (rule 34: long leases)
   host_lease.end_extension(now, config.guard_deadline);
   if (!maintenance.entry.empty() && config.guard_deadline > now + record.longest.host_lease)
     host_lease.extend(config.guard_deadline);
   observe_term(record.promised);
   observe_term(record.last_led);
   observe_term(catalog.stamp.term);
-  // Wait until the grants from before the restart have expired on every clock. (rule 7)
+  // Wait until the grants from before the restart have expired on every clock.
+  // (rule 7: voter restart)
   wait_until = now;
   if (!is_disabled(Mutation::rule_7)) wait_until += timing.plus_drift(record.longest.leader_lease);
 }
@@ -75,7 +76,8 @@ bool Node::State::accepts_message(HostId from, const Message& message) {
     record.cluster = message.cluster;
     record.votes = true;
   }
-  // A host without a cluster ID accepts only the messages that can give it one. (rule 22)
+  // A host without a cluster ID accepts only the messages that can give it one.
+  // (rule 22: bootstrap and recovery)
   if (record.cluster.empty())
     return is_one_of<StateQuery, StateAnswer, Found, Heartbeat, Store, MembersNews>(message.body);
   const bool here =
@@ -83,7 +85,7 @@ bool Node::State::accepts_message(HostId from, const Message& message) {
       (message.cluster.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
       is_from_recovered_cluster(message);
   // A leader may be missing from this host's membership, because a quorum decides who leads. The
-  // transport has already authenticated the sender. (rule 23)
+  // transport has already authenticated the sender. (rule 23: membership changes)
   return here && (members.is_member(from) ||
                   is_one_of<Election, Coordinator, Heartbeat, Store, Release, Fetch, MembersNews>(
                       message.body));
@@ -95,10 +97,10 @@ void Node::State::step(Time now, HostId from, const Message& message) {
   if (const Term* term = owned_term(message.body)) {
     if (term->owner != from) return;
     const auto released = released_terms.find(from);
-    // Ignore all later messages of a released term. (rule 8)
+    // Ignore all later messages of a released term. (rule 8: releasing a term)
     if (released != released_terms.end() && term->counter <= released->second) return;
     // Do not adopt a recovered cluster's terms; the former cluster's must stay below them.
-    // (rule 22)
+    // (rule 22: bootstrap and recovery)
     if (message.cluster == record.cluster || record.cluster.empty() || message.cluster.empty())
       observe_term(*term);
   }
@@ -112,7 +114,8 @@ void Node::State::step(Time now, HostId from, const Message& message) {
 // Applies all expirations. It runs before any event is handled, so late messages renew nothing.
 void Node::State::apply_expirations(Time now) {
   last_now = now;
-  // Step down for good in this term when the leader lease has ended. (rules 8, 10)
+  // Step down for good in this term when the leader lease has ended.
+  // (rule 8: releasing a term; rule 10: leader lease check)
   if (lead && !has_leader_lease(now)) step_down(now);
   if (candidacy && now >= candidacy->deadline) end_candidacy(now);
   if (!lead && known_leader && now >= known_until) set_leader(std::nullopt, now);
@@ -124,7 +127,8 @@ void Node::State::run_due_work(Time now) {
   if (!voter || has_state()) ask_for_members(now);
   if (!record.founding.empty()) resend_found_message(now);
   // A restarted leader or candidate releases its old term. It repeats the Release, because its
-  // connections may not be up yet. That is harmless, since the term is dead. (rule 8)
+  // connections may not be up yet. That is harmless, since the term is dead.
+  // (rule 8: releasing a term)
   if (record.promised.owner == config.self && now < wait_until && now >= next_release) {
     if (next_release == Time{}) lower_own_deadline(now);  // Only once: a new leader may renew it.
     send_to_all(Release{record.promised});
@@ -167,7 +171,7 @@ void Node::State::schedule_next_tick(Time now) {
 
 Output Node::State::take_output() {
   if (record.host_lease_interruptions !=
-      host_lease.interruptions()) {  // Persist it before it is reported. (rule 17)
+      host_lease.interruptions()) {  // Persist it before it is reported. (rule 17: command fencing)
     record.host_lease_interruptions = host_lease.interruptions();
     record_changed = true;
   }
@@ -204,12 +208,13 @@ void Node::State::change_catalog(const CatalogDelta& delta) {
   update_members_from_catalog();
   // A second change in the same Output makes the caller write the whole catalog.
   out.persist.catalog = out.persist.catalog ? full_delta_of(catalog) : delta;
-  // A quorum must know a lease length before that length is used. (rules 7, 14, 15)
+  // A quorum must know a lease length before that length is used.
+  // (rule 7: voter restart; rule 14: lost and stopped hosts; rule 15: inherited host leases)
   read_long_leases(last_now);
 }
 
 // Describes the present voters, or the former ones if a change of voters lacks their quorum.
-// (rule 21)
+// (rule 21: no quorum)
 QuorumStatus Node::State::quorum_status(Time now) const {
   const auto among = [&](const std::vector<HostId>& voters) {
     QuorumStatus quorum_status;
@@ -315,7 +320,7 @@ void Node::set_reluctant(bool reluctant) { state_->reluctant = reluctant; }
 void Node::set_inventory_digest(std::string digest) { state_->digest = std::move(digest); }
 
 Output Node::connection_broken(Time now, HostId peer) {
-  // Only start a pending round early. Grants are not shortened. (rule 11)
+  // Only start a pending round early. Grants are not shortened. (rule 11: broken connections)
   if (state_->members.is_voter(peer)) state_->retry_at = now;
   return tick(now);
 }

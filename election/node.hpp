@@ -11,7 +11,7 @@
 // - Use the clock that LEADERSHIP.md describes under "Clock". `now` must never go back.
 // - Check has_leader_lease() with a fresh clock before each effect: sending a command,
 //   acknowledging a write, answering a read. A WriteCommitted that is handled after the lease has
-//   ended has an unknown outcome. (rule 10)
+//   ended has an unknown outcome. (rule 10: leader lease check)
 // - Handle Outputs first in, first out, each in this order:
 //     1. If deadline() has fallen, pass it to the guard.
 //     2. Write and sync `persist`.
@@ -53,7 +53,8 @@ struct Config {
   Timing timing;     // The initial timing, until the catalog has one.
   std::string boot;  // The host's boot ID.
   // Random IDs that the caller creates at each start. The first is used if this host founds the
-  // cluster, the second if it has no state yet. The third identifies this run. (rules 14, 17, 22)
+  // cluster, the second if it has no state yet. The third identifies this run. (rule 14: lost and
+  // stopped hosts; rule 17: command fencing; rule 22: bootstrap and recovery)
   std::string fresh_cluster_id;
   std::string fresh_state_id;
   std::string run;
@@ -66,7 +67,7 @@ struct Send {
   Message message;
 };
 
-// Explains why there is no leader, or why a write was refused. (rule 21)
+// Explains why there is no leader, or why a write was refused. (rule 21: no quorum)
 struct QuorumStatus {
   std::size_t reachable = 0;  // Voters that sent a message recently, including this host.
   std::size_t needed = 0;
@@ -88,7 +89,7 @@ struct LeaderLeaseBegan {
   Term term;
 };
 
-// The catalog is recovered, so the leader may act. (rule 5)
+// The catalog is recovered, so the leader may act. (rule 5: taking office)
 struct LeadershipReady {
   Term term;
 };
@@ -109,7 +110,8 @@ struct WriteCommitted {
   Stamp stamp;
 };
 
-// The leader lease ended during the write, which may or may not be stored. (rule 10)
+// The leader lease ended during the write, which may or may not be stored.
+// (rule 10: leader lease check)
 struct WriteUnknown {
   WriteId write;
 };
@@ -118,7 +120,7 @@ enum class RefusalReason {
   not_leader,
   recovering,
   too_many,
-  changing,           // Another membership change is in progress. (rule 23)
+  changing,           // Another membership change is in progress. (rule 23: membership changes)
   invalid,            // membership_change_errors() failed, or propose() was given members_key.
   voter_unreachable,  // The future voter does not answer or cannot be admitted.
   no_quorum,          // Too few of the required voters answer.
@@ -158,24 +160,25 @@ struct MembersChanged {
   Members members;
 };
 
-// This host founded the cluster. (rule 22)
+// This host founded the cluster. (rule 22: bootstrap and recovery)
 struct ClusterFounded {
   std::string cluster;
 };
 
-// This host was admitted and now has state. (rule 22)
+// This host was admitted and now has state. (rule 22: bootstrap and recovery)
 struct StateJoined {
   std::string cluster;
   Stamp catalog;
 };
 
-// This host has moved to a recovered cluster. (rule 22)
+// This host has moved to a recovered cluster. (rule 22: bootstrap and recovery)
 struct ClusterRecovered {
   std::string former, cluster;
   bool here = false;  // True if this host ran the recovery, false if it joined.
 };
 
-// `by` leads a cluster that was recovered from this live one. Reported once. (rule 22)
+// `by` leads a cluster that was recovered from this live one. Reported once.
+// (rule 22: bootstrap and recovery)
 struct RivalCluster {
   HostId by;
   std::string cluster;
@@ -194,7 +197,7 @@ struct Output {
 
 enum class Role { stateless, waiting, follower, candidate, leader };
 
-// What a host without state knows about the other voters. (rule 22)
+// What a host without state knows about the other voters. (rule 22: bootstrap and recovery)
 struct StateStatus {
   bool has_state = true;
   std::vector<HostId> silent;      // No recent answer. Founding a cluster needs all voters.
@@ -202,7 +205,7 @@ struct StateStatus {
   std::vector<HostId> disagree;    // Their configuration lists different voters.
 };
 
-// A request to recover the cluster from one voter's state. (rule 22)
+// A request to recover the cluster from one voter's state. (rule 22: bootstrap and recovery)
 struct Recovery {
   std::string cluster;          // The new, random cluster ID.
   std::vector<Member> members;  // The current members. Only their addresses may differ.
@@ -217,13 +220,13 @@ enum class RecoveryRefusal {
 };
 
 // The term and sending time of a received heartbeat. A forwarded request names the newest one, so
-// the leader can bound the request's age by its own clock. (rule 10)
+// the leader can bound the request's age by its own clock. (rule 10: leader lease check)
 struct HeartbeatStamp {
   Term term;
   Time at{};
 };
 
-// The progress of a network maintenance. Only the leader lists hosts. (rule 34)
+// The progress of a network maintenance. Only the leader lists hosts. (rule 34: long leases)
 struct NetworkMaintenanceStatus {
   Duration left{};              // Zero if there is none, or it has ended.
   std::vector<HostId> pending;  // Online hosts that have not acknowledged its start or its end.
@@ -247,67 +250,76 @@ class Node {
   [[nodiscard]] Output propose(Time now, WriteId write, std::vector<CatalogChange> changes);
 
   // Proposes a new membership, and is answered like a write. WriteCommitted means that the change
-  // is finished, unless it removes this host's vote; then the next leader finishes it. (rule 23)
+  // is finished, unless it removes this host's vote; then the next leader finishes it.
+  // (rule 23: membership changes)
   [[nodiscard]] Output change_members(Time now, WriteId write, std::vector<Member> members);
 
-  // Returns why this host may not recover the cluster, or nothing if it may. (rule 22)
+  // Returns why this host may not recover the cluster, or nothing if it may.
+  // (rule 22: bootstrap and recovery)
   std::optional<RecoveryRefusal> recovery_refusal(Time now, const std::set<HostId>& lost) const;
   // Makes this host the only voter of a new cluster. recovery_refusal() must have allowed it at the
   // same `now`. The hosts in `lost` are confirmed lost; the others are unknown until they join.
   [[nodiscard]] Output recover(Time now, const Recovery& recovery);
 
-  // True if the host leads a rival cluster and has called this host recently. (rule 22)
+  // True if the host leads a rival cluster and has called this host recently.
+  // (rule 22: bootstrap and recovery)
   bool is_rival(HostId host, Time now) const;
 
   // Steps down for a clean stop, so that the other voters elect a leader without waiting. This host
-  // only follows afterward. (rule 8)
+  // only follows afterward. (rule 8: releasing a term)
   [[nodiscard]] Output release(Time now);
 
   // Steps down as the leader in favor of `successor`. The other voters defer to it in an otherwise
-  // normal election, and stand themselves if it does not. (rule 8)
+  // normal election, and stand themselves if it does not. (rule 8: releasing a term)
   [[nodiscard]] Output hand_over(Time now, HostId successor);
 
   // Changes Config::key to this host's Member::next_key. Returns false, and changes nothing, if the
-  // members do not list the key for this host. (rule 23)
+  // members do not list the key for this host. (rule 23: membership changes)
   [[nodiscard]] bool use_key(const std::string& key);
   const std::string& key() const;
 
   // Sets whether a live guard manages this host's VMs; initially true. An unguarded host sends no
-  // stamps, so its host lease expires even if it is the leader. (rule 13)
+  // stamps, so its host lease expires even if it is the leader. (rule 13: self-fencing)
   void set_guarded(bool guarded);
 
   // Sets whether this host lets the other voters stand first; initially false. It still votes, and
-  // stands if no other voter wins. (rule 36)
+  // stands if no other voter wins. (rule 36: leader handover)
   void set_reluctant(bool reluctant);
 
   // Sets the opaque digest that every HeartbeatAck carries.
   void set_inventory_digest(std::string digest);
 
-  // Makes a voter without a grant probe at once. It never shortens a grant. (rule 11)
+  // Makes a voter without a grant probe at once. It never shortens a grant.
+  // (rule 11: broken connections)
   [[nodiscard]] Output connection_broken(Time now, HostId peer);
 
   // ---- Leadership
   Role role() const;
-  std::optional<Term> leader() const;     // The leader's term, as far as this host knows.
-  Term term() const;                      // The highest term promised or seen in a heartbeat.
-  bool has_leader_lease(Time now) const;  // Call it with a fresh clock. (rule 10)
-  bool is_ready_to_lead(Time now) const;  // Has the lease and the catalog. (rule 5)
+  std::optional<Term> leader() const;  // The leader's term, as far as this host knows.
+  Term term() const;                   // The highest term promised or seen in a heartbeat.
+  // Call it with a fresh clock. (rule 10: leader lease check)
+  bool has_leader_lease(Time now) const;
+  bool is_ready_to_lead(Time now) const;  // Has the lease and the catalog. (rule 5: taking office)
   Time leader_lease_until() const;        // Zero unless this host leads.
   // The newest heartbeat of leader(), if that is another host.
   std::optional<HeartbeatStamp> last_heartbeat() const;
   // Returns the age of one of this leader's heartbeats, or nothing if it is not from this term.
   std::optional<Duration> age_of(const HeartbeatStamp& beat, Time now) const;
-  QuorumStatus quorum_status(Time now) const;  // (rule 21)
-  const Members& members() const;              // The members in use, maybe uncommitted. (rule 23)
+  QuorumStatus quorum_status(Time now) const;  // (rule 21: no quorum)
+  // The members in use, maybe uncommitted. (rule 23: membership changes)
+  const Members& members() const;
   const Timing& timing() const;
 
   // ---- This host's lease
-  // True if the lease of the highest term is valid. Call it with a fresh clock. (rules 12, 17)
+  // True if the lease of the highest term is valid. Call it with a fresh clock.
+  // (rule 12: host lease; rule 17: command fencing)
   bool host_lease_valid(Time now) const;
-  Term host_lease_term() const;               // The highest term of a received heartbeat. (rule 12)
-  std::uint64_t lease_epoch(Time now) const;  // 0 without a valid lease. (rule 17)
-  Time deadline() const;  // When the guard must pause this host's VMs. (rules 12, 13)
-  // The rest of the network maintenance, or zero. It is also known without a leader. (rule 34)
+  Term host_lease_term() const;  // The highest term of a received heartbeat. (rule 12: host lease)
+  std::uint64_t lease_epoch(Time now) const;  // 0 without a valid lease. (rule 17: command fencing)
+  // When the guard must pause this host's VMs. (rule 12: host lease; rule 13: self-fencing)
+  Time deadline() const;
+  // The rest of the network maintenance, or zero. It is also known without a leader.
+  // (rule 34: long leases)
   Duration network_maintenance_left(Time now) const;
   NetworkMaintenanceStatus network_maintenance(Time now) const;
 
@@ -315,15 +327,17 @@ class Node {
   std::vector<HostStatus> hosts(Time now) const;
   HostStatus host(HostId id, Time now) const;
   // True if the stopped record that the agent run `stopped_run` wrote may be deleted, because a
-  // later run reports a host lease of this term. (rule 14)
+  // later run reports a host lease of this term. (rule 14: lost and stopped hosts)
   bool may_clear_stopped(HostId host, const std::string& stopped_run, Time now) const;
 
   // ---- The catalog
-  const Catalog& committed() const;   // What reads return, once is_ready_to_lead(). (rule 20)
-  const Catalog& local_view() const;  // The local copy, which must be labeled as such. (rule 21)
+  // What reads return, once is_ready_to_lead(). (rule 20: catalog writes)
+  const Catalog& committed() const;
+  // The local copy, which must be labeled as such. (rule 21: no quorum)
+  const Catalog& local_view() const;
 
   const Record& record() const;              // Includes changes that are not synced yet.
-  StateStatus state_status(Time now) const;  // (rule 22)
+  StateStatus state_status(Time now) const;  // (rule 22: bootstrap and recovery)
 
  private:
   friend struct Inspection;  // invariants.hpp

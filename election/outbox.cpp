@@ -37,7 +37,8 @@ Persist Outbox::push(Output output, Time now) {
 }
 
 // A host with a lease gets commands. The leader forgets a host's commands when it handles HostLost,
-// and a fencing record that is still on disk would outlive a crash. (rules 14, 17)
+// and a fencing record that is still on disk would outlive a crash.
+// (rule 14: lost and stopped hosts; rule 17: command fencing)
 void Outbox::note_liveness(const Persist& persist, const std::vector<Fact>& facts) {
   const std::uint64_t after = synced_ + writes_.size();
   for (const Fact& fact : facts) {

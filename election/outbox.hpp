@@ -1,4 +1,5 @@
-// Holds a Node's Outputs back until the state that they depend on is on disk. (rules 13, 20)
+// Holds a Node's Outputs back until the state that they depend on is on disk.
+// (rule 13: self-fencing; rule 20: catalog writes)
 //
 // Outputs leave first in, first out, with one exception. Renewing a lease depends on the record and
 // on the membership, but not on the rest of the catalog. Heartbeats and their acknowledgments

@@ -3,14 +3,14 @@
 // Each entry point of Node applies expirations, handles its event, and then advances whatever has
 // become due. There is one handler per message type, and `out` collects the Output.
 //     node.cpp                        entry points, queries
-//     bully/candidate.cpp             rounds, candidacy (rules 1-6)
-//     bully/voter.cpp                 promises, lease grants, stores (rules 4, 7-9, 12, 20)
-//     bully/leader.cpp                leader lease, heartbeats, host leases (rules 8-10, 12, 15)
-//     leases/long_leases.cpp          network maintenance, forgetting long leases (rule 34)
-//     catalog/replication.cpp         catalog recovery, writes (rules 5, 20)
-//     membership/bootstrap.cpp        starting a cluster, lost state (rule 22)
-//     membership/recovery.cpp         recovering a cluster from one voter (rule 22)
-//     membership/reconfiguration.cpp  membership changes (rule 23)
+//     bully/candidate.cpp             rounds, candidacy
+//     bully/voter.cpp                 promises, lease grants, stores
+//     bully/leader.cpp                leader lease, heartbeats, host leases
+//     leases/long_leases.cpp          network maintenance, forgetting long leases
+//     catalog/replication.cpp         catalog recovery, writes
+//     membership/bootstrap.cpp        starting a cluster, lost state
+//     membership/recovery.cpp         recovering a cluster from one voter
+//     membership/reconfiguration.cpp  membership changes
 #pragma once
 #include <algorithm>
 #include <deque>
@@ -27,7 +27,8 @@ namespace cierzo::election {
 inline constexpr std::size_t writes_pending_max = 1000;
 inline constexpr std::size_t writes_per_store_max = 64;
 
-// A candidacy lasts from sending Coordinator until a quorum has accepted. (rules 4, 5)
+// A candidacy lasts from sending Coordinator until a quorum has accepted.
+// (rule 4: voting; rule 5: taking office)
 struct Candidacy {
   Term term;
   Time sent{};      // When Coordinator was first sent. The leader lease runs from then.
@@ -52,14 +53,15 @@ struct PendingWrite {
   std::vector<CatalogChange> changes;
 };
 
-// A membership change that waits until its new voter is admitted. (rule 23)
+// A membership change that waits until its new voter is admitted. (rule 23: membership changes)
 struct PendingChange {
   WriteId write;
   std::vector<Member> members;
   Time give_up{};
 };
 
-enum class Phase { fetching, storing, ready };  // The phases of catalog recovery. (rule 5)
+// The phases of catalog recovery. (rule 5: taking office)
+enum class Phase { fetching, storing, ready };
 
 // The leader's state in one term.
 struct Leadership {
@@ -67,7 +69,7 @@ struct Leadership {
 
   Term term;
   LeaderLease leader_lease;
-  Time elected_at{};          // When the quorum of Accepts was complete. (rule 15)
+  Time elected_at{};  // When the quorum of Accepts was complete. (rule 15: inherited host leases)
   std::set<HostId> accepted;  // The other voters get Coordinator again.
   std::uint64_t seq = 0;
   Time next_heartbeat{};
@@ -80,8 +82,9 @@ struct Leadership {
   Timing former;
   Time former_until{};
   Time liveness_due{};
-  Time former_leases_end{};  // When all leases of earlier terms and timings are over. (rule 34)
-  Time extend_until{};       // The committed end of the network maintenance.
+  // When all leases of earlier terms and timings are over. (rule 34: long leases)
+  Time former_leases_end{};
+  Time extend_until{};                   // The committed end of the network maintenance.
   std::set<HostId> extended_hosts;       // The hosts in the committed maintenance entry.
   std::uint64_t last_extending_seq = 0;  // All later heartbeats have ended the extensions.
 
@@ -101,12 +104,15 @@ struct Leadership {
   std::optional<PendingChange> change;
   Stamp members_version;  // The version of the committed members, once no change is in progress.
   std::vector<HostId> removed_hosts;  // The hosts that the finishing change removes.
-  Time leave_at = Time::max();        // When to hand over after losing its vote. (rule 23)
-  Time next_call{};  // When to call the hosts that have not joined the recovered cluster. (rule 22)
+  // When to hand over after losing its vote. (rule 23: membership changes)
+  Time leave_at = Time::max();
+  // When to call the hosts that have not joined the recovered cluster.
+  // (rule 22: bootstrap and recovery)
+  Time next_call{};
   unsigned calls = 0;
 };
 
-// A round of StateQuery by a voter without state. (rule 22)
+// A round of StateQuery by a voter without state. (rule 22: bootstrap and recovery)
 struct StateRound {
   Time at{};
   std::map<HostId, StateAnswer> answers;  // The newest answer of each voter.
@@ -263,11 +269,12 @@ struct Node::State {
   Config config;
   Members members;
   Stamp members_as_of;  // The stamp of the members' catalog. Zero for the configuration file.
-  bool voter = false;   // In either set of voters. (rule 23)
+  bool voter = false;   // In either set of voters. (rule 23: membership changes)
   Time started{};
-  Time wait_until{};                   // The end of the wait after a restart. (rule 7)
+  Time wait_until{};  // The end of the wait after a restart. (rule 7: voter restart)
   std::map<HostId, Time> rivals_seen;  // When each leader of record.rivals last called.
-  Time suspended_until{};  // No candidacy or vote until then, after a call to join. (rule 22)
+  // No candidacy or vote until then, after a call to join. (rule 22: bootstrap and recovery)
+  Time suspended_until{};
 
   Record record;
   bool record_changed = false;
@@ -276,7 +283,7 @@ struct Node::State {
   NetworkMaintenance maintenance;  // As in `catalog`.
 
   std::uint64_t seen_counter = 0;  // The highest term counter in any message.
-  // By owner: the highest released term counter. (rule 8)
+  // By owner: the highest released term counter. (rule 8: releasing a term)
   std::map<HostId, std::uint64_t> released_terms;
   std::map<HostId, Time> last_seen;
   ElectionTimeouts timeouts;
@@ -291,8 +298,9 @@ struct Node::State {
 
   std::optional<Round> round;
   Time last_round{};
-  std::map<HostId, Time> stood;  // When each lower ID began to stand in this election. (rule 6)
-  Time retry_at{};               // The earliest start of a new round.
+  // When each lower ID began to stand in this election. (rule 6: stalled candidates)
+  std::map<HostId, Time> stood;
+  Time retry_at{};  // The earliest start of a new round.
   std::optional<Candidacy> candidacy;
   int failures = 0;  // Failed candidacies since the last leader.
   std::optional<Leadership> lead;
@@ -301,10 +309,11 @@ struct Node::State {
   Time named_until{};
   bool reluctant = false;       // Node::set_reluctant()
   bool has_stood_back = false;  // The other voters have had their turn in this election.
-  bool stopping = false;        // release() was called, so this host never stands again. (rule 8)
-  Time next_release{};          // When a restarted leader repeats its Release. (rule 8)
+  // release() was called, so this host never stands again. (rule 8: releasing a term)
+  bool stopping = false;
+  Time next_release{};  // When a restarted leader repeats its Release. (rule 8: releasing a term)
   StateRound state_round;
-  Time members_asked{};  // (rule 23)
+  Time members_asked{};  // (rule 23: membership changes)
   Time next_found{};
 
   Time last_now{};

@@ -85,7 +85,7 @@ template <class Request>
 }
 
 // Calls `then` with the leader of `term`, or else refuses the call. A call that mutates first waits
-// for the catalog, and is refused once `give_up` has passed. (rule 10)
+// for the catalog, and is refused once `give_up` has passed. (rule 10: leader lease check)
 void resume_on_leader(const Call& call, std::optional<Term> term, Time give_up,
                       std::function<void(Leader&)> then);
 
@@ -110,7 +110,8 @@ void try_aside(const Call& call, Lane lane, std::function<void()> work,
                std::function<void(bool)> then);
 // Returns status 429, for work that has not begun or ended in time.
 [[nodiscard]] ApiResponse too_busy();
-// The time for such work. A forwarded change must begin before its sender gives up. (rule 10)
+// The time for such work. A forwarded change must begin before its sender gives up.
+// (rule 10: leader lease check)
 inline constexpr Duration planning_limit = std::chrono::seconds(7);
 
 // Returns true if the body is empty or has no fields. Otherwise it answers with status 400.

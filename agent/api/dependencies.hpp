@@ -54,9 +54,9 @@ class ClusterView {
   // Returns the newest heartbeat from a leader on another host.
   [[nodiscard]] virtual std::optional<election::HeartbeatStamp> last_heartbeat() const = 0;
   // Returns whether a forwarded change may still begin: this host leads in the term that it names,
-  // and the heartbeat that it names is recent enough. (rule 10)
+  // and the heartbeat that it names is recent enough. (rule 10: leader lease check)
   [[nodiscard]] virtual bool is_in_time(const Forward& forward) const = 0;
-  // Explains why there is no leader, such as which voters are missing. (rule 21)
+  // Explains why there is no leader, such as which voters are missing. (rule 21: no quorum)
   [[nodiscard]] virtual std::string explain_no_leader() const = 0;
 
   [[nodiscard]] virtual const election::Catalog& committed() const = 0;
@@ -76,7 +76,7 @@ class ClusterView {
   // Returns the guest networks and the addresses that the hosts occupy.
   [[nodiscard]] virtual ClusterAddresses addresses() const = 0;
   // Returns work for another thread, which computes the status by this host's own report and its
-  // copy of the catalog. (rule 21)
+  // copy of the catalog. (rule 21: no quorum)
   [[nodiscard]] virtual std::function<std::vector<ResourceStatus>()> local_status() const = 0;
   // Returns the status at the last plan, or null unless this host leads.
   [[nodiscard]] virtual std::shared_ptr<const std::vector<ResourceStatus>> last_status() const = 0;
@@ -129,7 +129,8 @@ class LocalHost {
 
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;
-  // Recovery of the cluster from the catalog that this host has stored. (rule 22)
+  // Recovery of the cluster from the catalog that this host has stored.
+  // (rule 22: bootstrap and recovery)
   [[nodiscard]] virtual Stamp stored_stamp() const = 0;
   [[nodiscard]] virtual std::optional<election::RecoveryRefusal> check_recovery(
       const std::set<HostId>& lost) const = 0;

@@ -9,7 +9,8 @@ namespace {
 using namespace std::chrono_literals;
 
 // The timeout for the leader's response is this, plus the leases, plus the request's own `wait`. A
-// change of the members may wait ten leases for the hosts that it needs. (rule 23)
+// change of the members may wait ten leases for the hosts that it needs.
+// (rule 23: membership changes)
 constexpr Duration forward_timeout = 10s;
 constexpr int forward_leases = 11;
 // The leader begins a change only within this time plus one lease after the heartbeat that the

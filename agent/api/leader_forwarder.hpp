@@ -1,5 +1,6 @@
 // Sends requests to the leader, or from the leader to the host of an instance, and matches the
-// responses. A request is sent once; the Router decides about retries. Main loop only. (rule 10)
+// responses. A request is sent once; the Router decides about retries. Main loop only.
+// (rule 10: leader lease check)
 #pragma once
 
 #include <cstdint>

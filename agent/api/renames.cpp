@@ -108,7 +108,7 @@ std::vector<Rename> admit_renames(Declarations& request, Desired& desired, Clust
       if (error.empty() && !old && !stored && declared.ensure != Ensure::absent) {
         warnings.push_back(path + "renamed_from: there is no resource " +
                            declared.renamed_from.value + ", so this one is new");
-        // After a recovery, the hosts may have VMs of that name. (rule 22)
+        // After a recovery, the hosts may have VMs of that name. (rule 22: bootstrap and recovery)
         if (!cluster.find_desired(declared.renamed_from) &&
             (cluster.recovered ||
              std::ranges::count(cluster.observed, declared.renamed_from, &Observed::resource) > 0))

@@ -29,13 +29,14 @@ using Located = std::function<void(const InstanceHost&)>;
 // Where the handler of a route runs.
 enum class ServedBy {
   any_host,         // On the host that receives the request.
-  leader,           // On the leader. Without one the request is refused. (rule 21)
+  leader,           // On the leader. Without one the request is refused. (rule 21: no quorum)
   leader_or_local,  // On the leader, or on the receiving host while there is no leader.
   instance_host,    // On the host that the leader finds with Route::locate.
 };
 
 // A route that mutates must never run twice for one request. It is not retried after a change of
-// leader, it must begin in time (rule 10), and it waits for pending writes to the catalog.
+// leader, it must begin in time (rule 10: leader lease check), and it waits for pending writes to
+// the catalog.
 enum class Mutates : bool { no, yes };
 
 // The query parameters that a route accepts.

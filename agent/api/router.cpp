@@ -34,7 +34,8 @@ void run_handler(const Call& call, Leader* leader) {
   run_unless_suspended(call, [&] { call.target.route->handler.run(call, leader); });
 }
 
-// Some reads show what this host knows, labeled as such. Everything else is refused. (rule 21)
+// Some reads show what this host knows, labeled as such. Everything else is refused.
+// (rule 21: no quorum)
 void serve_without_leader(const Call& call) {
   const Route& route = *call.target.route;
   if (route.served_by != ServedBy::leader_or_local) return call.refuse_without_leader();
@@ -161,7 +162,8 @@ bool Router::remember(HostId from, const std::string& id) {
 }
 
 // A change may wait, but never beyond its time. It is not passed on to the next leader, because
-// its sender reports an unknown outcome as soon as it learns of that leader. (rule 10)
+// its sender reports an unknown outcome as soon as it learns of that leader.
+// (rule 10: leader lease check)
 void Router::begin_forwarded(const Call& call, const Forward& forward) {
   Leader* leader = deps_.cluster.active_leader();
   if (leader == nullptr) return call.refuse_without_leader();

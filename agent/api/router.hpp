@@ -40,7 +40,8 @@ class Router {
     forwarder_.receive_response(from, part);
   }
 
-  // Sends pending reads to the new leader. Pending changes end with an unknown outcome. (rule 10)
+  // Sends pending reads to the new leader. Pending changes end with an unknown outcome.
+  // (rule 10: leader lease check)
   void leader_changed() { forwarder_.leader_changed(); }
 
   // Makes a route, such as "GET /v1/jobs/{job}", answer with status 500 instead of running its
@@ -54,7 +55,8 @@ class Router {
   // Returns the number of requests that wait for the leader.
   [[nodiscard]] std::size_t waiting() const { return forwarder_.pending(); }
 
-  // Asks the leader to record this host as stopped, for a graceful stop. (rule 14)
+  // Asks the leader to record this host as stopped, for a graceful stop.
+  // (rule 14: lost and stopped hosts)
   enum class Hold { recorded, refused, unknown };  // `unknown`: the record may have been stored.
   void hold_self(std::function<void(Hold)> done);
 

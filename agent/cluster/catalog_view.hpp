@@ -2,26 +2,26 @@
 //
 //   resource/NAME          Resource
 //   type/DIGEST            the files of a type
-//   quarantine/NAME        QuarantineRecord (rule 31)
+//   quarantine/NAME        QuarantineRecord (rule 31: quarantine)
 //   breaker/INSTANCE/ROLE  CircuitBreaker
 //   outputs/INSTANCE/ROLE  the outputs that the role published
-//   stopped/ID             the host is stopped (rule 14)
+//   stopped/ID             the host is stopped (rule 14: lost and stopped hosts)
 //   stopped-instances/ID   the instances that the stopped host had
 //   drained/ID             DrainOrder
 //   degraded/ID            DegradedRecord
 //   was-degraded/ID        the same after the host's return, to count its relapses
 //   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
-//   shutdown/ID            HostShutdownRecord (rule 28)
+//   shutdown/ID            HostShutdownRecord (rule 28: host shutdown)
 //   cluster-shutdown       ClusterShutdownRecord
 //   disk/INSTANCE          DiskRecord
-//   released/INSTANCE      ReleaseRecord (rule 35)
+//   released/INSTANCE      ReleaseRecord (rule 35: release from self-fencing)
 //   instance-stopped/NAME  the user who has stopped that instance
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
 //   quorum-grace           BootRecord (agent/leader/controllers/failover_delay.cpp)
 //   platforms              PlatformRecord (agent/leader/controllers/platforms.cpp)
 //   recovery/NAME          RecoveryRecord (agent/leader/controllers/recovery_times.cpp)
-//   settled/NAME           the resource was applied or deleted after a recovery (rule 22)
+//   settled/NAME           applied or deleted since a recovery (rule 22: bootstrap and recovery)
 #pragma once
 #include <map>
 #include <memory>
@@ -174,10 +174,10 @@ class Desired {
   [[nodiscard]] const std::map<InstanceName, std::string>& stopped_instances() const {
     return stopped_instances_;
   }
-  // Returns the state of a cluster recovery, if there was one. (rule 22)
+  // Returns the state of a cluster recovery, if there was one. (rule 22: bootstrap and recovery)
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
   // Returns the changes that mark the resource as applied or deleted after a recovery, so that its
-  // undeclared VMs may be removed. Empty if no change is needed. (rule 22)
+  // undeclared VMs may be removed. Empty if no change is needed. (rule 22: bootstrap and recovery)
   [[nodiscard]] std::vector<election::CatalogChange> settlement_changes(
       const ResourceName& name) const;
 

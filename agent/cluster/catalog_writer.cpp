@@ -14,7 +14,7 @@ namespace {
 constexpr const char* lease_ended_during_write = "the leader lease ended during the write";
 
 // Returns the outcome of a refused write, and the text that precedes the list of missing voters.
-// (rules 21, 23)
+// (rule 21: no quorum; rule 23: membership changes)
 std::pair<WriteOutcome, std::string> outcome_of_refusal(election::RefusalReason reason) {
   switch (reason) {
     case election::RefusalReason::too_many:
@@ -91,8 +91,9 @@ void ReplicatedCatalogWriter::propose_queued() {
 void ReplicatedCatalogWriter::change_members(std::vector<election::Member> members, HostId leaving,
                                              WriteDone done) {
   if (leaving != HostId{}) leaving_ = leaving;
-  // The change stores a fencing record for each new host, since nothing can run there (rule 14).
-  // Such a host may answer before the record is stored, and must get no command until then.
+  // The change stores a fencing record for each new host, since nothing can run there (rule 14:
+  // lost and stopped hosts). Such a host may answer before the record is stored, and must get no
+  // command until then.
   std::vector<std::string> keys;
   std::vector<HostId> added;
   for (const election::Member& member : members) {
@@ -183,7 +184,7 @@ void ReplicatedCatalogWriter::end_recording_loss(HostId host) {
   if (--recording_loss_[host] == 0) recording_loss_.erase(host);
 }
 
-// A write is acknowledged only while the leader lease is still valid. (rule 10)
+// A write is acknowledged only while the leader lease is still valid. (rule 10: leader lease check)
 void ReplicatedCatalogWriter::finish(const election::WriteCommitted& fact) {
   const bool leads = node_.has_leader_lease(executor_.now());
   finish_write(fact.write, leads ? WriteOutcome::committed : WriteOutcome::unknown,

@@ -18,10 +18,13 @@ class EventSink;
 
 enum class WriteOutcome {
   committed,  // A quorum has stored the change, and this host still leads.
-  unknown,    // The leader lease ended meanwhile. The change may have been stored. (rule 10)
-  refused,    // This host does not lead. Nothing was stored.
-  busy,       // Too many writes are pending. Nothing was stored.
-  rejected,   // The membership change is not possible now. Nothing was stored. (rule 23)
+  // The leader lease ended meanwhile. The change may have been stored.
+  // (rule 10: leader lease check)
+  unknown,
+  refused,  // This host does not lead. Nothing was stored.
+  busy,     // Too many writes are pending. Nothing was stored.
+  // The membership change is not possible now. Nothing was stored. (rule 23: membership changes)
+  rejected,
 };
 
 // Receives the outcome of a write, once, possibly before the call that began the write returns.
@@ -37,12 +40,13 @@ class CatalogWriter {
   virtual void write(std::vector<election::CatalogChange> changes, WriteDone done) = 0;
 
   // Replaces the member list. `leaving` is the host that is being removed, or HostId{}; nothing is
-  // placed on it while the change is pending. (rule 23)
+  // placed on it while the change is pending. (rule 23: membership changes)
   virtual void change_members(std::vector<election::Member> members, HostId leaving,
                               WriteDone done) = 0;
 
-  // Stores an administrator's confirmation that the hosts are down. (rule 14)
-  // `during_mass_failure` says whether mass-failure protection is active. (rule 19)
+  // Stores an administrator's confirmation that the hosts are down (rule 14: lost and stopped
+  // hosts). `during_mass_failure` says whether mass-failure protection is active.
+  // (rule 19: mass-failure protection)
   virtual void confirm_lost(const std::vector<HostId>& hosts, bool during_mass_failure,
                             WriteDone done) = 0;
 
@@ -73,7 +77,7 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
   void prepare_with(Prepare prepare);
 
   // Returns a fencing record for the host as the leader last saw it. `fenced` is true for a fence
-  // agent's result and false for an administrator's confirmation. (rule 14)
+  // agent's result and false for an administrator's confirmation. (rule 14: lost and stopped hosts)
   [[nodiscard]] election::FencingRecord fencing_record(HostId host, bool fenced) const;
   // Stores the records. From this call on the hosts get no commands until their records are
   // deleted, so that nothing can start there that a record does not cover.

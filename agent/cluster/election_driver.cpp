@@ -83,12 +83,12 @@ void ElectionDriver::drain() {
 }
 
 // The deadline falls before any other effect, and rises only when the state that it depends on is
-// on disk. (rule 13)
+// on disk. (rule 13: self-fencing)
 void ElectionDriver::write_deadline(bool lower_only) {
   const Time deadline = node_.deadline(), written = guard_.deadline();
   if (guard_disarmed_ || deadline == written || (lower_only && deadline > written)) return;
   // An extension or the rest of an earlier, longer lease must fit, with a margin, or the guard
-  // would take the deadline for invalid. (rules 12, 34)
+  // would take the deadline for invalid. (rule 12: host lease; rule 34: long leases)
   const Duration ordinary = node_.timing().host_lease;
   const Duration longest =
       std::max(node_.record().longest.host_lease, election::network_maintenance_max);

@@ -51,8 +51,9 @@ class ElectionDriver {
   void set_reluctant(bool reluctant) { node_.set_reluctant(reluctant); }
   void set_inventory_digest(const std::string& digest) { node_.set_inventory_digest(digest); }
 
-  // Gives up the leadership for a graceful stop. (rule 8) `keep_vms_running` also disarms the
-  // guard, which is safe only after a quorum has stored that this host is stopped. (rule 14)
+  // Gives up the leadership for a graceful stop (rule 8: releasing a term). `keep_vms_running` also
+  // disarms the guard, which is safe only after a quorum has stored that this host is stopped.
+  // (rule 14: lost and stopped hosts)
   void release(bool keep_vms_running);
 
  private:

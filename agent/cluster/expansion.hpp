@@ -11,7 +11,7 @@
 namespace cierzo {
 
 // The catalog entry `quarantine/NAME`. It applies to one revision of the resource, so that any
-// change by an administrator ends it. (rule 31)
+// change by an administrator ends it. (rule 31: quarantine)
 struct QuarantineRecord {
   // How much of the resource is still used: its expansion, only its outline, or nothing.
   enum class Level { expanded, outline, inert };

@@ -22,7 +22,7 @@ HostState host_state_of(election::Liveness liveness) {
   return HostState::unreachable;
 }
 
-// Copies the host's state and fencing status from the election. (rule 14)
+// Copies the host's state and fencing status from the election. (rule 14: lost and stopped hosts)
 void copy_host_status(HostFacts& facts, const election::HostStatus& host, Time now) {
   facts.state = host_state_of(host.liveness);
   // The host answers, but its fencing record is not deleted yet. Until then it gets no command and

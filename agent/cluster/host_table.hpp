@@ -17,7 +17,7 @@ class ElectionView {
   virtual ~ElectionView() = default;
 
   // Returns whether this host holds the leader lease and has recovered the catalog. The leader asks
-  // before each effect. (rule 10)
+  // before each effect. (rule 10: leader lease check)
   [[nodiscard]] virtual bool may_act() const = 0;
   // Returns the membership, which defines the quorum.
   [[nodiscard]] virtual election::Members members() const = 0;
@@ -25,12 +25,13 @@ class ElectionView {
   [[nodiscard]] virtual std::vector<HostFacts> all_hosts() const = 0;
   // Returns the hosts that may run VMs, including this one.
   [[nodiscard]] virtual std::vector<HostFacts> usable_hosts() const = 0;
-  // Returns the lease epoch that the host last reported in this term, or 0. (rule 17)
+  // Returns the lease epoch that the host last reported in this term, or 0.
+  // (rule 17: command fencing)
   [[nodiscard]] virtual std::uint64_t lease_epoch(HostId host) const = 0;
   // Returns whether the catalog records the host as stopped, or is about to. The host may be back
-  // already. (rule 14)
+  // already. (rule 14: lost and stopped hosts)
   [[nodiscard]] virtual bool is_recorded_stopped(HostId host) const = 0;
-  // Returns the rest of the network maintenance, or zero. (rule 34)
+  // Returns the rest of the network maintenance, or zero. (rule 34: long leases)
   [[nodiscard]] virtual Duration network_maintenance_left() const { return {}; }
 };
 

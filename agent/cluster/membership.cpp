@@ -193,7 +193,7 @@ void set(const api::HostChange& change, election::Member& member, const HostUsag
   if (change.voter() == "no") {
     member.voter = false;
     // An ordinary host without a working hypervisor might run any VM, which would block all starts.
-    // It therefore stays a witness. (rule 18)
+    // It therefore stays a witness. (rule 18: unknown is not down)
     if (usage.reporting) member.witness = false;
     if (member.witness) {
       result.warnings.push_back(member.name +

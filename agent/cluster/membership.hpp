@@ -1,5 +1,5 @@
 // Validates an administrator's change of the cluster's members before it goes to the election.
-// Pure. (rule 23)
+// Pure. (rule 23: membership changes)
 #pragma once
 #include <functional>
 #include <set>
@@ -23,7 +23,7 @@ struct HostUsage {
   bool reporting = false;  // It is online and its hypervisor responds, so its report is current.
   bool lost = false;       // Its host lease has expired.
   // The instances that have a VM, a disk or a pending start there. For a lost host, the instances
-  // that may still run despite the expired lease. (rule 14)
+  // that may still run despite the expired lease. (rule 14: lost and stopped hosts)
   std::vector<std::string> instances;
   bool reachable = false;  // Its agent is reachable.
   bool known = false;      // It has also reported its VMs, though its hypervisor may be down now.
@@ -53,7 +53,8 @@ struct RecoveryMembers {
 // True if any of the members has redundant links.
 [[nodiscard]] bool has_redundant_links(const std::vector<election::Member>& members);
 
-// Returns the members after a recovery on the host named `self`, or the request's errors. (rule 22)
+// Returns the members after a recovery on the host named `self`, or the request's errors.
+// (rule 22: bootstrap and recovery)
 [[nodiscard]] RecoveryMembers validate_recovery(const api::RecoverRequest& request,
                                                 const election::Members& members,
                                                 const std::string& self);

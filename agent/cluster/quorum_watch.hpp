@@ -1,5 +1,5 @@
 // Tells a loss of quorum from an ordinary election, in which the voters still reach each other.
-// It outlasts the terms of this host. Pure. (rule 33)
+// It outlasts the terms of this host. Pure. (rule 33: failover delay)
 #pragma once
 #include <optional>
 

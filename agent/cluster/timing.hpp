@@ -25,7 +25,7 @@ struct TimingChange {
 
 // Applies the settings to `in_force`. A profile supplies the values that are not given. A change of
 // `clock_drift` and a lower `destroy_after` are errors, because an isolated host would keep the old
-// value (rule 14). So are values that may be too short for an election.
+// value (rule 14: lost and stopped hosts). So are values that may be too short for an election.
 [[nodiscard]] TimingChange validate_timing(const api::TimingView& request,
                                            const election::Timing& in_force);
 

@@ -29,8 +29,9 @@ inline constexpr std::size_t links_max = 8;
 // True if the address is valid and has a DNS name instead of an IP address.
 [[nodiscard]] bool has_dns_name(std::string_view address);
 
-// libzmq resolves names on its only I/O thread, which then serves no link (PITFALLS.md R10). So no
-// host may have a name once any host has redundant links. Returns the message for such an address.
+// libzmq resolves names on its only I/O thread, which then serves no link (pitfall R10: blocking
+// DNS lookup). So no host may have a name once any host has redundant links. Returns the message
+// for such an address.
 [[nodiscard]] std::string dns_name_error(const std::string& address);
 
 // Returns why the valid addresses cannot be the links of one host, or nothing.

@@ -74,7 +74,8 @@ struct Config {
   std::vector<std::string> operator_directories;  // OperatorAllowances::directories
   bool operators_given = false;  // False for the default group, which need not exist.
   election::Timing timing;
-  double mass_failure_share = 0.5;  // recovery.mass_failure_threshold (rule 19)
+  // recovery.mass_failure_threshold (rule 19: mass-failure protection)
+  double mass_failure_share = 0.5;
   Duration hung_disk_timeout = default_hung_disk_timeout;  // 0 means never.
   int starts_max = 0;                    // recovery.max_concurrent_starts; 0 means no limit.
   int host_starts_max = 8;               // The same for each host.
@@ -88,8 +89,8 @@ struct Config {
   std::vector<std::string> types;  // The directories to search for types. A later one overrides.
   std::vector<std::string> types_given;  // The subset of `types` that the file names.
   std::string virtualization;            // auto, kvm or qemu
-  // The self-fencing watchdog (rule 13). `program` is empty unless the agent starts the guard
-  // itself. With `require`, no VM runs here without a guard.
+  // The self-fencing watchdog (rule 13: self-fencing). `program` is empty unless the agent starts
+  // the guard itself. With `require`, no VM runs here without a guard.
   struct {
     std::string shared_memory, program;
     bool require = true;

@@ -1,5 +1,6 @@
 // The CURVE key pair that identifies a host. Other hosts list the public key, and the secret key
-// stays in its file. Both are 40 characters of Z85. (PITFALLS.md S6, S9)
+// stays in its file. Both are 40 characters of Z85.
+// (pitfall S6: shared keys; pitfall S9: server key)
 #pragma once
 #include <optional>
 #include <stdexcept>

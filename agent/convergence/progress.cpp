@@ -72,7 +72,7 @@ bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
 // How long a stop waits for a lost host, which may only have a glitch.
 constexpr Duration lost_host_timeout = std::chrono::seconds(10);
 
-// True for a released VM on a lost host. (rule 35)
+// True for a released VM on a lost host. (rule 35: release from self-fencing)
 bool needs_confirmed_loss(const api::InstanceRow& instance) {
   return instance.state() == api::InstanceState::unknown &&
          parse_reason_code(instance.reason_code()) == ReasonCode::disk_unavailable;

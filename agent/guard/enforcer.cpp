@@ -162,7 +162,7 @@ void Enforcer::apply_orders() {
 // ---- Managed processes
 
 // Takes over newly offered processes. It enforces the deadline before it acknowledges them, so a
-// process offered after the lease expired is already paused. (rule 17)
+// process offered after the lease expired is already paused. (rule 17: command fencing)
 void Enforcer::adopt() {
   offered_.clear();
   for (std::size_t i = 0; i < slots_max; ++i) {
@@ -241,7 +241,7 @@ void Enforcer::watch_agent(Time now) {
   agent_silent_ = beat == std::exchange(agent_beat_, beat) ? agent_silent_ + passed : Duration{};
   const bool other = pid == other_agent_;  // It uses another layout, so it cannot renew the lease.
   if ((agent_silent_ < agent_timeout(shm_) && !other) || agent_killed_) return;
-  // The next agent starts only after this one has exited; see above. (rule 8)
+  // The next agent starts only after this one has exited; see above. (rule 8: releasing a term)
   agent_killed_ = send_signal(agent_pidfd_, SIGKILL);
   logger_.write_line(other ? "killed the agent because it has a different version"
                            : "killed the agent because it hangs");

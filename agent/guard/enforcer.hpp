@@ -32,7 +32,8 @@ class Enforcer {
   // Runs one pass, and then waits for more work, a signal, or check_interval.
   void run_once();
 
-  // Shuts the guard down. Kills the paused VMs unless the guard is disarmed. (rule 13)
+  // Shuts the guard down. Kills the paused VMs unless the guard is disarmed.
+  // (rule 13: self-fencing)
   void end();
 
   // The longest time between two passes, and so between two beats.
@@ -47,7 +48,7 @@ class Enforcer {
   void reap();
   void release(std::size_t which);
 
-  // Kill a hung agent and start a new one. (rules 8, 13)
+  // Kill a hung agent and start a new one. (rule 8: releasing a term; rule 13: self-fencing)
   void watch_agent(Time now);
   void start_agent(Time now);
 

@@ -1,5 +1,6 @@
 // cierzo-guard, the self-fencing watchdog. It pauses this host's VMs when the host lease expires,
-// even if the agent or libvirtd hangs (rule 13). It is minimal, so that little can stop it.
+// even if the agent or libvirtd hangs (rule 13: self-fencing). It is minimal, so that little can
+// stop it.
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/resource.h>

@@ -44,7 +44,7 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
       off(mutations, Mutation::thaw) ? 0 : lease_state.late - memory.late_seen;
   memory.late_seen = lease_state.late;
   // After destroy_after, other hosts may use the shared disks, even if the lease was renewed.
-  // (rule 14)
+  // (rule 14: lost and stopped hosts)
   const bool too_late = late > 0 && now >= memory.paused_at + lease_state.destroy_after;
   const bool ends_this_one = memory.pausing && !over && late == 1;
   if ((late > 0 && !ends_this_one) || (over && !memory.pausing)) {

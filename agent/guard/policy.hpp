@@ -1,5 +1,6 @@
-// The guard's self-fencing policy as a pure state machine (rules 13 and 14 of LEADERSHIP.md).
-// Enforcer drives it with shared memory and real signals, and the cluster simulator with fakes.
+// The guard's self-fencing policy as a pure state machine (rule 13: self-fencing; rule 14: lost and
+// stopped hosts). Enforcer drives it with shared memory and real signals, and the cluster simulator
+// with fakes.
 //
 // The guard lets this host's hypervisor processes run until a deadline and then stops them, without
 // help from the agent or libvirtd. It resumes a process only on a request that names the pause. The
@@ -42,7 +43,8 @@ struct Process {
   bool shared = false;  // Has a shared disk: killed `destroy_after` after the lease expires.
   bool dma = false;     // Has a device that does DMA: killed instead of paused.
 
-  bool released = false;          // It cannot fail over, so it is not paused. (rule 35)
+  // It cannot fail over, so it is not paused. (rule 35: release from self-fencing)
+  bool released = false;
   Generation stopped_under = 0;   // The generation under which it is paused, or 0.
   Generation continue_under = 0;  // The generation of the agent's resume request, or 0.
 
@@ -59,8 +61,9 @@ struct PauseState {
 
 struct Evaluation {
   Time next = Time::max();  // When to evaluate again if nothing changes.
-  bool again = false;       // Evaluate again with a fresh clock right after the signals. (rule 13)
-  bool paused = false;      // A new pause has begun.
+  // Evaluate again with a fresh clock right after the signals. (rule 13: self-fencing)
+  bool again = false;
+  bool paused = false;  // A new pause has begun.
 };
 
 // Switches that disable one rule each, to show that a test detects its absence. For tests only.
@@ -87,7 +90,7 @@ using Mutations = std::bitset<static_cast<std::size_t>(Mutation::count)>;
                                   std::span<Process> processes, const Mutations& mutations = {});
 
 // Orders the paused processes killed when the guard shuts down, unless it is disarmed. Otherwise
-// other programs, such as systemd, could resume them. (rule 13)
+// other programs, such as systemd, could resume them. (rule 13: self-fencing)
 void end(const LeaseState& lease_state, std::span<Process> processes);
 
 }  // namespace cierzo::guard

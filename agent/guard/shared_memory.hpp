@@ -37,7 +37,7 @@ enum class SlotState : std::uint32_t {
   ended,    // The process has exited, or its PID was reused. Set by the guard.
 };
 
-// Only flag_released changes while the guard holds a slot. (rule 35)
+// Only flag_released changes while the guard holds a slot. (rule 35: release from self-fencing)
 enum SlotFlags : std::uint32_t {
   flag_ignore = 1,
   flag_shared = 2,
@@ -89,7 +89,8 @@ struct SharedMemory {
   std::atomic<std::int64_t> host_lease;
   std::atomic<std::int64_t> destroy_after;
   std::atomic<std::uint32_t> complete;  // Every VM that may be running has a slot.
-  // The host lease of the cluster's timing, or 0. `host_lease` may be hours longer. (rule 34)
+  // The host lease of the cluster's timing, or 0. `host_lease` may be hours longer.
+  // (rule 34: long leases)
   std::atomic<std::uint32_t> ordinary_lease_ms;
   std::atomic<std::uint64_t> serials;
 

@@ -38,7 +38,8 @@ bool CommandDispatcher::dispatch(const Plan& plan) {
   for (const Action& action : plan.guarding) {
     if (taken >= actions_per_plan_min && deps_.executor.now() >= until) break;
     ++taken;
-    // A pending write may delete the record that the plan has seen. (rule 35.1)
+    // A pending write may delete the record that the plan has seen.
+    // (rule 35.1: record before release)
     if (!std::get<SetGuarding>(action.work).released || !deps_.catalog.is_writing())
       issue_command(action);
   }
@@ -57,7 +58,8 @@ void CommandDispatcher::issue_command(const Action& action) {
     awaiting_lease_.insert(action.on);
     return;
   }
-  // The next leader would take the stored instance list of a stopped host for complete. (rule 14)
+  // The next leader would take the stored instance list of a stopped host for complete.
+  // (rule 14: lost and stopped hosts)
   const bool starts = std::holds_alternative<StartVm>(action.work);
   const auto* migrate = std::get_if<MigrateVm>(&action.work);
   const HostId target = migrate != nullptr ? migrate->to : action.on;
@@ -119,13 +121,14 @@ void CommandDispatcher::issue_command(const Action& action) {
                      to_string(action, leader_.host_name(action.on)));
   }
   if (!awaits_lock) deps_.observer.action_issued(command.action);
-  // The destination must know of the migration before the source contacts it. (rule 24)
+  // The destination must know of the migration before the source contacts it.
+  // (rule 24: migration switchover)
   if (migrate != nullptr) deps_.peers.send(migrate->to, command);
   deps_.peers.send(action.on, command);
 }
 
-// A resumed VM gets a new incarnation (rule 16) but keeps its open circuit breakers, which are
-// stored under the new incarnation first. Returns false until they are.
+// A resumed VM gets a new incarnation (rule 16: resume and incarnations) but keeps its open circuit
+// breakers, which are stored under the new incarnation first. Returns false until they are.
 bool CommandDispatcher::assign_incarnation(const InstanceName& instance, Resume& resume) {
   const auto waiting = renewed_.find(instance);
   std::vector<CircuitBreaker> open;
@@ -176,7 +179,8 @@ void CommandDispatcher::write_records(const Plan& plan) {
   deps_.catalog.write(std::move(changes), {});
 }
 
-// A command keeps its number, so a host that has seen it recognizes the duplicate. (rule 17)
+// A command keeps its number, so a host that has seen it recognizes the duplicate.
+// (rule 17: command fencing)
 void CommandDispatcher::resend_lost_commands() {
   const Time now = deps_.executor.now();
   for (auto& [host, commands] : pending_) {
@@ -208,7 +212,8 @@ void CommandDispatcher::observe(ClusterState& cluster) const {
       }
     }
   }
-  // An earlier leader's commands are in flight too, until their host reports otherwise. (rule 17)
+  // An earlier leader's commands are in flight too, until their host reports otherwise.
+  // (rule 17: command fencing)
   for (const HostView& host : cluster.hosts) {
     const Report* report = leader_.report_of(host.id);
     if (report == nullptr) continue;
@@ -252,8 +257,8 @@ void CommandDispatcher::record_result(HostId host, const CommandResult& result) 
     issued.erase(found);
   }
   if (!result.refused) return;
-  // The command never begins, since a lease epoch does not come back (rule 17). It was planned from
-  // an outdated report.
+  // The command never begins, since a lease epoch does not come back (rule 17: command fencing). It
+  // was planned from an outdated report.
   ledger_.record_answer(host, result.id.sequence);
   pending_[host].erase(result.id.sequence);
   awaiting_report_.insert(host);

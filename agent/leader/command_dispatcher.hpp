@@ -1,5 +1,6 @@
 // Turns the actions of a plan into numbered commands, sends them, and tracks each one until its
-// host reports that it is finished. It lives for one term. Main loop only. (rules 16, 17)
+// host reports that it is finished. It lives for one term. Main loop only.
+// (rule 16: resume and incarnations; rule 17: command fencing)
 #pragma once
 #include <cstdint>
 #include <map>
@@ -35,7 +36,8 @@ class CommandDispatcher {
   void drop_finished_commands(const Report& report);
   // Records the result of a command of this term.
   void record_result(HostId host, const CommandResult& result);
-  // Stops resending. The commands stay listed, since the host may still run them. (rule 14)
+  // Stops resending. The commands stay listed, since the host may still run them.
+  // (rule 14: lost and stopped hosts)
   void host_lost(HostId host);
   void host_returned(HostId host) { lost_.erase(host); }
   // Drops the commands for the host's earlier boot, which it will never carry out.

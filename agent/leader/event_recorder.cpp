@@ -143,7 +143,8 @@ void EventRecorder::record_mass_failure(const Plan& plan) {
   deps_.events.add("mass-failure", "", mass_failure_.empty() ? ended : mass_failure_);
 }
 
-// Reports undeclared VMs and disks that date from before a cluster recovery. (rule 22)
+// Reports undeclared VMs and disks that date from before a cluster recovery.
+// (rule 22: bootstrap and recovery)
 void EventRecorder::record_kept_after_recovery(const Plan& plan) {
   std::set<Kept> now(plan.kept.begin(), plan.kept.end());
   for (const Kept& kept : now) {

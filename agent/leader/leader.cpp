@@ -113,7 +113,8 @@ void Leader::call_controllers(const std::function<void(Controller&)>& call, bool
   }
 }
 
-// Quarantines the resource that is to blame, or enters safe mode if there is none. (rules 31, 32)
+// Quarantines the resource that is to blame, or enters safe mode if there is none.
+// (rule 31: quarantine; rule 32: safe mode)
 void Leader::contain_planning_error(const InternalError& error) {
   using Level = QuarantineRecord::Level;
   const std::string what = "its planning has failed (" + error.text + ")";
@@ -413,7 +414,7 @@ void Leader::finish_plan(PlanRound& round, const std::optional<InternalError>& e
       contain_planning_error(*error);
     return converge_soon();
   }
-  if (premises.is_void || premises.hosts != host_premises()) {  // rule 30
+  if (premises.is_void || premises.hosts != host_premises()) {  // (rule 30: outdated plans)
     ++setbacks_;
     return converge_soon();
   }

@@ -57,7 +57,7 @@ class Leader {
   Leader(const Leader&) = delete;
   Leader& operator=(const Leader&) = delete;
 
-  // Whether a controller also acts in safe mode. (rule 32)
+  // Whether a controller also acts in safe mode. (rule 32: safe mode)
   enum class InSafeMode { rests, acts };
   // Appends a controller, which the leader owns from now on. Call it before start().
   template <class Kind>
@@ -74,16 +74,17 @@ class Leader {
   void start(const election::Catalog& catalog);
   // Notes that the leader lease has ended. The object may still be in the middle of a call.
   void end_term() { ended_ = true; }
-  // Returns whether the term is still running and this host may act in it. (rule 10)
+  // Returns whether the term is still running and this host may act in it.
+  // (rule 10: leader lease check)
   [[nodiscard]] bool is_active() const { return !ended_ && deps_.election.may_act(); }
   // Calls Controller::tick().
   void tick();
   // Plans again, because something that a controller observes has changed.
   void converge_soon();
   // True while writes keep the plans from taking effect. API requests must then wait. It is false
-  // at intervals, because the requests may not be the cause. (rule 30)
+  // at intervals, because the requests may not be the cause. (rule 30: outdated plans)
   [[nodiscard]] bool is_planning_starved() const { return setbacks_ % 8 >= 3; }
-  // Returns an incarnation for a VM that no command starts. (rule 16)
+  // Returns an incarnation for a VM that no command starts. (rule 16: resume and incarnations)
   [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }
   // Returns what the next call of next_incarnation() will return.
   [[nodiscard]] Incarnation upcoming_incarnation() const {
@@ -92,13 +93,14 @@ class Leader {
 
   void catalog_changed(const election::Catalog& catalog);
   // Takes a host's report. A report of another term or one that a newer report has overtaken is
-  // ignored, since it does not show what older commands may still do. (rules 16, 17)
+  // ignored, since it does not show what older commands may still do.
+  // (rule 16: resume and incarnations; rule 17: command fencing)
   void handle_report(const Report& report);
   void handle_command_result(HostId host, const CommandResult& result);
   void host_changed(HostId host, HostState state);
   // Notes which boot, state and agent process answers for the host. If one of them differs from the
-  // last report, the host must report again before it is trusted (rules 14, 17). Commands that were
-  // waiting for the host's lease are planned again.
+  // last report, the host must report again before it is trusted (rule 14: lost and stopped hosts;
+  // rule 17: command fencing). Commands that were waiting for the host's lease are planned again.
   void host_acknowledged(HostId host, const std::string& boot, const std::string& state_id,
                          const std::string& run);
   // Requests a report unless the last one has this digest and covers all wanted images and disks.
@@ -116,7 +118,8 @@ class Leader {
     return report_of(host) != nullptr && report_of(host)->shared_digest == shared_digest_;
   }
   [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }
-  // Returns the instances that may run on the host, including those of pending commands. (rule 14)
+  // Returns the instances that may run on the host, including those of pending commands.
+  // (rule 14: lost and stopped hosts)
   [[nodiscard]] std::vector<InstanceName> possible_instances(HostId host) const;
   // Returns the planner's input.
   [[nodiscard]] ClusterState cluster() const;
@@ -137,7 +140,7 @@ class Leader {
     const HostView* view = find_by(cluster_.hosts, &HostView::id, host);
     return view != nullptr && view->lacks_kvm;
   }
-  // Returns the state of mass-failure protection. (rule 19)
+  // Returns the state of mass-failure protection. (rule 19: mass-failure protection)
   [[nodiscard]] MassFailure mass_failure() const;
   // Returns the remaining maintenance time of the host, or of the cluster for HostId{}. Zero means
   // that there is no maintenance with a time limit.
@@ -146,7 +149,8 @@ class Leader {
   [[nodiscard]] std::size_t commands_in_flight() const { return cluster_.in_flight.size(); }
   // Returns the clouds and their instances, as of the last plan.
   [[nodiscard]] const CloudState& clouds() const { return cluster_.cloud; }
-  // Returns the undeclared VMs and disks that date from before a cluster recovery. (rule 22)
+  // Returns the undeclared VMs and disks that date from before a cluster recovery.
+  // (rule 22: bootstrap and recovery)
   [[nodiscard]] const std::set<Kept>& kept_after_recovery() const;
   // Returns the state of the autoscaled roles. Only their controller changes it.
   [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }

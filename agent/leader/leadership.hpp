@@ -20,8 +20,8 @@ class Leadership {
              FenceRun run_fence_agent, AutoscaleHost autoscale, std::shared_ptr<SafeMode> safe_mode,
              int disabled_clause = 0);
 
-  // Begins to lead, once the election has recovered the catalog. (rule 5)
-  // leader() is null until its resources are expanded; `started` is called then.
+  // Begins to lead, once the election has recovered the catalog (rule 5: taking office). leader()
+  // is null until its resources are expanded; `started` is called then.
   void begin_term(Term term, std::function<void()> started);
   // Stops leading. It may be called from within the leader, by one of its own writes.
   void end_term();
@@ -30,10 +30,11 @@ class Leadership {
 
   // Returns the leader, or null if this host does not lead.
   [[nodiscard]] Leader* leader() const { return has_started_ ? leader_.get() : nullptr; }
-  // Returns the leader only if it may act at this instant. (rule 10)
+  // Returns the leader only if it may act at this instant. (rule 10: leader lease check)
   [[nodiscard]] Leader* active_leader() const;
 
-  // Returns the voter that is to lead instead, if this host leads in safe mode. (rule 32)
+  // Returns the voter that is to lead instead, if this host leads in safe mode.
+  // (rule 32: safe mode)
   [[nodiscard]] std::optional<HostId> find_safe_mode_successor() const;
 
   // Deletes the fencing records of hosts that answer again, without waiting for the next tick.

@@ -88,7 +88,8 @@ bool Succession::consider_handover() {
     is_urgent = is_urgent || has_lease;
     const auto reaches_it = [&](const auto& voter) { return voter.hosts.contains(host.id); };
     if (std::ranges::none_of(voters, reaches_it) || own.hosts.contains(host.id)) {
-      // A new leader would wait for this host's lease again, and so delay its failover. (rule 15)
+      // A new leader would wait for this host's lease again, and so delay its failover.
+      // (rule 15: inherited host leases)
       if (has_lease) own.is_degraded = false;
       continue;
     }

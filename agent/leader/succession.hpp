@@ -1,5 +1,6 @@
 // Keeps the leadership away from this host while it is degraded, or while another voter reaches
-// more hosts. It outlives the terms, which may be short on a bad network. Main loop only. (rule 36)
+// more hosts. It outlives the terms, which may be short on a bad network. Main loop only.
+// (rule 36: leader handover)
 #pragma once
 #include <map>
 #include <set>

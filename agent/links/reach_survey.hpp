@@ -1,4 +1,5 @@
-// Finds out for the leader which agents each voter reaches. Main loop only. (rule 36)
+// Finds out for the leader which agents each voter reaches. Main loop only.
+// (rule 36: leader handover)
 //
 //   leader --question--> voters --ping--> the hosts in question
 //   only after a pong:   voter  --ping--> all other hosts;   voter --answer--> leader

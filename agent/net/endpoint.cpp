@@ -30,7 +30,8 @@ Endpoint::~Endpoint() { stop(); }
 void Endpoint::stop() {
   if (stopped_) return;
   stopped_ = true;
-  ready_.release();  // libzmq owns the descriptor: Asio must not close it (Z5).
+  // libzmq owns the descriptor: Asio must not close it. (pitfall Z5: descriptor ownership)
+  ready_.release();
   socket_.close();
 }
 
@@ -42,7 +43,8 @@ bool Endpoint::send(Frames frames) {
     const auto push = [&] { return socket_.send(frames[i], flags).has_value(); };
     queued = uninterrupted(push);
   }
-  // Sending may have consumed the wake-up of a message that has just arrived (Z2).
+  // Sending may have consumed the wake-up of a message that has just arrived.
+  // (pitfall Z2: lost wakeup)
   if (readable()) drain_soon();
   return queued;
 }

@@ -1,6 +1,6 @@
 // A receiving ZeroMQ socket on the main loop. Its descriptor is edge-triggered and only a hint, so
-// Endpoint polls the socket before it sleeps (PITFALLS.md Z1-Z5, Z9). Include this only in
-// agent/net.
+// Endpoint polls the socket before it sleeps (PITFALLS.md, "Sockets in an Asio loop"). Include this
+// only in agent/net.
 #pragma once
 #include <chrono>
 #include <functional>
@@ -12,7 +12,7 @@
 
 namespace cierzo {
 
-// Not thread-safe: everything runs on one loop (Z6).
+// Not thread-safe: everything runs on one loop. (pitfall Z6: single-threaded sockets)
 class Endpoint : public std::enable_shared_from_this<Endpoint> {
  public:
   using Frames = std::vector<zmq::message_t>;
@@ -24,7 +24,8 @@ class Endpoint : public std::enable_shared_from_this<Endpoint> {
   Endpoint& operator=(const Endpoint&) = delete;
 
   static constexpr std::size_t frames_max = 16;
-  // Limits on one batch of reads, after which timers and other sockets get their turn (Z4).
+  // Limits on one batch of reads, after which timers and other sockets get their turn.
+  // (pitfall Z4: starved timers)
   static constexpr int batch_max = 1024;  // Every host answers a heartbeat at the same time.
   static constexpr std::size_t batch_bytes_max = 1024 * 1024;
   // Some requests take long to answer, and peers decide how many of them arrive.

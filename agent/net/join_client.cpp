@@ -74,7 +74,7 @@ class JoinClient {
                                      [this](const Endpoint::Frames&) { refused_ = true; });
     socket.connect(endpoint);
     const Outcome outcome = wait(socket, text);
-    // Stop the monitor before its reader. (PITFALLS.md Z10)
+    // Stop the monitor before its reader. (pitfall Z10: blocking socket monitor)
     zmq_socket_monitor(socket.handle(), nullptr, 0);
     if (watch) watch->stop();
     return outcome;

@@ -25,7 +25,7 @@ constexpr int ticks_until_down = 2;
 // repeats its SYN quickly. A peer with a longer round trip is reached by the socket after that one.
 constexpr int quick_connect_timeout_ms = 100, quick_reconnect_ms = 20;
 // Linux retransmits twice within about 0.4 s, and would then wait for another 0.8 s. Only a new
-// connection can renew the host lease during that wait. (PITFALLS.md R11)
+// connection can renew the host lease during that wait. (pitfall R11: retransmission backoff)
 constexpr milliseconds retransmit_for{550};
 // An answer is lost if the peer's connection is about to break. Without a repetition, this link
 // would be recreated although it works, perhaps during the next gap.
@@ -131,7 +131,7 @@ void LinkConnection::connect(Instant now, bool after_break) {
 }
 
 // Stops the monitor before its reader. Otherwise libzmq's only I/O thread would block forever on an
-// unread event. (PITFALLS.md Z10)
+// unread event. (pitfall Z10: blocking socket monitor)
 void LinkConnection::disconnect() {
   if (socket_) zmq_socket_monitor(socket_->handle(), nullptr, 0);
   if (monitor_) {

@@ -1,10 +1,10 @@
 // The outgoing connection to one peer over one link: a PUSH socket and its state. Include this only
 // in agent/net.
 //
-// libzmq reconnects by itself, but not after the peer has refused it (PITFALLS.md S7), and a sender
-// cannot see that its messages go unread. So Hello is sent until it is answered, and periodically
-// afterward. While it is unanswered, the socket is recreated with backoff. This also detects a host
-// that only one side lists in `hosts:`.
+// libzmq reconnects by itself, but not after the peer has refused it (pitfall S7: no reconnect
+// after rejection), and a sender cannot see that its messages go unread. So Hello is sent until it
+// is answered, and periodically afterward. While it is unanswered, the socket is recreated with
+// backoff. This also detects a host that only one side lists in `hosts:`.
 #pragma once
 #include <chrono>
 #include <functional>

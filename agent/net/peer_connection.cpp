@@ -88,7 +88,8 @@ void PeerConnection::update_links(Instant now) {
   }
 }
 
-// The peer is connected while any link is up, so the failure of one link is no hint for rule 11.
+// The peer is connected while any link is up, so the failure of one link does not count.
+// (rule 11: broken connections)
 void PeerConnection::update_status() {
   const bool up = std::ranges::any_of(links_, [](const auto& link) { return link->is_up(); });
   if (std::exchange(status_.up, up) == up) return;
@@ -190,7 +191,9 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   for (std::size_t i = 0; i < links_.size(); ++i) rate_limit_.expect(image_header_bytes);
   shared_.request_tick();
   if (is_writable(bulk_->socket) && try_send(bulk_->socket, bytes)) return true;
-  bulk_.reset();  // The peer does not read, or refused the connection (S7). Reconnect next time.
+  // The peer does not read, or refused the connection (pitfall S7: no reconnect after rejection).
+  // Reconnect next time.
+  bulk_.reset();
   return false;
 }
 

@@ -16,14 +16,16 @@ constexpr int sockets_max = 8192;  // Per context: two for each of 1,000 peers, 
 constexpr int handshake_within = 5000;
 // The kernel's listen backlog.
 constexpr int connections_waiting = 512;
-// ZMQ_ZAP_ENFORCE_DOMAIN: Debian's zmq.h hides it, the library has it (S2).
+// ZMQ_ZAP_ENFORCE_DOMAIN: Debian's zmq.h hides it, the library has it.
+// (pitfall S2: hidden ZAP option)
 constexpr int zap_enforce_domain = 93;
 // DSCP AF42. Linux derives the interactive socket priority from it, so that heartbeats overtake a
 // resync or a migration in every queue that has priorities. See tc-prio(8).
 constexpr int heartbeat_tos = 0x90;
 constexpr milliseconds connect_timeout{500};
 constexpr milliseconds reconnect_first{20};
-// After 5 s of silence, a host has 2 s to be heard, and ARP may take one of them. (rule 33)
+// After 5 s of silence, a host has 2 s to be heard, and ARP may take one of them.
+// (rule 33: failover delay)
 constexpr milliseconds reconnect_max{200};
 
 int count(milliseconds length) { return static_cast<int>(length.count()); }
@@ -33,7 +35,8 @@ int count(milliseconds length) { return static_cast<int>(length.count()); }
 zmq::context_t new_context() {
   zmq::context_t context;
   context.set(zmq::ctxopt::max_sockets, sockets_max);
-  context.set(zmq::ctxopt::blocky, false);  // Termination never waits for messages (Z7).
+  // Termination never waits for messages. (pitfall Z7: lingering close)
+  context.set(zmq::ctxopt::blocky, false);
   return context;
 }
 
@@ -43,13 +46,14 @@ zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpo
   socket.set(zmq::sockopt::tos, heartbeat_tos);
   socket.set(zmq::sockopt::linger, 0);
   socket.set(zmq::sockopt::rcvhwm, received_messages_max);
-  socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(message_bytes_max));  // S10
+  // See pitfall S10 (unlimited message size).
+  socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(message_bytes_max));
   socket.set(zmq::sockopt::backlog, connections_waiting);
   socket.set(zmq::sockopt::handshake_ivl, handshake_within);
   socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
   socket.set(zmq::sockopt::curve_server, true);
   socket.set(zmq::sockopt::curve_secretkey, secret_key);
-  // Without this, a missing ZAP handler would admit every client (S1).
+  // Without this, a missing ZAP handler would admit every client. (pitfall S1: CURVE without ZAP)
   socket.set(zmq::sockopt::zap_domain, zap_domain);
   const int one = 1;
   if (zmq_setsockopt(socket.handle(), zap_enforce_domain, &one, sizeof one) != 0) {
@@ -64,7 +68,7 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
                              Duration link_timeout) {
   zmq::socket_t socket(context, zmq::socket_type::push);
   socket.set(zmq::sockopt::tos, heartbeat_tos);
-  // Closing never waits for a peer (Z7).
+  // Closing never waits for a peer. (pitfall Z7: lingering close)
   socket.set(zmq::sockopt::linger, 0);
   // Do not queue while disconnected, because old messages must not arrive later.
   socket.set(zmq::sockopt::immediate, 1);
@@ -98,7 +102,8 @@ std::shared_ptr<Endpoint> start_monitor(asio::io_context& io, zmq::context_t& co
   const std::string name = "inproc://cierzo.monitor." + random_id();
   zmq::socket_t reader(context, zmq::socket_type::pair);
   reader.set(zmq::sockopt::linger, 0);
-  reader.set(zmq::sockopt::rcvhwm, 0);  // Or the I/O thread would wait for this loop (Z10).
+  // Without this, the I/O thread would wait for this loop. (pitfall Z10: blocking socket monitor)
+  reader.set(zmq::sockopt::rcvhwm, 0);
   if (zmq_socket_monitor(socket.handle(), name.c_str(), events) != 0) return nullptr;
   reader.connect(name);
   auto monitor = std::make_shared<Endpoint>(io, std::move(reader), std::move(on_event));

@@ -20,7 +20,8 @@ namespace cierzo {
                                            Duration link_timeout);
 
 // Passes the socket's `events` (ZMQ_EVENT_*) to `on_event`. Returns null and sets errno if libzmq
-// cannot monitor it. Stop the monitor before the returned reader. (PITFALLS.md Z10)
+// cannot monitor it. Stop the monitor before the returned reader.
+// (pitfall Z10: blocking socket monitor)
 [[nodiscard]] std::shared_ptr<Endpoint> start_monitor(
     asio::io_context& io, zmq::context_t& context, zmq::socket_t& socket, int events,
     std::function<void(Endpoint::Frames)> on_event);

@@ -145,7 +145,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   asio::io_context& io_;
   Events events_;
   // The order matters: the ZAP handler must be created before any server socket and outlive it
-  // (S3).
+  // (pitfall S3: ZAP handler lifetime).
   TransportContext shared_;
   Zap zap_;
   std::shared_ptr<Endpoint> receiver_;
@@ -228,7 +228,7 @@ void Transport::Impl::bind() {
       socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
       socket.bind(endpoint);
     } catch (const zmq::error_t& error) {
-      // The monitor must not outlive its reader (Z10).
+      // The monitor must not outlive its reader. (pitfall Z10: blocking socket monitor)
       zmq_socket_monitor(socket.handle(), nullptr, 0);
       throw std::runtime_error("cannot listen on " + endpoint + ": " + error.what());
     }
@@ -244,7 +244,7 @@ void Transport::Impl::bind() {
 void Transport::Impl::stop() {
   stopped_ = true;
   tick_.cancel();
-  // Stop the monitor before its reader (Z10).
+  // Stop the monitor before its reader. (pitfall Z10: blocking socket monitor)
   if (receiver_) zmq_socket_monitor(receiver_->socket().handle(), nullptr, 0);
   if (listener_events_) listener_events_->stop();
   if (receiver_) receiver_->stop();
@@ -284,7 +284,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   try {
     if (!frames.empty()) key = frames.front().gets("User-Id");
   } catch (const zmq::error_t&) {
-    key = nullptr;  // libzmq throws if the property is missing (S5).
+    key = nullptr;  // libzmq throws if the property is missing (pitfall S5: sender identity).
   }
   const auto known = key == nullptr ? by_key_.end() : by_key_.find(key);
   const int connection = frames.empty() ? -1 : zmq_msg_get(frames.front().handle(), ZMQ_SRCFD);

@@ -1,8 +1,9 @@
 // The transport between agents: ZeroMQ with CURVE, on the main loop.
 //
 // One bound PULL socket receives everything, and one PUSH socket per peer and link sends. Traffic
-// is one-way, so there are no routing IDs to spoof (PITFALLS.md R1-R3). The sender's key is looked
-// up for every message, so removing a key takes effect at once, even on open connections (S5).
+// is one-way, so there are no routing IDs to spoof (pitfall R3: routing ID takeover). The sender's
+// key is looked up for every message, so removing a key takes effect at once, even on open
+// connections (pitfall S5: sender identity).
 //
 // Images (ImageBytes) use a separate connection to the same socket, so heartbeats do not wait
 // behind them.
@@ -42,9 +43,10 @@ namespace cierzo {
 // The size limit of a message. A longer one is never sent, because the receiver would close the
 // connection on every retry.
 inline constexpr std::size_t message_bytes_max = 8 * 1024 * 1024;
-// The limit on the total size of the catalog's keys and values. Store and FetchReply (rule 5) carry
-// the whole catalog in one message, so a larger catalog could leave the cluster without a leader
-// forever. The remaining 2 MiB are for the encoding: 14 bytes each for up to 149,000 entries.
+// The limit on the total size of the catalog's keys and values. Store and FetchReply (rule 5:
+// taking office) carry the whole catalog in one message, so a larger catalog could leave the
+// cluster without a leader forever. The remaining 2 MiB are for the encoding: 14 bytes each for up
+// to 149,000 entries.
 inline constexpr std::size_t catalog_bytes_max = 6 * 1024 * 1024;
 // Queue limits per connection; libzmq applies them approximately. The receive queue is shorter, so
 // that a flooding host meets TCP backpressure instead of filling the memory.
@@ -76,8 +78,8 @@ struct TransportConfig {
   std::vector<Peer> peers;
   std::string software;  // The version sent in Hello, such as "0.1.0".
   // A connection whose data is unacknowledged for this long is reopened, because a half-open one
-  // would swallow messages for minutes (R4). Host leases, not this timeout, decide whether a host
-  // is lost.
+  // would swallow messages for minutes (pitfall R4: half-open connections). Host leases, not this
+  // timeout, decide whether a host is lost.
   Duration link_timeout = std::chrono::seconds(1);
   Duration idle_timeout = on_demand_idle_timeout;
   std::uint32_t data_link = 0;  // The preferred link for images and the migration tunnel.
@@ -145,8 +147,8 @@ class Transport {
   void send_probes(HostId host, std::uint32_t link, ProbeCount count);
   [[nodiscard]] std::optional<ProbeRound> collect_probes(HostId host);
 
-  // See LinkNetwork. A DNS name must be resolved first (R10). `done` is not called after the
-  // transport was destroyed.
+  // See LinkNetwork. A DNS name must be resolved first (pitfall R10: blocking DNS lookup). `done`
+  // is not called after the transport was destroyed.
   void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
 
   // These two are ordered by ID.

@@ -15,8 +15,9 @@ enum Frame { version, request_id, domain, address, identity, mechanism, credenti
 
 zmq::socket_t handler_socket(zmq::context_t& context) {
   zmq::socket_t socket(context, zmq::socket_type::rep);
-  socket.set(zmq::sockopt::linger,
-             0);  // Otherwise the context's termination would wait for an unread reply (Z7).
+  // Otherwise the context's termination would wait for an unread reply.
+  // (pitfall Z7: lingering close)
+  socket.set(zmq::sockopt::linger, 0);
   socket.bind("inproc://zeromq.zap.01");
   return socket;
 }

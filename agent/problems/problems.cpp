@@ -301,13 +301,15 @@ std::string failover_capacity_advice(const std::string& reason_code) {
   return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + how_to_disable;
 }
 
-// An unknown instance that waits for its disk stays unknown until an administrator acts. (rule 35)
+// An unknown instance that waits for its disk stays unknown until an administrator acts.
+// (rule 35: release from self-fencing)
 bool will_be_fenced(const api::InstanceRow& instance) {
   return instance.state() == api::InstanceState::unknown &&
          parse_reason_code(instance.reason_code()) != ReasonCode::disk_unavailable;
 }
 
-// Returns whether the instance is down until its host returns or its failover begins. (rule 33)
+// Returns whether the instance is down until its host returns or its failover begins.
+// (rule 33: failover delay)
 bool is_down_with_host(const api::InstanceRow& instance, const api::ResourceRow& resource) {
   return instance.state() == api::InstanceState::absent &&
          resource.ensure() == api::DesiredState::running &&

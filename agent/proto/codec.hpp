@@ -70,7 +70,7 @@ struct StoppedHostRecord {
   bool operator==(const StoppedHostRecord&) const = default;
 };
 
-// A host that is about to be powered off, or is off. (rule 28)
+// A host that is about to be powered off, or is off. (rule 28: host shutdown)
 struct HostShutdownRecord {
   std::string boot;        // The boot of the host that is ending.
   Duration migrate_for{};  // Each leader counts it from when it first sees the record.

@@ -1,5 +1,5 @@
 // The messages between agents, apart from those of the election. No message names its sender, which
-// the connection's key identifies. (PITFALLS.md S5)
+// the connection's key identifies. (pitfall S5: sender identity)
 #pragma once
 #include <set>
 #include <string>
@@ -41,7 +41,7 @@ struct PathReport {
   PathQualities paths;
 };
 
-// A step of the survey of agent/links/reach_survey.hpp. (rule 36)
+// A step of the survey of agent/links/reach_survey.hpp. (rule 36: leader handover)
 struct ReachMessage {
   enum class Kind { question, ping, pong, answer };
   Kind kind = Kind::question;
@@ -62,14 +62,14 @@ struct AddressTested {
 
 // Leader to host: performs an action. The host refuses it if the term is old, the host lease has
 // expired or is from another term or epoch, the boot or state ID differs, or n is not above the
-// highest n so far. (rule 17)
+// highest n so far. (rule 17: command fencing)
 struct Command {
   Stamp id;  // (term, n), where n increases for each host.
   std::string boot, state_id;
   std::uint64_t lease_epoch = 0;  // The host's lease epoch when the command was sent.
   Action action;
   // The failovers that the catalog does not have yet; usually empty. The host stores and reports
-  // these bytes until its next command, and does not read them. (NOTIFICATIONS.md, N8)
+  // these bytes until its next command, and does not read them. (rule N8: failover records)
   std::string failovers{};
 };
 
@@ -98,7 +98,7 @@ struct ReportRequest {
 
 // An API request that is forwarded to the leader. Only the leader of `term` may begin a change, and
 // only within `valid` after it sent the heartbeat `heartbeat_at`, by its own clock. Thus a change
-// never begins after its sender has reported an unknown outcome. (rule 10)
+// never begins after its sender has reported an unknown outcome. (rule 10: leader lease check)
 struct Forward {
   std::string id;  // Matches the response. Random, and new for each attempt.
   std::string method, target, body;
@@ -139,7 +139,7 @@ struct ImageBytes {
 inline constexpr std::size_t image_bytes_max = 512 * 1024;
 
 // Source to target of a live migration: prepares the target for the VM. `id` is the ID of the
-// leader's command to the source. (rule 24)
+// leader's command to the source. (rule 24: migration switchover)
 struct ExpectVm {
   Stamp id;
   StartVm like;

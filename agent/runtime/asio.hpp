@@ -1,10 +1,12 @@
 // Include Boost.Asio only through this header: Boost 1.74's awaitable.hpp does not compile without
-// <utility> (PITFALLS.md T3). The implementation is compiled in asio.cpp.
+// <utility> (pitfall T3: missing include). The implementation is compiled in asio.cpp.
 //
 // Prefer plain handlers to coroutines. In coroutines:
-// - Put no lambda and no `Type{...}` in a co_await expression; g++ 12.2 destroys it twice (T1).
-// - Use named functions with arguments by value, because a lambda's captures dangle (T2).
-// - Never use asio::detached, which swallows exceptions (T6).
+// - Put no lambda and no `Type{...}` in a co_await expression; g++ 12.2 destroys it twice.
+//   (pitfall T1: double destruction)
+// - Use named functions with arguments by value, because a lambda's captures dangle.
+//   (pitfall T2: dangling captures)
+// - Never use asio::detached, which swallows exceptions. (pitfall T6: discarded exceptions)
 #pragma once
 #include <utility>
 

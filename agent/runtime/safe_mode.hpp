@@ -1,5 +1,5 @@
 // Safe mode: an agent that keeps failing does only what keeps the running VMs running, and tries
-// normal work again with a backoff. Main loop only. (rule 32, docs/design/CONTAINMENT.md)
+// normal work again with a backoff. Main loop only. (rule 32: safe mode)
 #pragma once
 #include <string>
 

@@ -95,8 +95,8 @@ void make_private(const std::string& path) {
 }
 
 // Creates the directory (0711), sets its existing files to 0600, and takes the lock that keeps out
-// a second agent (rule 8). The flock ends with the process, and no child inherits it. The lock file
-// contains the holder's PID for the error message. Throws StoreError.
+// a second agent (rule 8: releasing a term). The flock ends with the process, and no child inherits
+// it. The lock file contains the holder's PID for the error message. Throws StoreError.
 UniqueFd lock_state(const std::string& directory) {
   if (::mkdir(directory.c_str(), S_IRWXU) != 0 && errno != EEXIST) {
     throw StoreError("cannot create the state directory " + directory + ": " + errno_text());
@@ -261,7 +261,8 @@ void Database::write(const Batch& batch) {
     execute_with_blob(database_, "INSERT OR REPLACE INTO unfinished VALUES(?, ?, ?, ?)",
                       encode_record(command), bits(id.term.counter), id.term.owner.value,
                       bits(id.sequence));
-    // The high-water mark never falls, whatever the order of the commands. (rule 17)
+    // The high-water mark never falls, whatever the order of the commands.
+    // (rule 17: command fencing)
     if (stamp_of(get(key_command_high_water)) < id) set(key_command_high_water, to_string(id));
   }
   for (const auto& [name, value] : batch.notes) {

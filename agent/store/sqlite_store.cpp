@@ -21,7 +21,7 @@ SqliteStore::SqliteStore(asio::io_context& io, const std::string& directory,
       database_(std::make_unique<Database>(directory)),
       loaded_(database_->read()) {
   database_->note_boot(boot);
-  // The leases of a new term wait for this thread. (rule 20)
+  // The leases of a new term wait for this thread. (rule 20: catalog writes)
   asio::post(writer_, [] { raise_priority([] {}); });
 }
 

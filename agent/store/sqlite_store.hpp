@@ -1,5 +1,6 @@
 // The Store of a real host. SQLite with WAL and synchronous=FULL makes each commit survive a power
-// cut, and rolls back a partial one. A lock keeps a second agent out of the directory. (rule 8)
+// cut, and rolls back a partial one. A lock keeps a second agent out of the directory.
+// (rule 8: releasing a term)
 //
 // The directory has mode 0711, because QEMU's user must reach the disks and images below it. The
 // store's files have mode 0600, because they contain secrets.

@@ -14,7 +14,7 @@
 namespace cierzo {
 
 // The state is unusable; main() prints the message and exits. An agent never discards its state by
-// itself, because that would forget its votes. (rule 22)
+// itself, because that would forget its votes. (rule 22: bootstrap and recovery)
 struct StoreError : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
@@ -23,10 +23,11 @@ struct StoreError : std::runtime_error {
 using Notes = std::map<std::string, std::string>;
 
 struct StoredState {
-  bool created = false;   // The host had no state before this run. (rule 22)
+  bool created = false;  // The host had no state before this run. (rule 22: bootstrap and recovery)
   std::string last_boot;  // The boot ID of the previous run, or empty.
   election::Durable durable;
-  Stamp command_high_water;         // No further command up to this ID is accepted. (rule 17)
+  // No further command up to this ID is accepted. (rule 17: command fencing)
+  Stamp command_high_water;
   std::vector<Command> unfinished;  // Sorted by ID.
   Notes notes{};
 };
@@ -34,9 +35,10 @@ struct StoredState {
 // Changes that are stored atomically.
 struct Batch {
   election::Persist persist;
-  std::vector<Command> received;  // Stored as unfinished; raises the high-water mark. (rule 17)
-  std::vector<Stamp> finished;    // Removed from the unfinished commands.
-  Notes notes{};                  // Only those that change.
+  // Stored as unfinished; raises the high-water mark. (rule 17: command fencing)
+  std::vector<Command> received;
+  std::vector<Stamp> finished;  // Removed from the unfinished commands.
+  Notes notes{};                // Only those that change.
 };
 
 class Store {

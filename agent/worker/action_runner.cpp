@@ -180,7 +180,8 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
   // The migration has found it in the queue, and has ended by now.
   void begin(const CancelMigration&) { finish({}); }
-  // A standby can harm nobody, so the guard gets it only when it takes over. (rule 29)
+  // A standby can harm nobody, so the guard gets it only when it takes over.
+  // (rule 29: standby takeover)
   void begin(const StartStandby& start) {
     call(strand(Pool::start), "starting the standby", create_deadline,
          std::bind_front(&ComputeDriver::start_standby, context_.compute, start), finisher());
@@ -220,7 +221,8 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 };
 
 // libvirt waits without a limit for a process that the guard has paused, and every later call for
-// the instance would wait behind that one. Only the end of the process frees it. (rule 13)
+// the instance would wait behind that one. Only the end of the process frees it.
+// (rule 13: self-fencing)
 void ActionRunner::unblock_if_paused(const Incarnation& incarnation, const PendingCall& pending) {
   context_.executor->after(blocked_call_check, [self = shared_from_this(), incarnation, pending] {
     if (pending.expired()) return;
@@ -267,7 +269,7 @@ void ActionRunner::begin(const StartVm& start) {
 }
 
 // Registers the new, still paused VM with the guard before its CPUs run, so that self-fencing
-// covers it from its first instruction. (rule 17)
+// covers it from its first instruction. (rule 17: command fencing)
 void ActionRunner::register_with_guard(const StartVm& start) {
   call(
       strand(Pool::start), "registering the VM with the guard", call_deadline,
@@ -299,7 +301,7 @@ void ActionRunner::start_cpus(const StartVm& start) {
 }
 
 void ActionRunner::begin(const StopVm& stop) {
-  // A VM that the guard has paused cannot shut down, so it is destroyed. (rule 13)
+  // A VM that the guard has paused cannot shut down, so it is destroyed. (rule 13: self-fencing)
   const bool stopped = context_.guard->stopped_under(action_.instance) != 0;
   if (stop.grace <= Duration::zero() || stopped) return destroy(stop);
   forced_off_ = true;  // Until the VM is seen to be off.
@@ -336,7 +338,8 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
             *self->context_.executor, self->strand(Pool::disk), call_deadline,
             [compute = self->context_.compute] { return compute->poll(); },
             [self, stop, deadline, press_again, is_slow](std::optional<HostPoll> poll) {
-              bool running = true;  // A failed poll does not prove that the VM is gone. (rule 18)
+              // A failed poll does not prove that the VM is gone. (rule 18: unknown is not down)
+              bool running = true;
               if (poll && poll->outcome.ok()) {
                 running = false;
                 for (const PolledVm& vm : poll->vms) {
@@ -364,7 +367,8 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
 
 // Also runs after the guest has powered off, because only destroy() confirms that the VM is gone.
 void ActionRunner::destroy(const StopVm& stop) {
-  // During the grace period a new leader may have decided to keep the VM. (rule 17)
+  // During the grace period a new leader may have decided to keep the VM.
+  // (rule 17: command fencing)
   if (!context_.may_begin()) return refuse();
   if (context_.note_forced_off && stop.grace > Duration::zero())
     context_.note_forced_off(forced_off_);
@@ -438,7 +442,7 @@ Strand ActionRunner::resume_strand() const {
 }
 
 // Writes the new incarnation before the VM runs, so that a running VM never shows the old one, even
-// if this agent crashes in between. (rule 16)
+// if this agent crashes in between. (rule 16: resume and incarnations)
 void ActionRunner::begin(const Resume& resume) {
   call(resume_strand(), "writing the new incarnation", call_deadline,
        on_vm(&ComputeDriver::renew, resume),
@@ -446,7 +450,7 @@ void ActionRunner::begin(const Resume& resume) {
 }
 
 // Resumes the VM. Only the guard may continue its process, and only from the pause that the command
-// names. (rule 13)
+// names. (rule 13: self-fencing)
 void ActionRunner::resume_vm(const Resume& resume) {
   call(
       resume_strand(), "resuming the VM", call_deadline,
@@ -538,7 +542,7 @@ void ActionRunner::begin(Configure configure) {
 }
 
 // A former standby whose guest fails or hangs is destroyed, and the leader then boots the VM. No
-// role has started in it yet. (rule 29.5)
+// role has started in it yet. (rule 29.5: fallback to a boot)
 void ActionRunner::configure_failed(const Configure& configure, const GuestProgress& progress,
                                     Duration limit) {
   Outcome outcome =

@@ -1,6 +1,6 @@
 // Performs one action on this host through the drivers. The term and the host lease are checked
-// again before each step that lets a VM's CPUs run (rule 17). Main loop only; blocking calls go
-// through the executor.
+// again before each step that lets a VM's CPUs run (rule 17: command fencing). Main loop only;
+// blocking calls go through the executor.
 #pragma once
 #include <atomic>
 #include <functional>

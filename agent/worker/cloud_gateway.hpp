@@ -1,6 +1,6 @@
 // This host's part as the cloud gateway: it performs SetGateway, and monitors the guests behind the
 // tunnel as the worker monitors those of its VMs. Nothing of it survives the agent or the host
-// lease. Main loop only. (rule 27)
+// lease. Main loop only. (rule 27: cloud gateway)
 #pragma once
 #include <functional>
 #include <map>
@@ -27,7 +27,8 @@ class CloudGateway {
         send_check_(std::move(send_check)) {}
   ~CloudGateway();
 
-  // `may_begin` checks the command's term and lease (rule 17). `done` is called once.
+  // `may_begin` checks the command's term and lease (rule 17: command fencing). `done` is called
+  // once.
   void apply_settings(const SetGateway& settings, const std::function<bool()>& may_begin,
                       const std::function<void(Outcome)>& done);
   // Ends the gateway at once, and fails a apply_settings() that is in progress.

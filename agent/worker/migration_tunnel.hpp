@@ -1,5 +1,5 @@
 // The interface to the migration tunnel, through which the agents connect two hypervisors for a
-// live migration (rule 24). Main loop only; never blocks.
+// live migration (rule 24: migration switchover). Main loop only; never blocks.
 //
 // The destination calls admit(), and then the source calls open(). Both call close() at the end,
 // whatever the outcome.

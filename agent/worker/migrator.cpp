@@ -182,7 +182,7 @@ void Migrator::poll_progress(const InstanceName& name) {
     call_driver<MigrationProgress>(
         name, [driver = driver_, name] { return driver->progress(name); },
         [this, name](std::optional<MigrationProgress> progress) {
-          // A timeout leaves the migration's state unknown. (rule 18)
+          // A timeout leaves the migration's state unknown. (rule 18: unknown is not down)
           if (!progress || progress->outcome.kind == FailureKind::timeout)
             return poll_progress(name);
           take_progress(name, *progress);

@@ -1,4 +1,5 @@
-// Runs live migrations, as the source and as the destination (rule 24). Main loop only.
+// Runs live migrations, as the source and as the destination (rule 24: migration switchover). Main
+// loop only.
 //
 //   source:       MigrateVm -> begin_outgoing() -> ExpectVm
 //   destination:  Migration::expect(), MigrationTunnel::admit() -> VmExpected
@@ -49,7 +50,7 @@ class Migrator {
 
   // ---- Source
 
-  // `may_begin` is checked again when the destination is ready. (rule 17)
+  // `may_begin` is checked again when the destination is ready (rule 17: command fencing).
   // `is_canceled` is polled every second. A canceled migration does not count in Leave::failure.
   void begin_outgoing(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
                       std::function<bool()> is_canceled, Done done);

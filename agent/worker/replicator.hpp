@@ -1,5 +1,5 @@
-// Performs the steps of replication on this host, and follows the copies that it sends (rule 25).
-// Main loop only.
+// Performs the steps of replication on this host, and follows the copies that it sends (rule 25:
+// disk replication). Main loop only.
 #pragma once
 #include <functional>
 #include <set>

@@ -14,8 +14,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration poll_every = 2s;     // A fallback; VM events trigger a poll at once.
-constexpr Duration poll_deadline = 5s;  // After this the state of the VMs is unknown. (rule 18)
+constexpr Duration poll_every = 2s;  // A fallback; VM events trigger a poll at once.
+// After this the state of the VMs is unknown. (rule 18: unknown is not down)
+constexpr Duration poll_deadline = 5s;
 constexpr const char* no_reply = "no reply within 5 s";
 constexpr const char* slow_disk_error =
     "the disk does not respond in time; on that host, run: dmesg";
@@ -63,7 +64,7 @@ bool supersedes_migration(const Action& action) {
 }
 
 // Registers all VM processes with the guard. Returns false if one is unknown or was rejected, since
-// that VM might then run unguarded. (rule 18)
+// that VM might then run unguarded. (rule 18: unknown is not down)
 bool register_with_guard(const HostPoll& poll, Guard& guard) {
   bool all = true;
   for (const PolledVm& vm : poll.vms) {
@@ -137,7 +138,8 @@ Worker::~Worker() {
 }
 
 void Worker::start() {
-  // Domains are transient, so after a boot there is no VM for the guard to miss. (rule 13)
+  // Domains are transient, so after a boot there is no VM for the guard to miss.
+  // (rule 13: self-fencing)
   if (config_.fresh_boot) deps_.guard.set_complete(deps_.guard.mapping_id());
   for (const Command& command : config_.unfinished) {
     if (std::holds_alternative<MigrateVm>(command.action.work)) {
@@ -493,7 +495,8 @@ void Worker::poll() {
   poll_wanted_ = false;
   poll_running_ = true;
   const unsigned number = ++polls_;
-  // An earlier poll may still wait for a class that has been suspended since. (rule 37.7)
+  // An earlier poll may still wait for a class that has been suspended since.
+  // (rule 37.7: suspended storage classes)
   std::string strand = poll_strand;
   for (const std::string& name : disk_.suspended_classes()) strand += " without " + name;
   offload<HostPoll>(
@@ -649,7 +652,8 @@ void Worker::warn_if_disk_deleted(const InstanceName& name, Local& local) {
                  name.value + " -- COMMAND");
 }
 
-// Updates the run state. libvirt shows a VM that the guard has paused as running. (rule 16)
+// Updates the run state. libvirt shows a VM that the guard has paused as running.
+// (rule 16: resume and incarnations)
 void Worker::update_run_state(const InstanceName& name, Local& local) {
   if (!local.vm) return;
   const bool stopped = deps_.guard.stopped_under(name) != 0;
@@ -785,7 +789,8 @@ Report Worker::report() const {
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
   report.disks_unreadable = disks_unreadable_;
   report.disk_health = disk_.health();
-  if (report.disk_health.stalled) {  // Even a poll that succeeds shows only symptoms. (rule 37.1)
+  // Even a poll that succeeds shows only symptoms. (rule 37.1: stalled disks)
+  if (report.disk_health.stalled) {
     report.hypervisor_answers = false;
     report.disks_unreadable = true;
     report.hypervisor_error = "the disk hangs and completes no write; on that host, run: dmesg";
@@ -813,7 +818,7 @@ Report Worker::report() const {
     seen.name = name;
     seen.host = config_.self;
     if (local.vm && disk_.is_suspended(local.overlay))
-      seen.presence = Presence::unknown;  // rule 37.7
+      seen.presence = Presence::unknown;  // (rule 37.7: suspended storage classes)
     if (local.vm) seen.guarding = deps_.guard.guarding(name);
     seen.reachability = network_.health().reachability(name, now);
     if (local.vm && local.run == RunState::paused)

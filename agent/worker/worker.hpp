@@ -1,5 +1,5 @@
-// Performs the leader's commands on this host (rule 17), monitors the local VMs and builds the
-// host's report. Main loop only.
+// Performs the leader's commands on this host (rule 17: command fencing), monitors the local VMs
+// and builds the host's report. Main loop only.
 //
 //   command -> validate -> persist -> action on the drivers -> poll -> report
 //   VM event or timer -> poll -> report;   guest state, health checks -> report
@@ -48,7 +48,7 @@ struct WorkerConfig {
   std::string boot, state_id, process;
   std::vector<NetworkConfig> networks;
   // The host has rebooted since the last run. VMs are transient, so none can be running, even if
-  // the hypervisor does not respond. (rule 14)
+  // the hypervisor does not respond. (rule 14: lost and stopped hosts)
   bool fresh_boot = false;
   Stamp high_water;  // The stored ID of the last accepted command.
   // The commands that an earlier process accepted and did not finish.
@@ -81,7 +81,7 @@ struct WorkerDependencies {
   Executor& executor;
   HostDrivers drivers;
   Guard& guard;
-  Store& store;  // Records each command before it begins. (rule 17)
+  Store& store;  // Records each command before it begins. (rule 17: command fencing)
   PeerSender& peers;
   EventSink& events;
   LogSink& log;
@@ -136,7 +136,7 @@ class Worker final : private MigratorOwner {
  private:
   struct Queued {
     Command command;
-    bool durable = false;  // The command is on disk, so it may begin. (rule 17)
+    bool durable = false;  // The command is on disk, so it may begin. (rule 17: command fencing)
     bool begun = false;
   };
   struct Local : LocalInstance {

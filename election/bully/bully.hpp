@@ -1,5 +1,6 @@
 // One round of the bully algorithm's challenge, and the decision whether the candidate may proceed
-// (rules 2, 3 and 6). These are pure functions; Node sends the messages.
+// (rule 2: challenge and pre-vote; rule 3: becoming a candidate; rule 6: stalled candidates). These
+// are pure functions; Node sends the messages.
 #pragma once
 #include <map>
 
@@ -12,9 +13,10 @@ namespace cierzo::election {
 class ElectionTimeouts {
  public:
   void record_round_trip(Duration round_trip, const Timing& timing);
-  Duration answer_timeout(const Timing& timing) const;  // The wait for an Answer. (rule 3)
+  // The wait for an Answer. (rule 3: becoming a candidate)
+  Duration answer_timeout(const Timing& timing) const;
   // How long to wait for the Coordinator of a candidate with a lower ID. It grows with this host's
-  // failed candidacies, so that two candidates cannot keep colliding. (rule 6)
+  // failed candidacies, so that two candidates cannot keep colliding. (rule 6: stalled candidates)
   Duration coordinator_timeout(const Timing& timing, int failures) const;
   Duration round_timeout(const Timing& timing) const;  // The wait before Election is resent.
 
@@ -30,8 +32,9 @@ struct Round {
 struct RoundContext {
   const Members& members;
   HostId self;
-  HostId just_expired;  // The leader whose grant expired. The round does not wait for it. (rule 3)
-  // When each lower ID began to stand in this election. (rule 6)
+  // The leader whose grant expired. The round does not wait for it. (rule 3: becoming a candidate)
+  HostId just_expired;
+  // When each lower ID began to stand in this election. (rule 6: stalled candidates)
   const std::map<HostId, Time>& stood;
   const Timing& timing;
   const ElectionTimeouts& timeouts;

@@ -1,4 +1,5 @@
-// The candidate's side of an election: challenge, candidacy and taking office. (rules 1-6, 15)
+// The candidate's side of an election: challenge, candidacy and taking office. (LEADERSHIP.md,
+// "Leader election")
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -7,7 +8,8 @@ namespace cierzo::election {
 
 void Node::State::campaign(Time now) {
   if (!can_vote(now) || lead || candidacy || stopping || now < may_stand_from()) return;
-  // A voter campaigns when it holds no unexpired grant. There is no random timeout. (rule 1)
+  // A voter campaigns when it holds no unexpired grant. There is no random timeout.
+  // (rule 1: election timeout)
   if (grant.held(now) && !is_disabled(Mutation::rule_4_own)) return;
   if (!round) {
     if (grant.held(now) || now < retry_at) return;
@@ -17,7 +19,8 @@ void Node::State::campaign(Time now) {
                              timing,  timeouts,    failures};
   if (decide_candidacy(*round, context, now).go) {
     if (!defers_to_other_voters(now)) return begin_candidacy(now);
-    // A quorum is free to vote from now on, so another voter can win in its next round. (rule 36)
+    // A quorum is free to vote from now on, so another voter can win in its next round.
+    // (rule 36: leader handover)
     has_stood_back = true;
     yield_until = now + std::min(2 * timeouts.round_timeout(timing), timing.leader_lease);
     return round.reset();
@@ -25,7 +28,7 @@ void Node::State::campaign(Time now) {
   if (now >= round->at + timeouts.round_timeout(timing)) start_round(now);
 }
 
-// Sends Election to all voters, as both challenge and pre-vote. (rule 2)
+// Sends Election to all voters, as both challenge and pre-vote. (rule 2: challenge and pre-vote)
 void Node::State::start_round(Time now) {
   last_round = std::max(now, last_round + Duration{1});  // Every round needs a unique time.
   round = Round{last_round, {}};
@@ -34,25 +37,28 @@ void Node::State::start_round(Time now) {
 
 void Node::State::on(Time now, HostId from, const Answer& message) {
   observe_term(message.term);
-  // An answer to an earlier round is still a valid round-trip sample. (rule 3)
+  // An answer to an earlier round is still a valid round-trip sample.
+  // (rule 3: becoming a candidate)
   if (message.at >= started && message.at <= now)
     timeouts.record_round_trip(now - message.at, timing);
   if (!round || message.at != round->at || !members.is_voter(from)) return;
   round->answers[from] = message.kind;
   // Wait once per election for a lower ID that answers `stand`. Its own Election message does not
-  // count, because that host may be unable to receive. (rule 6)
+  // count, because that host may be unable to receive. (rule 6: stalled candidates)
   if (message.kind == AnswerKind::stand && from < config.self && !is_successor(now))
     stood.try_emplace(from, now);
 }
 
-// Starts a candidacy by sending Coordinator with a term above every term seen. (rule 3)
+// Starts a candidacy by sending Coordinator with a term above every term seen.
+// (rule 3: becoming a candidate)
 void Node::State::begin_candidacy(Time now) {
   std::set<HostId> responsive{config.self};
   if (round)
     for (const auto& [voter_id, answer] : round->answers)
       if (answer != AnswerKind::leader) responsive.insert(voter_id);
   round.reset();
-  // The candidate's own vote obeys rule 4 too, because a heartbeat may have arrived meanwhile.
+  // The candidate's own vote obeys rule 4 (voting) too, because a heartbeat may have arrived
+  // meanwhile.
   if (grant.held_by_other(config.self, now) && !is_disabled(Mutation::rule_4_own)) return;
   const Term term{++seen_counter, config.self};
   promise_term(term);
@@ -78,7 +84,8 @@ Accept Node::State::own_accept(const Stamp& peer_version) const {
 }
 
 // True if the voter accepted under the key that the current membership lists for it. Another
-// computer with the same ID does not count. (rules 5, 22)
+// computer with the same ID does not count.
+// (rule 5: taking office; rule 22: bootstrap and recovery)
 bool Node::State::is_accepted_by(HostId from) const {
   const auto accept = candidacy->accepts.find(from);
   return accept != candidacy->accepts.end() && members.has_key(from, accept->second.key);
@@ -86,15 +93,16 @@ bool Node::State::is_accepted_by(HostId from) const {
 
 void Node::State::on(Time now, HostId from, const Accept& message) {
   if (candidacy && message.term == candidacy->term) {
-    // The quorum is that of the newest membership received. (rule 23)
+    // The quorum is that of the newest membership received. (rule 23: membership changes)
     if (!is_disabled(Mutation::rule_23_newest_seen) && !learn_members(message.members)) return;
     if (!candidacy) return;                     // This host has lost its vote.
-    candidacy->accepts.emplace(from, message);  // Once per voter. (rule 5)
+    candidacy->accepts.emplace(from, message);  // Once per voter. (rule 5: taking office)
     candidacy->refused.erase(from);
     check_elected(now);
   } else if (lead && message.term == lead->term && members.is_voter(from) &&
              members.has_key(from, message.key)) {
-    // A late Accept, or the reply to a repeated Coordinator, counts as a grant of seq 0. (rule 9)
+    // A late Accept, or the reply to a repeated Coordinator, counts as a grant of seq 0.
+    // (rule 9: leader lease renewal)
     lead->accepted.insert(from);
     lead->leader_lease.record_grant(from, 0);
     Stamp& stamp = lead->stamps[from];
@@ -109,7 +117,7 @@ void Node::State::on(Time now, HostId from, const Refuse& message) {
   if (candidacy && message.term == candidacy->term && members.is_voter(from)) {
     if (candidacy->accepts.count(from) == 0) candidacy->refused.insert(from);
     // Fail as soon as a quorum is impossible. After a round, only the voters that answered it are
-    // expected to accept. (rule 4)
+    // expected to accept. (rule 4: voting)
     const bool possible = members.has_quorum([&](HostId id) {
       const bool responsive = lead || candidacy->responsive.count(id) > 0;
       return candidacy->accepts.count(id) > 0 || (responsive && candidacy->refused.count(id) == 0);
@@ -121,7 +129,7 @@ void Node::State::on(Time now, HostId from, const Refuse& message) {
 }
 
 // Resends Coordinator, which may have been lost or refused because of a grant that has since
-// expired. The leader lease still runs from the first sending. (rule 5)
+// expired. The leader lease still runs from the first sending. (rule 5: taking office)
 void Node::State::repeat_coordinator(Time now) {
   if (now < candidacy->repeat) return;
   candidacy->repeat = now + timeouts.answer_timeout(timing);
@@ -138,7 +146,8 @@ void Node::State::check_elected(Time now) {
 void Node::State::become_leader(Time now) {
   const Candidacy won = *candidacy;
   Leadership next_lead(won.term, members, config.self);
-  // The leader lease runs from the first sending of Coordinator, which is seq 0. (rules 5, 9)
+  // The leader lease runs from the first sending of Coordinator, which is seq 0.
+  // (rule 5: taking office; rule 9: leader lease renewal)
   next_lead.leader_lease.record_heartbeat(0, won.sent, won.timing);
   for (const auto& [voter_id, accept] : won.accepts)
     if (members.has_key(voter_id, accept.key)) next_lead.leader_lease.record_grant(voter_id, 0);
@@ -146,7 +155,7 @@ void Node::State::become_leader(Time now) {
 
   candidacy.reset();
   failures = 0;
-  // This host led an older term and outbid a higher promise. (rule 12)
+  // This host led an older term and outbid a higher promise. (rule 12: host lease)
   if (lead) end_leadership(now);
   stop_suspecting();
   lead.emplace(std::move(next_lead));
@@ -163,7 +172,7 @@ void Node::State::become_leader(Time now) {
   record_changed = true;
 
   grant = {won.term, lead->leader_lease.expiry()};
-  // Lower this host's deadline before the first heartbeat is sent. (rule 15)
+  // Lower this host's deadline before the first heartbeat is sent. (rule 15: inherited host leases)
   host_lease.on_heartbeat(won.term, std::nullopt, Duration{0}, now, config.mutations);
   host_lease.lower_deadline(lead->leader_lease.expiry() +
                             timing.minus_drift(timing.host_lease - timing.leader_lease));
@@ -173,7 +182,7 @@ void Node::State::become_leader(Time now) {
 }
 
 // Gives every host the bound of the longest host lease that an earlier leader may have granted,
-// because a new leader does not know those leases. (rule 15)
+// because a new leader does not know those leases. (rule 15: inherited host leases)
 void Node::State::assume_host_leases(Time now, const Candidacy& won) {
   Term last_led;
   Term promised_before;

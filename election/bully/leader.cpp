@@ -1,12 +1,14 @@
 // The leader's side: renewing and releasing the leader lease, and granting host leases.
-// (rules 8-10, 12, 14, 15)
+// (rule 8: releasing a term; rule 9: leader lease renewal; rule 10: leader lease check; rule 12:
+// host lease; rule 14: lost and stopped hosts; rule 15: inherited host leases)
 #include <algorithm>
 
 #include "election/state.hpp"
 
 namespace cierzo::election {
 
-// Ends this host's leader lease and candidacy in every term, and then sends Release. (rule 8)
+// Ends this host's leader lease and candidacy in every term, and then sends Release.
+// (rule 8: releasing a term)
 void Node::State::step_down(Time now, HostId successor) {
   std::vector<Term> given_up;
   if (candidacy) {
@@ -19,7 +21,7 @@ void Node::State::step_down(Time now, HostId successor) {
   lower_own_deadline(now);
   if (grant.term.owner == config.self) grant.until = std::min(grant.until, now);
   retry_at = now + timeouts.answer_timeout(timing);
-  stop_suspecting();  // The next election waits for lower IDs again. (rule 6)
+  stop_suspecting();  // The next election waits for lower IDs again. (rule 6: stalled candidates)
   name_successor(now, successor);
   for (const Term term : given_up) {
     // Notify the successor last, so that the other voters know before it asks for their votes.
@@ -47,7 +49,8 @@ void Node::State::end_leadership(Time now) {
   const Leadership ended = std::move(*lead);
   lead.reset();
   emit(LeaderLeaseEnded{ended.term});
-  // A voter may have stored these writes, so their outcome is unknown, not refused. (rule 10)
+  // A voter may have stored these writes, so their outcome is unknown, not refused.
+  // (rule 10: leader lease check)
   if (ended.in_flight)
     for (const WriteId write : ended.in_flight->writes) emit(WriteUnknown{write});
   for (const PendingWrite& pending : ended.pending)
@@ -57,7 +60,8 @@ void Node::State::end_leadership(Time now) {
   set_leader(std::nullopt, now);
 }
 
-// Makes the leader's own grant and its host's deadline follow the leader lease. (rules 9, 15)
+// Makes the leader's own grant and its host's deadline follow the leader lease.
+// (rule 9: leader lease renewal; rule 15: inherited host leases)
 void Node::State::propagate_leader_lease() {
   const Time until = lead->leader_lease.expiry();
   const bool moved = until > known_until;
@@ -77,22 +81,24 @@ void Node::State::propagate_leader_lease() {
 }
 
 void Node::State::advance_leadership(Time now) {
-  if (now >= lead->leave_at) return step_down(now);  // (rule 23)
+  if (now >= lead->leave_at) return step_down(now);  // (rule 23: membership changes)
   if (now >= lead->next_heartbeat) send_heartbeats(now);
   begin_member_change(now);
-  if (lead->phase == Phase::fetching && now >= lead->recover_by) return step_down(now);  // (rule 5)
+  // See rule 5 (taking office).
+  if (lead->phase == Phase::fetching && now >= lead->recover_by) return step_down(now);
   if (now >= lead->liveness_due) report_liveness_changes(now);
 }
 
 void Node::State::send_heartbeats(Time now) {
   lead->next_heartbeat = now + timing.heartbeat;
-  lead->leader_lease.record_heartbeat(++lead->seq, now, timing);  // (rule 9)
+  lead->leader_lease.record_heartbeat(++lead->seq, now, timing);  // (rule 9: leader lease renewal)
   propagate_leader_lease();
   const Stamp committed = lead->committed.stamp;
   const std::optional<Duration> extension = offer_extension(now);
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    // An echo grants a host lease. The caller has just checked the leader lease. (rule 12)
+    // An echo grants a host lease. The caller has just checked the leader lease.
+    // (rule 12: host lease)
     Heartbeat beat{lead->term, lead->seq, lead->host_leases.grant_lease(member.id, timing),
                    committed,  timing,    now};
     const bool is_listed =
@@ -103,7 +109,7 @@ void Node::State::send_heartbeats(Time now) {
       beat.extension = extension;
     send(member.id, std::move(beat));
     if (!members.is_voter(member.id)) continue;
-    // Repeat Coordinator to the voters that have not accepted it. (rule 5)
+    // Repeat Coordinator to the voters that have not accepted it. (rule 5: taking office)
     if (lead->accepted.count(member.id) == 0)
       send(member.id, Coordinator{lead->term, timing, configuration(members.version())});
     resend_store(now, member.id);
@@ -115,7 +121,7 @@ void Node::State::send_heartbeats(Time now) {
 
 void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   if (!lead || message.term != lead->term) return;
-  // Only an acknowledgment with `granted` is a vote. (rule 9)
+  // Only an acknowledgment with `granted` is a vote. (rule 9: leader lease renewal)
   if (message.granted || is_disabled(Mutation::rule_9_granted)) {
     lead->leader_lease.record_grant(from, message.seq);
     propagate_leader_lease();
@@ -132,7 +138,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   status.inventory_digest = message.inventory_digest;
   const HostStatus before = host_status(now, from, std::nullopt);
   if (!lead->host_leases.record_ack(now, message.seq, status)) return;  // A newer one has arrived.
-  if (message.seq > lead->last_extending_seq)                           // (rule 34.6)
+  if (message.seq > lead->last_extending_seq)  // (rule 34.6: ending extensions)
     lead->host_leases.limit_extension(from, now + timing.plus_drift(message.lease_left));
 
   const auto reported = lead->reported.find(from);
@@ -155,7 +161,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
     } else {
       lead->stamps.erase(from);
       // Admit a voter without state only if the leader lease holds without it. Then no promise that
-      // the voter has forgotten can still matter. (rule 22)
+      // the voter has forgotten can still matter. (rule 22: bootstrap and recovery)
       const auto sent = lead->resent.find(from);
       const bool again = sent == lead->resent.end() || now >= sent->second + timing.leader_lease;
       if (again && lead->phase == Phase::ready && lead->leader_lease.expiry_without(from) > now)
@@ -168,7 +174,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
 }
 
 // Stands for a higher term. A voter that promised a higher term to a failed candidate could
-// otherwise never grant to this leader again. (rule 12)
+// otherwise never grant to this leader again. (rule 12: host lease)
 void Node::State::outbid_higher_promise(Time now, Term promised) {
   observe_term(promised);
   if (promised <= lead->term || candidacy || now < lead->next_term_bump) return;
@@ -176,7 +182,8 @@ void Node::State::outbid_higher_promise(Time now, Term promised) {
   begin_candidacy(now);
 }
 
-// Returns nothing until the catalog is recovered, because the records are unknown. (rule 14)
+// Returns nothing until the catalog is recovered, because the records are unknown.
+// (rule 14: lost and stopped hosts)
 std::optional<HostRecords> Node::State::host_records(HostId host) const {
   if (lead->phase != Phase::ready) return std::nullopt;
   const auto& entries = lead->committed.entries;

@@ -1,4 +1,5 @@
-// Chooses the voter to which a poorly connected or degraded leader hands over. Pure. (rule 36)
+// Chooses the voter to which a poorly connected or degraded leader hands over. Pure.
+// (rule 36: leader handover)
 #pragma once
 #include <optional>
 #include <set>

@@ -1,4 +1,6 @@
-// The follower's side: promises, lease grants, host leases and stores. (rules 2, 4, 8, 9, 12, 20)
+// The follower's side: promises, lease grants, host leases and stores. (rule 2: challenge and
+// pre-vote; rule 4: voting; rule 8: releasing a term; rule 9: leader lease renewal; rule 12: host
+// lease; rule 20: catalog writes)
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -35,13 +37,15 @@ bool Node::State::extend_grant(Time now, Term term, Duration lease) {
 
 void Node::State::on(Time now, HostId from, const Election& message) {
   observe_term(message.term);
-  // A voter that is waiting or has no state does not answer. (rules 2, 7, 22)
+  // A voter that is waiting or has no state does not answer.
+  // (rule 2: challenge and pre-vote; rule 7: voter restart; rule 22: bootstrap and recovery)
   if (!can_vote(now) || !may_ask_for_votes(from, message.members)) return;
   AnswerKind kind = AnswerKind::ok;
   if (grant.held_by_other(from, now)) {
-    kind = AnswerKind::leader;  // A returning lower ID does not depose the leader. (rule 2)
+    // A returning lower ID does not depose the leader. (rule 2: challenge and pre-vote)
+    kind = AnswerKind::leader;
   } else if (now < named_until && from != named_successor) {
-    kind = AnswerKind::leader;  // The sender has missed the Release. (rule 36)
+    kind = AnswerKind::leader;  // The sender has missed the Release. (rule 36: leader handover)
   } else if (from > config.self && !grant.held(now) && !stopping && may_lead() &&
              now >= yield_until && !defers_to_other_voters(now)) {
     kind = AnswerKind::stand;
@@ -56,8 +60,10 @@ void Node::State::on(Time now, HostId from, const Election& message) {
 }
 
 void Node::State::on(Time now, HostId from, const Coordinator& message) {
-  if (!can_vote(now) || !may_ask_for_votes(from, message.members.as_of)) return;  // (rules 7, 22)
-  // These are the two conditions of rule 4. A duplicate of the accepted term is accepted again.
+  // (rule 7: voter restart; rule 22: bootstrap and recovery)
+  if (!can_vote(now) || !may_ask_for_votes(from, message.members.as_of)) return;
+  // These are the two conditions of rule 4 (voting). A duplicate of the accepted term is accepted
+  // again.
   const bool granted_elsewhere = grant.held_by_other(from, now) && !is_disabled(Mutation::rule_4);
   if (message.term < record.promised || granted_elsewhere) return refuse(now, from, message.term);
   promise_term(message.term);
@@ -78,9 +84,10 @@ void Node::State::refuse(Time now, HostId to, Term term) {
 
 void Node::State::on(Time now, HostId from, const Heartbeat& message) {
   // Host leases and commands follow the highest term of a heartbeat, not the highest promised term.
-  // (rule 12)
+  // (rule 12: host lease)
   if (message.term < record.last_led) return refuse(now, from, message.term);
-  // Only an elected leader sends heartbeats, so this host's lower terms have failed. (rule 9)
+  // Only an elected leader sends heartbeats, so this host's lower terms have failed.
+  // (rule 9: leader lease renewal)
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
     step_down(now);
   if (!voter && record.cluster.empty()) {  // A non-voter adopts the cluster ID of its leader.
@@ -100,7 +107,7 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
     last_heartbeat = {message.term, message.at};
   host_lease.on_heartbeat(message.term, message.echo, message.timing.host_lease, now,
                           config.mutations);
-  if (message.extension == Duration{0}) {  // (rule 34.6)
+  if (message.extension == Duration{0}) {  // (rule 34.6: ending extensions)
     // An overtaken heartbeat must not end a maintenance that has begun since.
     if (message.at == last_heartbeat.at) {
       host_lease.end_extension(now,
@@ -112,9 +119,10 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
   }
   adopt_longest_leases(now, message);
 
-  // A grant requires a promise to exactly this term. It is safe during the wait of rule 7, because
-  // it takes nothing from another leader. (rules 7, 9)
-  // A future voter grants too; the leader decides whether that counts. (rule 23)
+  // A grant requires a promise to exactly this term. It is safe during the wait of rule 7 (voter
+  // restart), because it takes nothing from another leader. (rule 9: leader lease renewal)
+  // A future voter grants too; the leader decides whether that counts.
+  // (rule 23: membership changes)
   bool granted = record.votes && record.promised == message.term;
   granted = granted && extend_grant(now, message.term, message.timing.leader_lease);
   if (granted && !is_disabled(Mutation::rule_4_own)) stop_suspecting();
@@ -129,7 +137,8 @@ void Node::State::acknowledge(Time now, HostId to, const Heartbeat& heartbeat, b
   ack.seq = heartbeat.seq;
   ack.granted = granted;
   ack.stamp.boot = config.boot;
-  if (guarded) ack.stamp.at = now;  // Without a guard, request no host lease. (rule 13)
+  // Without a guard, request no host lease. (rule 13: self-fencing)
+  if (guarded) ack.stamp.at = now;
   ack.promised = record.promised;
   ack.catalog = catalog.stamp;
   if (host_lease.valid(now)) ack.host_lease_term = host_lease.term();
@@ -149,7 +158,8 @@ void Node::State::on(Time now, HostId from, const Store& message) {
     return refuse(now, from, message.term);
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
     step_down(now);
-  // A Store above the promise is also a promise, in the same transaction, but no grant. (rule 20)
+  // A Store above the promise is also a promise, in the same transaction, but no grant.
+  // (rule 20: catalog writes)
   promise_term(message.term);
   const CatalogDelta& delta = message.delta;
   const bool follows =
@@ -161,7 +171,7 @@ void Node::State::on(Time now, HostId from, const Store& message) {
 void Node::State::on(Time now, HostId from, const Release& message) {
   std::uint64_t& released = released_terms[from];
   released = std::max(released, message.term.counter);
-  // Cancel only a grant to the sender in exactly that term. (rule 8)
+  // Cancel only a grant to the sender in exactly that term. (rule 8: releasing a term)
   const bool same = grant.term == message.term ||
                     (is_disabled(Mutation::rule_8) && grant.term.owner == message.term.owner);
   if (same && grant.held(now)) {

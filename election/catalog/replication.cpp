@@ -1,15 +1,18 @@
-// Catalog replication on the leader: recovery after an election, and writes. (rules 5, 20, 22)
+// Catalog replication on the leader: recovery after an election, and writes.
+// (rule 5: taking office; rule 20: catalog writes; rule 22: bootstrap and recovery)
 #include <algorithm>
 
 #include "election/state.hpp"
 
 namespace cierzo::election {
 namespace {
-// A leader that cannot fetch the newest catalog steps down after this many leases. (rule 5)
+// A leader that cannot fetch the newest catalog steps down after this many leases.
+// (rule 5: taking office)
 constexpr int recover_leases = 4;
 }  // namespace
 
-// Finds the newest catalog in the quorum, and fetches it unless this host has it. (rule 5)
+// Finds the newest catalog in the quorum, and fetches it unless this host has it.
+// (rule 5: taking office)
 void Node::State::recover_catalog(Time now, const Candidacy& won) {
   lead->recover_by = now + recover_leases * timing.leader_lease;
   for (const auto& [voter_id, accept] : won.accepts)
@@ -33,7 +36,7 @@ void Node::State::on(Time now, HostId from, const FetchReply& message) {
 }
 
 // Stores the recovered catalog on a quorum under this term, before the leader acts. An earlier
-// leader's uncommitted write is then either committed or lost for good. (rule 5)
+// leader's uncommitted write is then either committed or lost for good. (rule 5: taking office)
 void Node::State::restamp_catalog(Time now) {
   lead->phase = Phase::storing;
   for (const HostId host : maintenance.hosts) inherit_extension(host);
@@ -74,7 +77,8 @@ void Node::State::begin_next_batch(Time now) {
   begin_batch(now, std::move(delta), std::move(writes));
 }
 
-// Commits the batch if a quorum has stored it and the leader lease still holds. (rules 10, 20)
+// Commits the batch if a quorum has stored it and the leader lease still holds.
+// (rule 10: leader lease check; rule 20: catalog writes)
 void Node::State::try_commit(Time now) {
   if (!lead || !lead->in_flight || !has_leader_lease(now)) return;
   const Stamp wanted = lead->in_flight->delta.stamp;
@@ -95,7 +99,8 @@ void Node::State::commit(Time now) {
   if (first) {
     lead->committed = catalog;
     lead->phase = Phase::ready;
-    if (!record.founding.empty()) {  // From now on, the leader admits the other voters. (rule 22)
+    // From now on, the leader admits the other voters. (rule 22: bootstrap and recovery)
+    if (!record.founding.empty()) {
       record.founding.clear();
       record_changed = true;
     }
@@ -108,7 +113,7 @@ void Node::State::commit(Time now) {
   publish_committed_members();
   const bool finishing = finish_member_change(now, done.writes);
   for (const WriteId write : done.writes) emit(WriteCommitted{write, done.delta.stamp});
-  lead->liveness_due = now;  // Host records may have changed. (rule 14)
+  lead->liveness_due = now;  // Host records may have changed. (rule 14: lost and stopped hosts)
 
   const auto entry = lead->committed.entries.find(timing_key);
   if (entry != lead->committed.entries.end())
@@ -130,7 +135,7 @@ void Node::State::on(Time now, HostId from, const Stored& message) {
   if (!lead || message.term != lead->term || !members.is_voter(from)) return;
   Stamp& stamp = lead->stamps[from];
   stamp = std::max(stamp, message.catalog);
-  // The delta does not apply to the voter's catalog. (rule 20)
+  // The delta does not apply to the voter's catalog. (rule 20: catalog writes)
   if (message.whole_wanted && message.catalog < catalog.stamp) send_whole_catalog(now, from, "");
   try_commit(now);
 }
@@ -161,7 +166,8 @@ void Node::State::propose(Time now, WriteId write, std::vector<CatalogChange> ch
   const auto refuse_write = [&](RefusalReason reason) {
     emit(WriteRefused{write, reason, quorum_status(now)});
   };
-  if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
+  // See rule 21 (no quorum).
+  if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);
   for (const CatalogChange& change : changes)
     // Use change_members().
     if (change.key == members_key) return refuse_write(RefusalReason::invalid);

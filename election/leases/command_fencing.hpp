@@ -1,6 +1,6 @@
 // Command fencing: whether a host may execute a command, what the leader must assume about
-// unanswered commands, and the numbering of incarnations (rules 16 and 17). These are pure values;
-// the caller stores the host's high-water mark.
+// unanswered commands, and the numbering of incarnations (rule 16: resume and incarnations;
+// rule 17: command fencing). These are pure values; the caller stores the host's high-water mark.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -39,10 +39,11 @@ struct CommandContext {
 enum class CommandVerdict { accepted, other_boot, other_state, old_term, no_host_lease, repeated };
 std::string to_string(CommandVerdict verdict);
 
-// Checks a command when it arrives. (rule 17)
+// Checks a command when it arrives. (rule 17: command fencing)
 CommandVerdict check_at_receipt(const CommandHeader& header, const CommandContext& context,
                                 const Mutations& mutations = {});
-// Checks it again just before it is executed, without the high-water mark. (rule 17)
+// Checks it again just before it is executed, without the high-water mark.
+// (rule 17: command fencing)
 CommandVerdict check_at_begin(const CommandHeader& header, const CommandContext& context,
                               const Mutations& mutations = {});
 
@@ -57,10 +58,10 @@ class CommandLedger {
   // Records that the host's inventory covers all commands up to `number`.
   void record_inventory(HostId host, Term term, std::uint64_t number);
   void record_host_loss(HostId host);
-  // Returns the unanswered commands, which count as executed. (rule 17)
+  // Returns the unanswered commands, which count as executed. (rule 17: command fencing)
   const std::set<std::uint64_t>& unanswered_commands(HostId host) const;
 
-  // Returns the incarnation for the next start of a VM. (rule 16)
+  // Returns the incarnation for the next start of a VM. (rule 16: resume and incarnations)
   Incarnation next_incarnation() { return {term_, ++incarnations_}; }
   // Returns what the next call of next_incarnation() will return.
   Incarnation upcoming_incarnation() const { return {term_, incarnations_ + 1}; }
@@ -76,7 +77,8 @@ class CommandLedger {
 };
 
 // Compares two VMs of one instance; the higher incarnation is the valid one. Returns a positive
-// number if `a` is valid, a negative number if `b` is, and zero if they are the same. (rule 16)
+// number if `a` is valid, a negative number if `b` is, and zero if they are the same.
+// (rule 16: resume and incarnations)
 int compare_incarnations(Incarnation a, Incarnation b, const Mutations& mutations = {});
 
 }  // namespace cierzo::election

@@ -19,7 +19,8 @@ void HostLease::on_heartbeat(Term term, const std::optional<BootTime>& echo, Dur
   if (!echo || echo->at > now) return;
   if (echo->boot != boot_ && !has(mutations, Mutation::rule_12_boot)) return;
   // The lease runs from when this host wrote the stamp. The leader's bound runs from when it
-  // received the stamp, so the bound is later however long the echo was delayed. (rule 12)
+  // received the stamp, so the bound is later however long the echo was delayed.
+  // (rule 12: host lease)
   const Time from = has(mutations, Mutation::rule_12) ? now : echo->at;
   if (from + host_lease <= now) return;
   if (!valid(now) && held_) ++interruptions_;
@@ -82,7 +83,7 @@ bool HostLeaseLedger::record_ack(Time now, std::uint64_t seq, const HostStatus& 
 std::optional<BootTime> HostLeaseLedger::grant_lease(HostId host, const Timing& timing) {
   const auto found = hosts_.find(host);
   if (found == hosts_.end() || !found->second.last.seen) return std::nullopt;
-  // The host has no guard. (rule 13)
+  // The host has no guard. (rule 13: self-fencing)
   if (found->second.last.stamp.at == Time{}) return std::nullopt;
   HostStatus& last = found->second.last;
   last.bound = std::max(last.bound, last.last_seen + timing.plus_drift(timing.host_lease));
@@ -117,7 +118,8 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   if (host_records && host_records->lost) {
     status.has_fencing_record = true;
     const auto fencing_record = decode_fencing_record(*host_records->lost);
-    // A later acknowledgment voids the record: it was wrong, or the host is on again. (rule 14)
+    // A later acknowledgment voids the record: it was wrong, or the host is on again.
+    // (rule 14: lost and stopped hosts)
     const bool stands =
         fencing_record &&
         (!status.seen ||
@@ -125,7 +127,7 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
          has(mutations, Mutation::rule_14_seen_since));
     if (stands) status.fencing_record = fencing_record;
   }
-  // The record of a newly added host confirms nothing. (rule 34.8)
+  // The record of a newly added host confirms nothing. (rule 34.8: fencing during maintenance)
   if (!status.fencing_record || status.fencing_record->added)
     status.bound = std::max(status.bound, found->second.extended_until);
   status.disks_released_at = status.bound + timing.disk_release_delay();
@@ -135,7 +137,7 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   }
   status.liveness = Liveness::unreachable;
   if (!host_records) return status;
-  // The host may still follow a leader of the former cluster. (rule 22)
+  // The host may still follow a leader of the former cluster. (rule 22: bootstrap and recovery)
   status.unjoined = host_records->unjoined && !status.seen && !status.fencing_record &&
                     !has(mutations, Mutation::rule_22_unjoined);
   if (status.unjoined) return status;
@@ -150,7 +152,8 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   // leader still waits if it has not seen the host, so that mass-failure protection sees the others
   // first.
   const bool fenced = status.fencing_record && status.fencing_record->fenced && status.seen;
-  // Without a guard, the VMs are not paused in time, so a timeout proves nothing. (rules 13, 14)
+  // Without a guard, the VMs are not paused in time, so a timeout proves nothing.
+  // (rule 13: self-fencing; rule 14: lost and stopped hosts)
   const bool unguarded = status.seen && status.stamp.at == Time{} && !status.fencing_record;
   const bool bound_passed = now >= status.bound + timing.plus_drift(timing.guard_delay);
   if (fenced || silent_is_lost || (bound_passed && !unguarded)) {

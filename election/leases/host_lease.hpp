@@ -1,5 +1,6 @@
-// Host leases: a host's right to let its VMs run unpaused. This is the pure bookkeeping of rules
-// 12, 14 and 15, for both the host and the leader. Node drives it.
+// Host leases: a host's right to let its VMs run unpaused. This is their pure bookkeeping, for both
+// the host and the leader. Node drives it.
+// (rule 12: host lease; rule 14: lost and stopped hosts; rule 15: inherited host leases)
 #pragma once
 #include <algorithm>
 #include <map>
@@ -13,7 +14,7 @@
 
 namespace cierzo::election {
 
-// The lease as its host sees it. (rule 12)
+// The lease as its host sees it. (rule 12: host lease)
 class HostLease {
  public:
   // Restores the state of an earlier run, which may have held a lease in that term.
@@ -27,14 +28,16 @@ class HostLease {
   // Handles a heartbeat whose term is at least as high as any received before.
   void on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease, Time now,
                     const Mutations& mutations);
-  // Sets the deadline of the leader's own host, which follows the leader lease. (rule 15)
+  // Sets the deadline of the leader's own host, which follows the leader lease.
+  // (rule 15: inherited host leases)
   void follow_leader_lease(Term term, Time deadline, Time now);
-  // Refuses further commands of a released term. The deadline remains. (rule 8)
+  // Refuses further commands of a released term. The deadline remains. (rule 8: releasing a term)
   void end_term(Term term);
-  // Lowers the deadline and never raises it. (rules 8, 15)
+  // Lowers the deadline and never raises it.
+  // (rule 8: releasing a term; rule 15: inherited host leases)
   void lower_deadline(Time deadline);
   // An extension postpones only the guard's deadline. It admits no command, and lower_deadline()
-  // and follow_leader_lease() do not shorten it. (rule 34)
+  // and follow_leader_lease() do not shorten it. (rule 34: long leases)
   void extend(Time until) { extended_until_ = std::max(extended_until_, until); }
   void on_extension(const BootTime& echo, Duration length, Time now, const Mutations& mutations);
   // Lowers the deadline to `latest`, and refuses extensions that echo a stamp from before `now`.
@@ -45,9 +48,9 @@ class HostLease {
   Time deadline() const { return std::max(deadline_, extended_until_); }
   bool valid(Time now) const { return now < until_in_term_ && now < deadline_; }
   Term term() const { return term_; }
-  // How often the lease was interrupted in the current term. Durable. (rule 17)
+  // How often the lease was interrupted in the current term. Durable. (rule 17: command fencing)
   std::uint64_t interruptions() const { return interruptions_; }
-  // Returns the current lease epoch, or 0 without a valid lease. (rule 17)
+  // Returns the current lease epoch, or 0 without a valid lease. (rule 17: command fencing)
   std::uint64_t epoch(Time now) const { return valid(now) ? interruptions_ + 1 : 0; }
 
  private:
@@ -64,10 +67,13 @@ class HostLease {
 };
 
 enum class Liveness {
-  online,       // Acknowledged a heartbeat within the last leader lease.
-  unreachable,  // Does not answer, but its host lease may still be valid. (rule 18)
-  lost,         // Its lease has expired and its guard has paused its VMs. (rule 14)
-  stopped,      // Stopped cleanly with its VMs running. Never lost by timeout. (rule 14)
+  online,  // Acknowledged a heartbeat within the last leader lease.
+  // Does not answer, but its host lease may still be valid. (rule 18: unknown is not down)
+  unreachable,
+  // Its lease has expired and its guard has paused its VMs. (rule 14: lost and stopped hosts)
+  lost,
+  // Stopped cleanly with its VMs running. Never lost by timeout. (rule 14: lost and stopped hosts)
+  stopped,
 };
 
 // The leader's view of one host in the current term.
@@ -77,10 +83,11 @@ struct HostStatus {
   Time bound{};       // The latest instant at which the host's lease can be valid.
   bool seen = false;  // It has answered in this term. Otherwise the other fields are empty.
   Time last_seen{};
-  BootTime stamp;  // A new boot ID proves that the VMs of the old boot are gone. (rule 14)
+  // A new boot ID proves that the VMs of the old boot are gone. (rule 14: lost and stopped hosts)
+  BootTime stamp;
   std::string state_id;
   std::string run;
-  // Commands need this to be the leader's term, and carry the epoch. (rule 17)
+  // Commands need this to be the leader's term, and carry the epoch. (rule 17: command fencing)
   Term host_lease_term;
   std::uint64_t lease_epoch = 0;
   bool has_state = false;
@@ -89,39 +96,43 @@ struct HostStatus {
   // When its shared disks are certainly released, if it stays unreachable.
   Time disks_released_at{};
   // When to run the fence program for an unreachable host that last reported no guard, and that
-  // therefore never becomes lost by timeout. Zero for other hosts. (rules 13, 14)
+  // therefore never becomes lost by timeout. Zero for other hosts.
+  // (rule 13: self-fencing; rule 14: lost and stopped hosts)
   Time fencing_due{};
   bool has_fencing_record = false;  // A record exists, valid or void, so the host gets no commands.
   // The record, unless the host has answered since it was written.
   std::optional<FencingRecord> fencing_record;
-  // The host has not answered since the cluster's recovery, so its state stays unknown. (rule 22)
+  // The host has not answered since the cluster's recovery, so its state stays unknown.
+  // (rule 22: bootstrap and recovery)
   bool unjoined = false;
-  Duration lease_left{};  // As in its last acknowledgment. (rule 34)
+  Duration lease_left{};  // As in its last acknowledgment. (rule 34: long leases)
 };
 
-// A host's records in the committed catalog. (rule 14)
+// A host's records in the committed catalog. (rule 14: lost and stopped hosts)
 struct HostRecords {
   Term term;                        // The leader's term.
   bool stopped = false;             // The host was stopped cleanly.
   std::optional<std::string> lost;  // The encoded FencingRecord.
-  bool unjoined = false;            // The host has not joined the recovered cluster. (rule 22)
+  // The host has not joined the recovered cluster. (rule 22: bootstrap and recovery)
+  bool unjoined = false;
 };
 
-// The leader's record of all host leases. (rules 12, 14, 15)
+// The leader's record of all host leases.
+// (rule 12: host lease; rule 14: lost and stopped hosts; rule 15: inherited host leases)
 class HostLeaseLedger {
  public:
-  // Starts to track a host, with the initial bound of rule 15.
+  // Starts to track a host, with the initial bound of rule 15 (inherited host leases).
   void track_host(HostId host, Time bound);
   bool is_tracked(HostId host) const { return hosts_.count(host) > 0; }
   // Records an acknowledgment of heartbeat `seq`, or returns false if a newer one is known. The
   // order is by `seq` even across reboots, because boot IDs have no order.
   bool record_ack(Time now, std::uint64_t seq, const HostStatus& status);
   // Returns the stamp that the host's next heartbeat echoes, which grants a host lease, and records
-  // when that lease ends at the latest. (rule 12)
+  // when that lease ends at the latest. (rule 12: host lease)
   std::optional<BootTime> grant_lease(HostId host, const Timing& timing);
   // Records the lease extension that the host's next heartbeat grants during network maintenance.
   // Returns false if the host gets none, because a host that is not online would only fail over
-  // later. (rule 34)
+  // later. (rule 34: long leases)
   bool grant_extension(HostId host, Duration length, Time now, const Timing& timing);
   // These two raise and lower the time up to which a tracked host may hold an extension.
   void assume_extension(HostId host, Time until);

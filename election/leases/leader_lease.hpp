@@ -1,4 +1,5 @@
-// Lease grants, and the leader lease that a quorum of them forms. (rules 4, 8, 9)
+// Lease grants, and the leader lease that a quorum of them forms.
+// (rule 4: voting; rule 8: releasing a term; rule 9: leader lease renewal)
 #pragma once
 #include <map>
 
@@ -8,7 +9,7 @@
 namespace cierzo::election {
 
 // A voter's commitment to the owner of `term` not to accept another leader before `until`. It is
-// kept only in memory, which is why a restarted voter waits. (rule 7)
+// kept only in memory, which is why a restarted voter waits. (rule 7: voter restart)
 struct LeaseGrant {
   Term term;
   Time until{};
@@ -17,7 +18,8 @@ struct LeaseGrant {
   bool held_by_other(HostId host, Time now) const { return held(now) && term.owner != host; }
 };
 
-// The lease of one term, valid while the grants of a quorum are certainly unexpired. (rule 9)
+// The lease of one term, valid while the grants of a quorum are certainly unexpired.
+// (rule 9: leader lease renewal)
 class LeaderLease {
  public:
   LeaderLease(const Members& members, HostId self) : members_(&members), self_(self) {}
@@ -27,15 +29,16 @@ class LeaderLease {
   void record_heartbeat(std::uint64_t seq, Time at, const Timing& timing);
   // Records a grant. Only a host's newest grant counts, and only while the host is a voter.
   void record_grant(HostId host, std::uint64_t seq);
-  // Drops the grants of a host whose computer was replaced. (rule 22)
+  // Drops the grants of a host whose computer was replaced. (rule 22: bootstrap and recovery)
   void forget_grants(HostId host) { granted_.erase(host); }
-  // Recomputes the lease after a membership change. (rule 23)
+  // Recomputes the lease after a membership change. (rule 23: membership changes)
   void recompute_expiry();
 
   Time expiry() const { return until_; }
-  // Returns when the lease would end without the grants of `voter`. (rule 22)
+  // Returns when the lease would end without the grants of `voter`.
+  // (rule 22: bootstrap and recovery)
   Time expiry_without(HostId voter) const;
-  // Returns when the lease would end with these members. (rule 23)
+  // Returns when the lease would end with these members. (rule 23: membership changes)
   Time expiry_with_members(const Members& members) const;
 
  private:

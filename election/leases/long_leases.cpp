@@ -67,7 +67,8 @@ CatalogChange request_network_maintenance(Duration length) {
 }
 
 // Reads both entries of the local catalog. An entry is read after it was written, so a horizon that
-// is counted from now is never too early. (rules 34.1, 34.5)
+// is counted from now is never too early.
+// (rule 34.1: storing the longest leases; rule 34.5: inherited extensions)
 void Node::State::read_long_leases(Time now) {
   if (record.longest.include(longest_in(catalog))) record_changed = true;
   const std::string entry = entry_text(catalog, network_maintenance_key);
@@ -81,14 +82,15 @@ void Node::State::read_long_leases(Time now) {
   for (HostId host; hosts >> host.value;) maintenance.hosts.insert(host);
 }
 
-// Allows for the extension that an earlier leader may have given. (rule 34.5)
+// Allows for the extension that an earlier leader may have given. (rule 34.5: inherited extensions)
 void Node::State::inherit_extension(HostId host) {
   if (maintenance.hosts.contains(host) && lead->host_leases.is_tracked(host) &&
       !is_disabled(Mutation::rule_34_inherited))
     lead->host_leases.assume_extension(host, maintenance.horizon);
 }
 
-// Returns the hosts that may hold an extension, or are to get one. (rules 34.4, 34.7)
+// Returns the hosts that may hold an extension, or are to get one.
+// (rule 34.4: lease extensions; rule 34.7: expired extensions)
 std::set<HostId> Node::State::hosts_with_extensions(Time now) const {
   std::set<HostId> hosts = maintenance.hosts;
   if (lead->phase == Phase::ready && now >= lead->extend_until) {
@@ -108,7 +110,8 @@ std::set<HostId> Node::State::hosts_with_extensions(Time now) const {
   return hosts;
 }
 
-// Makes a write of this leader account for every lease that may be valid. (rule 34.1)
+// Makes a write of this leader account for every lease that may be valid.
+// (rule 34.1: storing the longest leases)
 void Node::State::write_longest_leases(CatalogDelta& delta) const {
   LongestLeases leases = leases_of(decode_timing(entry_text(catalog, timing_key, delta.changes)));
   std::string entry;
@@ -119,7 +122,7 @@ void Node::State::write_longest_leases(CatalogDelta& delta) const {
   set_entry(delta, catalog, longest_key, std::move(entry));
 }
 
-// Takes a request out of the write, and puts the remaining times in. (rule 34.4)
+// Takes a request out of the write, and puts the remaining times in. (rule 34.4: lease extensions)
 void Node::State::write_maintenance(Time now, CatalogDelta& delta) {
   if (const std::string request = entry_text({}, network_maintenance_key, delta.changes);
       !request.empty()) {
@@ -143,7 +146,7 @@ void Node::State::write_maintenance(Time now, CatalogDelta& delta) {
 }
 
 // Takes the maxima of the quorum. The newest catalog accounts for all terms up to its own, so the
-// maxima of a voter that was away since then are outdated. (rule 34.3)
+// maxima of a voter that was away since then are outdated. (rule 34.3: outdated lease maxima)
 void Node::State::inherit_longest_leases(Time now, const Candidacy& won) {
   Stamp newest;
   for (const auto& [voter_id, accept] : won.accepts) newest = std::max(newest, accept.catalog);
@@ -156,7 +159,8 @@ void Node::State::inherit_longest_leases(Time now, const Candidacy& won) {
   lead->former_leases_end = now + timing.plus_drift(record.longest.host_lease);
 }
 
-// Lowers a follower's maxima to those of the committed catalog. (rule 34.2)
+// Lowers a follower's maxima to those of the committed catalog.
+// (rule 34.2: forgetting the longest leases)
 void Node::State::adopt_longest_leases(Time now, const Heartbeat& message) {
   if (record.longest == leases_of(timing) || message.committed != catalog.stamp ||
       catalog.stamp.term != record.promised || now < wait_until)
@@ -171,7 +175,8 @@ void Node::State::adopt_longest_leases(Time now, const Heartbeat& message) {
   record_changed = true;
 }
 
-// Returns Heartbeat::extension for this round, and applies it to this host. (rules 34.4, 34.6)
+// Returns Heartbeat::extension for this round, and applies it to this host.
+// (rule 34.4: lease extensions; rule 34.6: ending extensions)
 std::optional<Duration> Node::State::offer_extension(Time now) {
   if (lead->phase == Phase::ready && now >= lead->extend_until) {
     host_lease.end_extension(now, host_lease.ordinary_deadline());
@@ -184,7 +189,8 @@ std::optional<Duration> Node::State::offer_extension(Time now) {
 }
 
 // Begins a write if long leases have expired, or the entry is outdated. Called after each round
-// of heartbeats, when this host's own extension is up to date. (rules 34.2, 34.7)
+// of heartbeats, when this host's own extension is up to date.
+// (rule 34.2: forgetting the longest leases; rule 34.7: expired extensions)
 void Node::State::forget_long_leases(Time now) {
   if (lead->phase != Phase::ready || lead->in_flight || members.is_changing_voters()) return;
   const bool hasty = is_disabled(Mutation::rule_34_expired);

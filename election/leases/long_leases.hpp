@@ -1,5 +1,5 @@
 // The catalog's account of leases that are longer than the current timing allows: those of an
-// earlier timing, and the extensions of a network maintenance. Pure. (rule 34)
+// earlier timing, and the extensions of a network maintenance. Pure. (rule 34: long leases)
 #pragma once
 #include <set>
 #include <string>

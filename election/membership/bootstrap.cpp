@@ -1,4 +1,5 @@
-// Bootstrap of a cluster, and readmission of a voter that lost its state. (rule 22)
+// Bootstrap of a cluster, and readmission of a voter that lost its state.
+// (rule 22: bootstrap and recovery)
 //
 // A voter without state queries all other voters. If every voter in `hosts:` answers in one round
 // that it has no state, the lowest ID founds the cluster and sends Found. Found names its
@@ -22,7 +23,7 @@ void Node::State::ask_for_state(Time now) {
 }
 
 // Asks for a newer membership. This host may know only former members, and so accept no leader.
-// (rule 23)
+// (rule 23: membership changes)
 void Node::State::ask_for_members(Time now) {
   if (lead || known_leader || now < ask_members_at()) return;
   members_asked = now;
@@ -88,7 +89,7 @@ void Node::State::on(Time, HostId from, const Found& message) {
 void Node::State::handle_admission(Time now, HostId from, const std::string& cluster,
                                    const Store& store) {
   // Wait until the grants from before the loss of state have expired. Use the lease length that
-  // heartbeats have carried, which may be longer than the configured one. (rule 7)
+  // heartbeats have carried, which may be longer than the configured one. (rule 7: voter restart)
   const Time forgotten = started + timing.plus_drift(record.longest.leader_lease);
   if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || cluster.empty())
     return;

@@ -1,5 +1,5 @@
 // The cluster's members, their quorum, and the timing parameters, as plain values. See "Terms",
-// "Parameters" and rule 23 in LEADERSHIP.md.
+// "Parameters" and rule 23 (membership changes) in LEADERSHIP.md.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -17,10 +17,10 @@ struct Member {
   std::string name;
   bool voter = true;
   // A witness runs no VMs; the election treats it like any voter. It stays a witness while it waits
-  // for its vote after a cluster recovery. (rule 22)
+  // for its vote after a cluster recovery. (rule 22: bootstrap and recovery)
   bool witness = false;
   // The agent's address and public key. Both are opaque here, except that a computer with a
-  // different key is a different voter. (rule 22)
+  // different key is a different voter. (rule 22: bootstrap and recovery)
   std::string address{}, key{};
   bool leaving = false;                       // The unfinished change removes this member.
   std::vector<std::string> more_addresses{};  // For the redundant links 1, 2, ... Opaque too.
@@ -45,8 +45,8 @@ struct Member {
 // The members, ordered by ID, and their quorum.
 //
 // During a change of voters there are two sets, `before` and `present`, and a quorum needs a
-// majority of each (rule 23). A voter whose computer was replaced stays in `before` as HostId 0: it
-// counts toward the size of the set but never votes.
+// majority of each (rule 23: membership changes). A voter whose computer was replaced stays in
+// `before` as HostId 0: it counts toward the size of the set but never votes.
 class Members {
  public:
   Members() = default;
@@ -99,7 +99,8 @@ std::optional<Members> decode_members(const std::string& text);
 inline constexpr const char* links_key = "cluster/links";
 std::string encode_links(const Members& members);
 
-// A membership as one host sends it to another. The one from the newer catalog wins. (rule 23)
+// A membership as one host sends it to another. The one from the newer catalog wins.
+// (rule 23: membership changes)
 struct Configuration {
   Stamp as_of;          // The stamp of the catalog that holds it. Zero for the configuration file.
   Stamp version;        // Members::version()
@@ -125,14 +126,15 @@ std::vector<std::string> validate(const std::vector<Member>& members);
 // The cluster's timing parameters, carried by the catalog and by messages. A lease has the length
 // named in the message that grants it.
 struct Timing {
-  Duration heartbeat{};       // The interval between heartbeats.
-  Duration leader_lease{};    // The length of a lease grant, and so of the leader lease.
-  Duration host_lease{};      // At least 3 leader leases, so that a change of leader pauses no VM.
-  Duration answer{};          // How long a candidate waits for a lower ID. Adapts upward.
-  double drift = 0.01;        // The bound on the ratio of two clocks' rates, minus 1.
-  Duration guard_delay{};     // The bound on how late the guard pauses VMs.
-  Duration destroy_after{};   // From lease expiry until VMs with shared disks are killed.
-  Duration failover_delay{};  // From the loss of a host until its VMs boot elsewhere. (rule 33)
+  Duration heartbeat{};      // The interval between heartbeats.
+  Duration leader_lease{};   // The length of a lease grant, and so of the leader lease.
+  Duration host_lease{};     // At least 3 leader leases, so that a change of leader pauses no VM.
+  Duration answer{};         // How long a candidate waits for a lower ID. Adapts upward.
+  double drift = 0.01;       // The bound on the ratio of two clocks' rates, minus 1.
+  Duration guard_delay{};    // The bound on how late the guard pauses VMs.
+  Duration destroy_after{};  // From lease expiry until VMs with shared disks are killed.
+  // From the loss of a host until its VMs boot elsewhere. (rule 33: failover delay)
+  Duration failover_delay{};
   bool operator==(const Timing&) const = default;
 
   // These two convert a length on another host's clock to bounds on this host's clock.
@@ -140,12 +142,12 @@ struct Timing {
   Duration minus_drift(Duration length) const;  // length x (1 - drift), rounded down
 
   // How long after its bound a host may still write to shared disks: the time for its guard to
-  // pause the VMs, wait for destroy_after, and kill them. (rule 14)
+  // pause the VMs, wait for destroy_after, and kill them. (rule 14: lost and stopped hosts)
   Duration disk_release_delay() const;
 };
 
 // The time from SIGKILL until the process's last write has ended. It does not cover I/O that was
-// already handed to a remote server. (rule 14)
+// already handed to a remote server. (rule 14: lost and stopped hosts)
 inline constexpr Duration time_to_kill = std::chrono::seconds(1);
 
 Timing default_timing();
@@ -160,12 +162,14 @@ inline constexpr const char* timing_key = "cluster/timing";
 std::string encode(const Timing& timing);
 std::optional<Timing> decode_timing(const std::string& text);
 
-// The longest leases that may be valid (rule 34). The waits of rules 7, 14 and 15 must outlast
-// leases that were granted under an earlier timing. Every voter stores them durably.
+// The longest leases that may be valid (rule 34: long leases). The waits after a voter's restart, a
+// host's loss and a change of leader must outlast leases that were granted under an earlier timing.
+// Every voter stores them durably.
 struct LongestLeases {
   Duration leader_lease{};
   Duration host_lease{};
-  // Tracked by itself, because the two maxima may come from different timings. (rule 15)
+  // Tracked by itself, because the two maxima may come from different timings.
+  // (rule 15: inherited host leases)
   Duration host_minus_leader_lease{};
   bool operator==(const LongestLeases&) const = default;
 

@@ -1,4 +1,5 @@
-// Members: quorum arithmetic, text encoding, and validation of changes. (rule 23)
+// Members: quorum arithmetic, text encoding, and validation of changes.
+// (rule 23: membership changes)
 #include <algorithm>
 #include <functional>
 #include <set>

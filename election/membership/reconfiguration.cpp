@@ -1,4 +1,4 @@
-// Membership changes by joint consensus. (rule 23)
+// Membership changes by joint consensus. (rule 23: membership changes)
 //
 // The membership is a catalog entry, so it is as safe as the catalog. A change of voters takes two
 // writes. The first holds the new members and the former voters. As soon as a host has stored it,
@@ -7,9 +7,9 @@
 // includes a voter that knows the other's, and the membership with the newer catalog stamp wins. An
 // uncommitted change is overwritten like any uncommitted write.
 //
-// A future voter is admitted first (rule 22), so it has the catalog and grants leases before any
-// quorum needs it. A leader that loses its own vote hands over when the first write is committed,
-// and its successor makes the second write.
+// A future voter is admitted first (rule 22: bootstrap and recovery), so it has the catalog and
+// grants leases before any quorum needs it. A leader that loses its own vote hands over when the
+// first write is committed, and its successor makes the second write.
 #include <algorithm>
 #include <utility>
 
@@ -83,7 +83,8 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
   members_as_of = as_of;
   if (in_force.version() == members.version() && in_force.version() != Stamp{}) return;
   const Members former = std::exchange(members, std::move(in_force));
-  // A different key means that another computer has replaced this one. (rule 22)
+  // A different key means that another computer has replaced this one.
+  // (rule 22: bootstrap and recovery)
   voter = members.is_voter(config.self) && members.has_key(config.self, config.key);
   if (former.all() != members.all() || former.former_voters() != members.former_voters())
     emit(MembersChanged{members});  // A new version alone is not a change.
@@ -114,7 +115,8 @@ void Node::State::apply_members_to_leadership(const Members& former) {
   }
   std::erase_if(lead->reported, [this](const auto& it) { return !members.is_member(it.first); });
   lead->liveness_due = last_now;
-  // The leader lease may end sooner with these voters, and this host's deadline too. (rule 15)
+  // The leader lease may end sooner with these voters, and this host's deadline too.
+  // (rule 15: inherited host leases)
   lead->leader_lease.recompute_expiry();
   known_until = Time{};
   propagate_leader_lease();
@@ -127,7 +129,7 @@ Configuration Node::State::configuration(const Stamp& peer_version) const {
 }
 
 // Returns when this host may stand. A leaving voter defers to the others, but must be able to lead,
-// because it may be the only one that knows of the change. (rule 23)
+// because it may be the only one that knows of the change. (rule 23: membership changes)
 Time Node::State::may_stand_from() const {
   if (may_lead()) return yield_until;
   if (!voter) return Time::max();
@@ -135,7 +137,7 @@ Time Node::State::may_stand_from() const {
 }
 
 // True between voters, and for a sender with a newer membership, in which this host may be a voter.
-// A removed voter that does not know of its removal is ignored. (rule 23)
+// A removed voter that does not know of its removal is ignored. (rule 23: membership changes)
 bool Node::State::may_ask_for_votes(HostId from, const Stamp& as_of) const {
   return as_of > members_as_of || (voter && members.is_voter(from));
 }
@@ -153,8 +155,9 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
   const auto refuse_write = [&](RefusalReason reason) {
     emit(WriteRefused{write, reason, quorum_status(now)});
   };
-  if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
-  // A leader must commit something in its own term first. (rule 23)
+  // See rule 21 (no quorum).
+  if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);
+  // A leader must commit something in its own term first. (rule 23: membership changes)
   if (lead->phase != Phase::ready) return refuse_write(RefusalReason::recovering);
   if (lead->change ||
       (members.is_changing_voters() && !is_disabled(Mutation::rule_23_one_at_a_time)))
@@ -204,14 +207,15 @@ void Node::State::begin_member_change(Time now) {
   for (const Member& member : then.all()) {
     if (members.has_computer(member)) continue;
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
-    // The host may have joined the former cluster by a change that this catalog lacks. (rule 22)
+    // The host may have joined the former cluster by a change that this catalog lacks.
+    // (rule 22: bootstrap and recovery)
     const std::vector<std::string> former = former_clusters(lead->committed);
     if (!members.is_member(member.id) && !former.empty()) {
       delta.changes.push_back({fencing_record_key(member.id), std::nullopt});
       delta.changes.push_back({unjoined_key(member.id), former.back()});
       continue;
     }
-    // A new computer runs no VMs until it has answered. (rule 14)
+    // A new computer runs no VMs until it has answered. (rule 14: lost and stopped hosts)
     FencingRecord fencing_record;
     fencing_record.added = true;
     delta.changes.push_back({fencing_record_key(member.id), encode(fencing_record)});

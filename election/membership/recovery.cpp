@@ -1,4 +1,5 @@
-// Recovery of a cluster from one voter, after the quorum was lost for good. (rule 22)
+// Recovery of a cluster from one voter, after the quorum was lost for good.
+// (rule 22: bootstrap and recovery)
 //
 // The administrator names the lost hosts. Recovery is allowed only if the remaining voters cannot
 // elect a leader without this host, so the former cluster is dead if the administrator is right.
@@ -9,7 +10,7 @@
 // the former cluster joins when the new leader calls it and it has had no leader for one host
 // lease. A host that is called while it has a leader ignores that cluster from then on, so that a
 // restart of its leader cannot end a working cluster. A joining host keeps neither its vote nor its
-// catalog, and is promoted like any other host. (rule 23)
+// catalog, and is promoted like any other host. (rule 23: membership changes)
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -18,11 +19,12 @@ namespace cierzo::election {
 namespace {
 
 // Skip beyond any term that the lost voters may have reached, so that their commands are older than
-// all new ones. (rules 16, 17)
+// all new ones. (rule 16: resume and incarnations; rule 17: command fencing)
 constexpr std::uint64_t terms_skipped = 1'000'000;
 constexpr std::size_t former_max = 16;  // Remembered former clusters.
 constexpr std::size_t rivals_max = 16;  // Remembered rival clusters.
-constexpr int calls_per_lease = 4;      // Several calls arrive during a voter's wait. (rule 7)
+// Several calls arrive during a voter's wait. (rule 7: voter restart)
+constexpr int calls_per_lease = 4;
 constexpr unsigned calls_per_text = 8;
 
 }  // namespace
@@ -46,7 +48,7 @@ std::optional<RecoveryRefusal> Node::State::recovery_refusal(Time now,
   if (!voter || !record.votes) return RecoveryRefusal::no_vote;
   if (lead || known_leader) return RecoveryRefusal::has_leader;
   if (!is_leaderless(now)) return RecoveryRefusal::had_leader_recently;
-  // During a change of voters, the others may be using either set. (rule 23)
+  // During a change of voters, the others may be using either set. (rule 23: membership changes)
   const auto suffice = [&](const std::vector<HostId>& voters) {
     const auto others = std::count_if(voters.begin(), voters.end(), [&](HostId id) {
       return id != config.self && lost.count(id) == 0;
@@ -78,7 +80,8 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   leave_cluster(now, recovery.cluster);
   seen_counter += terms_skipped;
   const Term term{++seen_counter, config.self};
-  promise_term(term);  // A promise above last_led disables the exception of rule 15.
+  // A promise above last_led disables the exception of rule 15 (inherited host leases).
+  promise_term(term);
   CatalogDelta delta{false, catalog.stamp, {term, 0}, {}};
   std::vector<Member> all = recovery.members;
   for (Member& member : all) {
@@ -111,13 +114,15 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
 
 // Returns true if a call to join must be ignored. A host with a leader knows that its cluster is
 // alive and that the recovery was an error. It stores that, because the next call may come while
-// its leader restarts. If a quorum joined then, the former cluster's writes would be lost. (S3)
+// its leader restarts. If a quorum joined then, the former cluster's writes would be lost.
+// (rule S3: durable changes)
 bool Node::State::reject_call_to_join(Time now, HostId from) {
   if (is_disabled(Mutation::rule_22_led)) return false;
   std::vector<std::string>& rivals = record.rivals;
   const bool known = std::find(rivals.begin(), rivals.end(), cluster_of_message) != rivals.end();
   // A dead leader's heartbeat may have been delayed, or queued on a frozen host. A valid host lease
-  // proves that the leader was alive recently (rule 12). An unguarded host has only the heartbeat.
+  // proves that the leader was alive recently (rule 12: host lease). An unguarded host has only the
+  // heartbeat.
   const bool led = lead || (known_leader && (host_lease.valid(now) || !guarded));
   if (!known && !led) return false;
   rivals_seen[from] = now;
@@ -145,7 +150,7 @@ bool Node::State::join_recovered(Time now) {
   if (!is_leaderless(now) && !ignores_leader) return false;
   const std::string former = record.cluster;
   leave_cluster(now, cluster_of_message);
-  // The recovered catalog may not know of the extension. (rule 34)
+  // The recovered catalog may not know of the extension. (rule 34: long leases)
   if (!ignores_leader) host_lease.end_extension(now, now);
   record.votes = false;
   members_as_of = Stamp{};  // Any membership of the new cluster replaces the old one.

@@ -1,5 +1,6 @@
 // Decides which cloud instances return to the hosts, and when a return is canceled. The leader
-// stores the decisions, and reconciler/cloud/leaving.hpp carries them out. (rule 26) Pure.
+// stores the decisions, and reconciler/cloud/leaving.hpp carries them out (rule 26: cloud
+// launches). Pure.
 #pragma once
 #include <map>
 #include <optional>

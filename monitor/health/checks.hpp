@@ -21,8 +21,9 @@ inline constexpr int results_kept = 20, changes_max = 8, results_alike = 10;
 inline constexpr Duration startup_grace = std::chrono::minutes(2);
 
 // The health checks of one instance. A role is failing after a threshold of consecutive failures,
-// and passing after one success. An unresponsive guest makes it unknown, not failing (rule 18). Its
-// restart count is cleared once it has passed for settled_after() (restart_policy.hpp).
+// and passing after one success. An unresponsive guest makes it unknown, not failing (rule 18:
+// unknown is not down). Its restart count is cleared once it has passed for settled_after()
+// (restart_policy.hpp).
 //
 // Dependent roles wait for the first success of a service that is starting. It therefore gets extra
 // checks between the regular ones, and their failures do not count.

@@ -79,7 +79,7 @@ std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts) c
       const bool certain = host.state == HostState::online && report->hypervisor_answers;
       for (const Observed& reported : report->instances) {
         Observed& seen = all.emplace_back(reported);
-        // Unknown is not absent: the VM may still run. (rule 18)
+        // Unknown is not absent: the VM may still run. (rule 18: unknown is not down)
         if (!certain && seen.presence == Presence::present) seen.presence = Presence::unknown;
         if (host.state == HostState::stopped) listed.insert(seen.name);
       }

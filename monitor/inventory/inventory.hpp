@@ -1,5 +1,6 @@
 // The leader's collection of the hosts' last reports. It is empty at the start of a term, and
-// everything that has not been reported is unknown. (rules 15, 18)
+// everything that has not been reported is unknown.
+// (rule 15: inherited host leases; rule 18: unknown is not down)
 #pragma once
 #include <map>
 #include <optional>
@@ -30,8 +31,8 @@ class Inventory {
   [[nodiscard]] std::string digest(HostId host) const;
 
   // Returns the input of plan(). VMs are unknown if their host is not online or its hypervisor does
-  // not respond. A lost host's VMs stay listed, because their settings decide on fencing (rule 14).
-  // The catalog supplies the instances of a stopped host.
+  // not respond. A lost host's VMs stay listed, because their settings decide on fencing (rule 14:
+  // lost and stopped hosts). The catalog supplies the instances of a stopped host.
   [[nodiscard]] std::vector<Observed> observed(const std::vector<HostFacts>& hosts) const;
   [[nodiscard]] std::vector<HostView> views(const std::vector<HostFacts>& hosts) const;
 

@@ -11,7 +11,8 @@
 namespace cierzo {
 
 // A command that the host has accepted and not finished. Scripts and their inputs are omitted,
-// because a new leader needs only to know what is in flight and what it reserves. (rule 17)
+// because a new leader needs only to know what is in flight and what it reserves.
+// (rule 17: command fencing)
 struct Unfinished {
   Stamp id;
   Action action;
@@ -26,19 +27,25 @@ struct PollError {
 struct Report : HostInventory {
   HostId host;
   std::string boot;  // /proc/sys/kernel/random/boot_id
-  // Random, and created with the state directory. A new one means a new host. (rule 17)
+  // Random, and created with the state directory. A new one means a new host.
+  // (rule 17: command fencing)
   std::string state_id;
-  // Random for each run of the agent. A new run ends the state `stopped`. (rule 14)
+  // Random for each run of the agent. A new run ends the state `stopped`.
+  // (rule 14: lost and stopped hosts)
   std::string process;
   // Increases with every report of this run. A delayed report must be ignored, because it may lack
   // a VM that a command has started since.
   std::uint64_t number = 0;
-  Term term;                      // The highest term that the host has seen. (rules 16, 17)
-  std::uint64_t lease_epoch = 0;  // The lease epoch in which the report was made, or 0. (rule 17)
-  Stamp executed;  // High-water mark: commands up to here were accepted or will never be. (rule 17)
+  // The highest term that the host has seen.
+  // (rule 16: resume and incarnations; rule 17: command fencing)
+  Term term;
+  // The lease epoch in which the report was made, or 0. (rule 17: command fencing)
+  std::uint64_t lease_epoch = 0;
+  // High-water mark: commands up to here were accepted or will never be. (rule 17: command fencing)
+  Stamp executed;
   std::vector<Unfinished> unfinished;
   // False until the hypervisor has responded once in this run. Unlisted VMs may then be running.
-  // (rule 18)
+  // (rule 18: unknown is not down)
   bool polled = true;
   bool disks_unreadable = false;  // `hypervisor_error` is that of the storage driver.
   // Sorted by name, and all on `host`. Their times are ages, because clocks differ between hosts.
@@ -51,8 +58,9 @@ struct Report : HostInventory {
   // report, so the leader notices a missed one. The leader only compares the two.
   std::string digest{};
   std::string certificate_problem{};  // Of the HTTP port, with advice. Empty if there is none.
-  std::string safe_mode{};            // SafeMode::describe(). (rule 32)
-  // The resource or route whose work has ended the last run of the agent; usually empty. (rule 31)
+  std::string safe_mode{};            // SafeMode::describe(). (rule 32: safe mode)
+  // The resource or route whose work has ended the last run of the agent; usually empty.
+  // (rule 31: quarantine)
   std::string crashed_for{};
   bool crashed_again = false;  // It has ended the run before that too.
   std::string console_url{};   // Empty unless other computers can open its web console.

@@ -82,7 +82,7 @@ Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) 
   std::set<InstanceName> stuck;
   for (const Blocked& blocked : plan.blocked) {
     if (moves.contains(blocked.instance)) continue;
-    // It waits for its host, and may yet resume there. (rule 33)
+    // It waits for its host, and may yet resume there. (rule 33: failover delay)
     if (blocked.reason.code == ReasonCode::host_unreachable) stuck.insert(blocked.instance);
     if (!is_stuck(blocked.reason.code)) continue;
     stuck.insert(blocked.instance);

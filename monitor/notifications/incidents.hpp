@@ -1,5 +1,5 @@
 // Crashes, resets and repairs. They are over too soon to be sent as problems.
-// (docs/design/NOTIFICATIONS.md, N11) Pure. Times are seconds since 1970.
+// (rule N11: incident records) Pure. Times are seconds since 1970.
 #pragma once
 #include <cstdint>
 #include <map>

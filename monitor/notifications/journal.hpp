@@ -1,6 +1,6 @@
 // Follows each failover and incident from its plan until the catalog has it. Meanwhile it travels
 // with the leader's commands, so the next leader learns of it from any host that has acted on it.
-// (docs/design/NOTIFICATIONS.md, N8) Pure.
+// (rule N8: failover records) Pure.
 #pragma once
 #include <map>
 #include <vector>

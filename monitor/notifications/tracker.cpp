@@ -109,7 +109,8 @@ std::optional<Message> Tracker::observe(const Observation& observation, Duration
   bool is_due = !message.problems.empty() || message.failover_count() > 0 || !message.ended.empty();
   for (const auto& [key, series] : incidents_.series) {
     if (series.unsent > 0) message.incidents.push_back(series);
-    const bool may_be_consequence = key.starts_with("restart/") && now < aftermath_until_;  // N6
+    // See rule N6 (delayed consequences).
+    const bool may_be_consequence = key.starts_with("restart/") && now < aftermath_until_;
     is_due = is_due || (series.is_due(moment.wall) && !may_be_consequence);
   }
   if (!is_due) return std::nullopt;
@@ -186,7 +187,7 @@ void Tracker::note_ends(Duration after, Moment moment) {
                 [&](const auto& entry) { return now >= entry.second.at + relapse_window; });
   for (auto entry = tracks_.begin(); entry != tracks_.end();) {
     Track& track = entry->second;
-    // A new leader knows at once which hosts are online. (N7)
+    // A new leader knows at once which hosts are online. (rule N7: hidden problems)
     const bool is_known = now >= ends_from_ || entry->first.starts_with("offline/");
     if (is_known && !track.ended_at && now - track.last_seen >= clear_time(after, track.relapses)) {
       track.ended_at = now;

@@ -140,7 +140,8 @@ class RecoveryPredictor::Schedule {
     };
     const std::optional<Duration>* boot = find_value(outage.parts, RecoveryPart::boot);
     wait(RecoveryPart::lease, cluster_.time_to_loss);
-    // A VM that is known to be dead cannot resume, so nothing waits for its host. (rule 33)
+    // A VM that is known to be dead cannot resume, so nothing waits for its host.
+    // (rule 33: failover delay)
     if (outage.parts.contains(RecoveryPart::fencing)) {
       pass(RecoveryPart::fencing);
     } else if (storage_traits(instance.disk).needs_fencing ||

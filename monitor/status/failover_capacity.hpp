@@ -49,7 +49,8 @@ struct LossEffect {
   Kind kind = Kind::restart;
   std::string to{};  // The host or the cloud where it restarts.
   std::string reason{};
-  bool is_unguarded = false;  // The end of its host's lease does not stop it. (rule 14)
+  // The end of its host's lease does not stop it. (rule 14: lost and stopped hosts)
+  bool is_unguarded = false;
 };
 
 // Simulates the simultaneous loss of these hosts, and returns the affected instances by name. It

@@ -552,7 +552,8 @@ class Reporter {
       if (lacks_replica(instance) || cannot_grow(instance)) ++impaired;
       const bool is_unchecked =
           instance.reason.code == ReasonCode::health_check_unknown && !is_faulty(instance);
-      // A released VM on a lost host is probably down, and must raise that alert. (rule 35)
+      // A released VM on a lost host is probably down, and must raise that alert.
+      // (rule 35: release from self-fencing)
       const bool lacks_disk =
           instance.reason.code == ReasonCode::disk_unavailable && is_faulty(instance);
       if ((instance.state == InstanceState::unknown && !lacks_disk) || is_unchecked) {

@@ -34,7 +34,8 @@ struct CloudInstance {
 };
 
 // Something that a launch creates before its instance and that outlives it, such as a network port.
-// The call that creates it also marks it with the owner and the token. (rule 26.11)
+// The call that creates it also marks it with the owner and the token.
+// (rule 26.11: tagged attachments)
 struct CloudAttachment {
   std::string kind;  // A noun for events, such as "port". Only the driver branches on it.
   std::string id;
@@ -61,7 +62,7 @@ struct CloudReply {
   [[nodiscard]] bool ok() const { return error == CloudError::none; }
 };
 
-// Which clauses of rule 26 keep a launch from leaving two instances.
+// Which clauses of rule 26 (cloud launches) keep a launch from leaving two instances.
 enum class LaunchMode {
   // The cloud recognizes a repeated token, and lists terminated instances for a while.
   idempotent,

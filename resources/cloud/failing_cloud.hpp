@@ -1,7 +1,7 @@
 // How an instance gets away from a cloud whose calls keep failing, so that it can use another. Its
 // launch is given up, disconnected, and then stored under another name until the cloud confirms the
 // termination. A server that its cloud fails to delete is renamed in the same way, and can then be
-// replaced in that cloud. (rule 26.13) Pure.
+// replaced in that cloud (rule 26.13: abandoned launches). Pure.
 #pragma once
 #include <cstdint>
 

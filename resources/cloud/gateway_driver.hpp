@@ -1,4 +1,4 @@
-// The interface to the network of the cloud gateway. (rule 27)
+// The interface to the network of the cloud gateway. (rule 27: cloud gateway)
 //
 // All of the gateway's interfaces and routes belong to one process, and end with it. The guard
 // kills that process when the host lease expires.

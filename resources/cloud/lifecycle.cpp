@@ -36,7 +36,7 @@ bool belongs_to(const CloudInstance& seen, const CloudLaunch& launch) {
 
 // Returns why a wanted launch that was sent at most once must end, or an empty string. A duplicate
 // competes for the port, and its cleanup unbinds that port. `seen` is the launch's instance, if
-// that is listed. (rule 26.10)
+// that is listed. (rule 26.10: duplicate instances)
 std::string find_port_conflict(const CloudLaunch& launch, const CloudInstance* seen,
                                const CloudReply& listing) {
   const std::string& token = launch.request.token;
@@ -60,7 +60,7 @@ LaunchUpdate take_build(const CloudLaunch& launch, const CloudInstance& seen,
 }
 
 // Takes a listing that lacks the instance of a launch that is sent at most once. Returns nothing if
-// that proves nothing yet. (rule 26.12)
+// that proves nothing yet. (rule 26.12: proof of absence)
 std::optional<LaunchUpdate> take_absence(const CloudLaunch& launch, const CloudReply& listing,
                                          LaunchProgress& progress, Time began,
                                          std::int64_t wall_seconds) {

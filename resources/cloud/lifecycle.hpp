@@ -1,5 +1,5 @@
-// The life of a launch (rule 26): what to request, which call is due, and what a reply proves. The
-// leader's cloud controller stores the results and makes the calls. Pure.
+// The life of a launch (rule 26: cloud launches): what to request, which call is due, and what a
+// reply proves. The leader's cloud controller stores the results and makes the calls. Pure.
 #pragma once
 #include <map>
 #include <optional>
@@ -16,7 +16,8 @@ namespace cierzo {
 inline constexpr Duration listing_delay_max = std::chrono::minutes(5);
 
 // The same for LaunchMode::at_most_once, where only a call that is still in flight can be missing.
-// Safety does not depend on it, because the instance of a later call is swept. (rule 26.12)
+// Safety does not depend on it, because the instance of a later call is swept.
+// (rule 26.12: proof of absence)
 inline constexpr Duration absence_time = cloud_call_limit;
 
 // An instance that is lost sooner counts as a failure, so that a guest which powers itself off is
@@ -99,7 +100,8 @@ void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::si
     const std::vector<CloudInstance>& listed, const std::string& owner,
     const std::map<InstanceName, CloudLaunch>& launches);
 
-// The same for the attachments that no instance holds and that no launch needs. (rule 26.11)
+// The same for the attachments that no instance holds and that no launch needs.
+// (rule 26.11: tagged attachments)
 [[nodiscard]] std::vector<CloudAttachment> find_unused_attachments(
     const CloudReply& listing, const std::string& owner,
     const std::map<InstanceName, CloudLaunch>& launches);

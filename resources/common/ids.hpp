@@ -37,7 +37,8 @@ struct Term {
   auto operator<=>(const Term&) const = default;
 };
 
-// Orders catalog entries, commands and incarnations. (rules 16, 17, 20)
+// Orders catalog entries, commands and incarnations.
+// (rule 16: resume and incarnations; rule 17: command fencing; rule 20: catalog writes)
 struct Stamp {
   Term term;
   std::uint64_t sequence = 0;
@@ -50,7 +51,8 @@ struct Stamp {
          std::to_string(stamp.sequence);
 }
 
-// Identifies one start of an instance's VM. If two VMs exist, the higher one is valid. (rule 16)
+// Identifies one start of an instance's VM. If two VMs exist, the higher one is valid.
+// (rule 16: resume and incarnations)
 using Incarnation = Stamp;
 
 // A time with its boot ID, for use on other hosts. Times of different boots are not comparable.

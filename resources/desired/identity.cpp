@@ -116,7 +116,8 @@ class IdentityAssignment {
     for (const auto& [role, slot] : old.leaving) add(role, slot, true);
   }
 
-  // The hosts may have VMs that the catalog does not know, and that are not garbage. (rule 22)
+  // The hosts may have VMs that the catalog does not know, and that are not garbage.
+  // (rule 22: bootstrap and recovery)
   void read_reports() {
     const ClusterState& cluster = scope_.cluster;
     if (!cluster.recovered && cluster.unreadable.empty()) return;
@@ -371,7 +372,8 @@ class IdentityAssignment {
     }
   }
 
-  // True if the disk is from before a recovery, and the catalog has never known it. (rule 22)
+  // True if the disk is from before a recovery, and the catalog has never known it.
+  // (rule 22: bootstrap and recovery)
   [[nodiscard]] bool has_kept_disk(const InstanceName& name) const {
     const ClusterState& cluster = scope_.cluster;
     return cluster.recovered && !scope_.names.contains(name) &&

@@ -1,4 +1,4 @@
-// Sets aside the resources that trigger a bug. Pure. (rule 31, docs/design/CONTAINMENT.md)
+// Sets aside the resources that trigger a bug. Pure. (rule 31: quarantine)
 #pragma once
 #include <map>
 #include <memory>

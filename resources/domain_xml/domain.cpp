@@ -49,8 +49,8 @@ std::string uuid_of(const DomainInput& input) {
       sha256_of({"cierzo instance", input.instance.name.value, input.identity}));
 }
 
-// Only the leader starts VMs (rule 13). A VM that powers off or crashes must disappear, or a stop
-// would never finish.
+// Only the leader starts VMs (rule 13: self-fencing). A VM that powers off or crashes must
+// disappear, or a stop would never finish.
 void set_lifecycle(xml_node domain) {
   set_text(domain, "on_poweroff", "destroy");
   set_text(domain, "on_crash", "destroy");

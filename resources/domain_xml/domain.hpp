@@ -1,5 +1,5 @@
 // Builds the libvirt XML of an instance. It edits a tree and never formats strings, so that names
-// and paths cannot inject XML. (docs/design/PITFALLS.md, L11)
+// and paths cannot inject XML. (pitfall L11: XML injection)
 #pragma once
 #include <map>
 #include <optional>

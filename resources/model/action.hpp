@@ -28,11 +28,12 @@ struct StartVm {
   // The start is a failover or replaces a disk. Only for metrics; it is not sent to the host.
   bool replaces = false;
   bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
-  DiskSamples replica{};       // The start fails if the disk is behind this replica. (rule 25.10)
+  // The start fails if the disk is behind this replica. (rule 25.10: damaged or outdated disks)
+  DiskSamples replica{};
   // The patches that other hosts have in HostInventory::unsaved_variables.
   std::vector<std::string> unsaved_variables{};
   // The host's standby that takes over in place of a boot, or zero. If that standby cannot, the
-  // host boots the VM as usual. (rule 29)
+  // host boots the VM as usual. (rule 29: standby takeover)
   Incarnation standby{};
   std::string last_rewind{};  // As in DiskRecord.
 };
@@ -91,15 +92,18 @@ struct ResizeVm {
   int added_vcpus = 0;
 };
 
-// Resumes a paused VM under a new incarnation. A new host lease resumes nothing. (rule 16)
+// Resumes a paused VM under a new incarnation. A new host lease resumes nothing.
+// (rule 16: resume and incarnations)
 struct Resume {
   static constexpr bool loads_host = true;
   Incarnation paused, incarnation;
   // The self-fencing pause to end, as the host reported it; 0 if the guard did not pause the VM.
-  // The guard refuses to end a later pause, during which the VM may have been replaced. (rule 13)
+  // The guard refuses to end a later pause, during which the VM may have been replaced.
+  // (rule 13: self-fencing)
   std::uint64_t generation = 0;
   // For a VM that has migrated onto a replica: the generations of all replicas that were in sync
-  // when it left its source. Its disk is equal to each of them. (rule 25.13)
+  // when it left its source. Its disk is equal to each of them.
+  // (rule 25.13: migration onto a replica)
   std::set<std::uint64_t> replicas{};
   Leases leases{};  // The recorded ones, for the interfaces of which the host knows none.
 };
@@ -181,7 +185,7 @@ struct CopyImage {
 };
 
 // Live-migrates the VM and its local disk to another host, where it stays paused until it is
-// resumed. The old disk remains on the source. (rule 24)
+// resumed. The old disk remains on the source. (rule 24: migration switchover)
 struct MigrateVm {
   static constexpr bool loads_host = true;
   Instance instance;  // The settings of the running VM.
@@ -189,7 +193,7 @@ struct MigrateVm {
   HostId to;
   std::string to_name;  // For messages.
   // The generation of the replica on `to`, on which a VM with a replicated disk arrives. No disk
-  // is then copied. (rule 25.13)
+  // is then copied. (rule 25.13: migration onto a replica)
   std::uint64_t replica = 0;
   // Its cause is a drain, a degraded host, a rebalancing or a user's request, and it is canceled
   // when that ends.
@@ -197,14 +201,14 @@ struct MigrateVm {
 };
 
 // Aborts the MigrateVm that the host has received before it, and ends after that one. It may come
-// too late, so only the hosts' reports say where the VM is. (rule 24)
+// too late, so only the hosts' reports say where the VM is. (rule 24: migration switchover)
 struct CancelMigration {
   static constexpr bool loads_host = false;
   Incarnation incarnation;
 };
 
 // Boots a standby on a new root disk, in place of any other that the host has of the instance. It
-// fails if the host has a VM of the instance. (rule 29)
+// fails if the host has a VM of the instance. (rule 29: standby takeover)
 struct StartStandby {
   static constexpr bool loads_host = true;
   Instance instance;
@@ -220,7 +224,7 @@ struct StopStandby {
 };
 
 // Releases the instance's VM from self-fencing, or guards it again. It does nothing without a VM,
-// and blocks no other command. (rule 35)
+// and blocks no other command. (rule 35: release from self-fencing)
 struct SetGuarding {
   static constexpr bool loads_host = false;
   bool released = false;
@@ -228,7 +232,7 @@ struct SetGuarding {
 
 // Sends SIGKILL to the instance's VM on a host whose disk hangs, and disconnects its interfaces. It
 // waits neither for the process nor for other commands. DiskHealth::fenced shows its effect.
-// (rule 37)
+// (rule 37: hung disks)
 struct FenceVm {
   static constexpr bool loads_host = true;
   Incarnation incarnation;  // It fails if the host has another VM of the instance.

@@ -20,7 +20,8 @@ namespace cierzo {
 
 struct RecoveryHistory;
 
-// A command that was sent and is not known to have finished. It counts as executed. (rule 17)
+// A command that was sent and is not known to have finished. It counts as executed.
+// (rule 17: command fencing)
 struct InFlight {
   Action action;
   Stamp id;
@@ -76,7 +77,7 @@ struct DesiredResource {
   }
 };
 
-// A resource that is not converged, because it has triggered a bug. (rule 31)
+// A resource that is not converged, because it has triggered a bug. (rule 31: quarantine)
 struct Quarantined {
   DesiredResource desired;
   std::string error{};  // What has failed. It is empty if the leader is only in safe mode.
@@ -85,7 +86,7 @@ struct Quarantined {
 };
 
 // Set if the cluster was recovered from one host's catalog, which may lack the latest changes.
-// (rule 22)
+// (rule 22: bootstrap and recovery)
 struct Recovered {
   Term first_term;                 // VMs of older terms predate the recovery.
   std::set<ResourceName> settled;  // The resources applied or deleted since the recovery.
@@ -134,7 +135,8 @@ struct CloudState {
   std::map<std::string, std::string> cloud_errors;    // Why the last listing failed, by cloud.
   std::int64_t wall_seconds = 0;                      // Since 1970.
   // The instances that are returning to the hosts. The value is true if the leader has just seen
-  // that the instance is drained and can still return, so that it may be stopped. (rule 26)
+  // that the instance is drained and can still return, so that it may be stopped.
+  // (rule 26: cloud launches)
   std::map<InstanceName, bool> returning;
   GatewaySearch gateway_search{};  // That of the last plan.
   // derive_cloud_vms() computes the rest.
@@ -174,7 +176,8 @@ struct ClusterState {
   std::map<Requirement, Time> requirements_awaited;  // The same for templates.
   // The hosts that Ceph does not answer while it answers another one, and since when.
   std::map<HostId, Time> cut_from_ceph;
-  // Failover is suspended if a larger share of the hosts is away. From 0 to 1. (rule 19)
+  // Failover is suspended if a larger share of the hosts is away. From 0 to 1.
+  // (rule 19: mass-failure protection)
   double mass_failure_share = 0.5;
   int starts_max = 0;       // The limit of VMs that start or boot at once; 0 means no limit.
   int host_starts_max = 0;  // The same for each host.
@@ -184,7 +187,8 @@ struct ClusterState {
   std::optional<Move> move;          // Rebalancing moves one VM at a time.
   std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
   bool maintenance = false;          // The whole cluster is in maintenance.
-  bool network_maintenance = false;  // Outages are planned, and are no fault of a host. (rule 34)
+  // Outages are planned, and are no fault of a host. (rule 34: long leases)
+  bool network_maintenance = false;
   Time now{};               // The leader's monotonic clock. Every Time in this struct is on it.
   int disabled_clause = 0;  // For tests only: see ignores_clause().
   CloudState cloud{};
@@ -200,16 +204,18 @@ struct ClusterState {
   std::set<InstanceName> overdue{};     // Only the status uses them. (monitor/status/overdue.hpp)
   std::set<ResourceName> backing_up{};  // A backup or a clone is reading their disks.
   std::map<ResourceName, Quarantined> quarantined{};
-  Duration failover_delay{};  // For the roles that set none. (rule 33)
+  Duration failover_delay{};  // For the roles that set none. (rule 33: failover delay)
   // The hosts that are missing since a loss of quorum, and whose VMs may only be paused.
   std::optional<FullOutage> quorum_grace{};
-  std::map<InstanceName, ReleaseRecord> releases{};  // From the catalog. (rule 35)
+  // From the catalog. (rule 35: release from self-fencing)
+  std::map<InstanceName, ReleaseRecord> releases{};
   // What controllers measure now. Plans read only what the catalog has recorded of it.
   HostFaults host_faults{};
   // Only the prediction of recovery times reads these three. The history may be null.
   std::shared_ptr<const RecoveryHistory> recovery_history{};
-  Duration time_to_loss{};          // From the failure of a host until it is lost.
-  Duration time_to_disk_release{};  // From then until its shared disks are free. (rule 14)
+  Duration time_to_loss{};  // From the failure of a host until it is lost.
+  // From then until its shared disks are free. (rule 14: lost and stopped hosts)
+  Duration time_to_disk_release{};
 
   // Returns the desired and the quarantined resources, which all keep their addresses and disks.
   [[nodiscard]] std::vector<const DesiredResource*> declared() const {
@@ -245,7 +251,8 @@ struct ClusterState {
     return action_failures.empty() ? nullptr
                                    : find_value(action_failures, action_key(name, on, work));
   }
-  // True if the hosts may know more of the resource than the recovered catalog does. (rule 22)
+  // True if the hosts may know more of the resource than the recovered catalog does.
+  // (rule 22: bootstrap and recovery)
   [[nodiscard]] bool may_be_newer_than_catalog(const ResourceName& resource) const {
     return recovered && !recovered->settled.contains(resource);
   }

@@ -30,7 +30,7 @@ struct ImageCopy {
   bool operator==(const ImageCopy&) const = default;
 };
 
-// A host's part as the cloud gateway. (rule 27)
+// A host's part as the cloud gateway. (rule 27: cloud gateway)
 struct GatewayReport {
   bool open = false;
   std::vector<Observed> guests{};                   // The connected cloud instances, by name.
@@ -107,7 +107,7 @@ enum class HostState { online, unreachable, lost, stopped };
   return names[static_cast<int>(state)];
 }
 
-// Which VMs of a lost host have certainly stopped. (rule 14)
+// Which VMs of a lost host have certainly stopped. (rule 14: lost and stopped hosts)
 enum class FencingStatus {
   lease_expired,   // VMs with local disks, which the guard has paused.
   disks_released,  // Also VMs with shared disks, which the guard has killed.
@@ -142,7 +142,8 @@ struct HostFacts {
   // When the status becomes `disks_released` by timeout; 0 means never.
   Time disks_released_at{};
   // When an unreachable host must be fenced, because its guard was down at its last heartbeat and
-  // it cannot become lost by timeout. It is 0 for other hosts. (rules 13, 14)
+  // it cannot become lost by timeout. It is 0 for other hosts.
+  // (rule 13: self-fencing; rule 14: lost and stopped hosts)
   Time fencing_due{};
   // An administrator confirmed the loss, so mass-failure protection allows the failover.
   bool confirmed_lost = false;
@@ -152,7 +153,7 @@ struct HostFacts {
   bool added = false;      // It has not been seen since it became a member, so it has no VMs.
   bool unjoined = false;   // Not seen since the cluster's recovery. It stays unreachable.
   // Its agent stopped while it had no VM and no command, so `instances_at_stop` are only disks. The
-  // planner gets such a host as lost and fenced, without a confirmation. (rule 28)
+  // planner gets such a host as lost and fenced, without a confirmation. (rule 28: host shutdown)
   bool vacated = false;
   std::string zone{};  // Its rack or room. A host without one fails independently of all others.
 };
@@ -169,13 +170,14 @@ struct HostView : HostFacts, HostInventory {
   bool maintenance = false;  // The host is monitored, but gets no actions.
   Time maintenance_ended{};  // The end of its or the network's last maintenance in this term.
   // Set while the host is about to be powered off, and `drain` is then set too. Its VMs are
-  // live-migrated until this time, and shut down afterward. (rule 28)
+  // live-migrated until this time, and shut down afterward. (rule 28: host shutdown)
   std::optional<Time> shutdown_at{};
   // These two are only for a vacated host. Its stateless VMs wait for their disks until the end of
   // the boot grace period. Its replicas are still served if nothing but its agent was stopped.
   Time boot_grace_end{};
   bool serves_replicas = false;
-  // When `failover_delay` began: at the host's loss, or earlier if it is flapping. (rule 33)
+  // When `failover_delay` began: at the host's loss, or earlier if it is flapping.
+  // (rule 33: failover delay)
   std::optional<Time> lost_at{};
   // A degraded host is the last choice for anything new. (docs/design/DEGRADED_HOSTS.md)
   std::optional<HostFault::Kind> degraded{};

@@ -52,7 +52,7 @@ struct Instance : VmSettings {
 };
 
 // True when a VM or a disk with the instance's name and this incarnation is not the instance's own,
-// but is left from a deleted resource. (docs/design/STORAGE.md, D5)
+// but is left from a deleted resource. (rule D5: no inherited disks)
 [[nodiscard]] inline bool is_predecessor(const Instance& instance, const Incarnation& incarnation) {
   return incarnation < instance.since && incarnation != Incarnation{};
 }
@@ -74,7 +74,8 @@ struct Instance : VmSettings {
 }
 
 // True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
-// then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)
+// then fenced like a VM on a shared disk: pausing it does not release them.
+// (rule 14: lost and stopped hosts)
 [[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
   const StorageTraits storage = storage_traits(instance.disk);
   const std::size_t fenced_by_ceph = uses_pool(instance) ? 1 : 0;

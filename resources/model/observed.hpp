@@ -16,7 +16,8 @@
 
 namespace cierzo {
 
-// Unknown is not absent: nothing is started or destroyed because a VM is unknown. (rule 18)
+// Unknown is not absent: nothing is started or destroyed because a VM is unknown.
+// (rule 18: unknown is not down)
 enum class Presence { absent, present, unknown };
 enum class RunState { running, paused, stopping, shut_off, crashed };
 // `flapping` means that the health check alternates, so that single results are ignored.
@@ -33,8 +34,9 @@ enum class Readiness {
   ready,  // It runs commands.
 };
 
-// The state of a live migration's destination VM (rule 24). `coming`: it is incomplete, and stays
-// so if the VM is gone. `whole`: it is complete and paused, and has never run here.
+// The state of a live migration's destination VM (rule 24: migration switchover). `coming`: it is
+// incomplete, and stays so if the VM is gone. `whole`: it is complete and paused, and has never run
+// here.
 enum class Arrival { no, coming, whole };
 
 // The consecutive failures of one operation on a host.
@@ -85,7 +87,7 @@ struct Joined {
   bool operator==(const Joined&) const = default;
 };
 
-// An outgoing live migration, as its source host reports it. (rule 24)
+// An outgoing live migration, as its source host reports it. (rule 24: migration switchover)
 struct Leave {
   // `in_progress`: the VM still runs here. `left`: the VM has certainly arrived complete, and at
   // most its old disk remains here.
@@ -134,8 +136,8 @@ struct Observed {
   std::string checks_digest;  // The current SetHealthChecks, or empty.
   std::map<RoleName, RoleObserved> roles;
   std::vector<Joined> joined;  // Sorted by `on` and member.
-  // The next four come from the VM's metadata. Fencing uses them, not what is declared now. (rule
-  // 14)
+  // The next four come from the VM's metadata. Fencing uses them, not what is declared now.
+  // (rule 14: lost and stopped hosts)
   std::set<RoleName> role_names;
   OnIsolation on_isolation = OnIsolation::pause;
   Disk disk = Disk::local;
@@ -145,7 +147,7 @@ struct Observed {
   Failure resume;               // Failed resumes, and disk errors that paused the VM again soon.
   int resets = 0;               // VM resets since all roles were last healthy for long enough.
   // Set if the VM is the destination of a live migration and has never run here. If the VM is
-  // absent, its remains must be removed and do not count as a disk. (rule 24)
+  // absent, its remains must be removed and do not count as a disk. (rule 24: migration switchover)
   Arrival arrival = Arrival::no;
   Leave leave;
   PrimaryState primary;
@@ -159,9 +161,10 @@ struct Observed {
   bool disk_unfit = false;  // The last start found the disk damaged or outdated. `start` says how.
   // Those of the VM's interfaces about which the host has something to say.
   std::vector<ObservedInterface> interfaces{};
-  std::string last_reset{};            // VmMetadata::last_reset
-  Guarding guarding = Guarding::none;  // Read from the guard for each report. (rule 35)
-  bool crashed = false;                // The last VM has ended, although no command was to end it.
+  std::string last_reset{};  // VmMetadata::last_reset
+  // Read from the guard for each report. (rule 35: release from self-fencing)
+  Guarding guarding = Guarding::none;
+  bool crashed = false;          // The last VM has ended, although no command was to end it.
   std::string watchdog_reset{};  // The ID of a reset by the VM's watchdog in the last minutes.
   std::string storage_class{};   // These two are as in DiskUse, if there is an `overlay`.
   int moved_percent = 0;

@@ -36,7 +36,8 @@ enum class ReasonCode {
   cloud_termination,  // The cloud has yet to confirm that the instance is terminated.
 
   // Something has failed.
-  host_unreachable,  // The host does not answer, or the VM may run on such a host. (rule 18)
+  // The host does not answer, or the VM may run on such a host. (rule 18: unknown is not down)
+  host_unreachable,
   guest_unresponsive,
   start_failed,  // Configuring the guest or starting a role failed, or an output is missing.
   health_check_failed,
@@ -67,10 +68,13 @@ enum class ReasonCode {
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   resize_blocked,  // The VM serves, but cannot get its new sizes.
   circuit_breaker_open,
-  mass_failure,  // Mass-failure protection prevents the failover. (rule 19)
+  // Mass-failure protection prevents the failover. (rule 19: mass-failure protection)
+  mass_failure,
   boot_grace_period,  // A host that is off and may have the disk is awaited.
-  kept_after_recovery,  // An undeclared VM or disk predates the cluster's recovery. (rule 22)
-  quarantined,  // Its resource has triggered a bug, or the leader is in safe mode. (rule 31)
+  // An undeclared VM or disk predates the cluster's recovery. (rule 22: bootstrap and recovery)
+  kept_after_recovery,
+  // Its resource has triggered a bug, or the leader is in safe mode. (rule 31: quarantine)
+  quarantined,
   affinity_violated,  // The VM runs on a host that one of its rules excludes.
 
   // Remarks on a VM that runs.

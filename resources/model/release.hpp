@@ -1,4 +1,5 @@
-// The values of rule 35: a VM that can never fail over is released from self-fencing. Pure.
+// The values with which a VM that can never fail over is exempted from pausing. Pure.
+// (rule 35: release from self-fencing)
 #pragma once
 #include <set>
 #include <string>

@@ -170,9 +170,10 @@ struct VmSettings {
   Firmware firmware = Firmware::bios;
   bool tpm = false;
   Display display = Display::none;
-  std::vector<std::string> cdroms{};         // The names of ISO images in the image directory.
-  bool standby = false;                      // Each instance has a second, booted VM (standby.hpp).
-  std::optional<Duration> failover_delay{};  // None selects the cluster's. (rule 33)
+  std::vector<std::string> cdroms{};  // The names of ISO images in the image directory.
+  bool standby = false;               // Each instance has a second, booted VM (standby.hpp).
+  // None selects the cluster's. (rule 33: failover delay)
+  std::optional<Duration> failover_delay{};
   std::string storage_class{};    // Of the root disk and all volumes. Empty is the default class.
   std::string cpu_model{};        // Empty means the template's CPU, or else `common_cpu_model`.
   std::string machine_version{};  // Such as "7.2". Empty means the template's, or the pinned one.

@@ -57,7 +57,8 @@ inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 }
 
 // True when these failed starts make another host the better choice. A start that hangs takes
-// minutes, so it gets no second attempt. If it ends after all, its VM stays paused. (rule 17)
+// minutes, so it gets no second attempt. If it ends after all, its VM stays paused.
+// (rule 17: command fencing)
 [[nodiscard]] inline bool needs_other_host(const Failure& start) {
   return start.count >= starts_before_other_host || start.timed_out;
 }

@@ -1,5 +1,5 @@
 // A standby is a second, booted VM of an instance on another host. It has neither the address nor
-// the volumes until it takes over. Pure. (docs/design/LEADERSHIP.md, rule 29)
+// the volumes until it takes over. Pure. (rule 29: standby takeover)
 #pragma once
 #include <string>
 

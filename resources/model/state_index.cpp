@@ -193,7 +193,8 @@ StateIndex::StateIndex(const ClusterState& cluster)
     if (!on || std::holds_alternative<CopyImage>(work) || is_for_standby(work)) continue;
     if (std::holds_alternative<CancelMigration>(work)) continue;  // It must not hide the migration.
     if (std::holds_alternative<SetGuarding>(work)) continue;
-    if (on->disk_health.fenced.contains(command.action.instance)) continue;  // rule 37.4
+    // See rule 37.4 (ignoring the hung host).
+    if (on->disk_health.fenced.contains(command.action.instance)) continue;
     if (std::holds_alternative<Replicate>(work)) {
       replicating_.emplace(command.action.instance.value, &command.action);
       if (!is_promotion(work)) continue;
@@ -309,7 +310,8 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.left = &seen;
   }
   const bool skips_fencing = on->disk_health.hung && ignores_clause(cluster_, 3, 37);
-  if (on->disk_health.fenced.contains(seen.name) || skips_fencing) return;  // rule 37.3
+  // See rule 37.3 (fencing a hung VM).
+  if (on->disk_health.fenced.contains(seen.name) || skips_fencing) return;
   if (on->state == HostState::lost) {
     if (seen.presence == Presence::absent && !seen.overlay) return;
     if (seen.arrival == Arrival::no) {
@@ -431,7 +433,8 @@ Copies StateIndex::copies_from(std::size_t first, const Instance& instance) cons
     const HostView* on = host(seen->host);
     const bool unseen = on && on->state != HostState::lost && seen->presence != Presence::absent &&
                         (!answers(*on) || seen->presence == Presence::unknown);
-    // The destination of a live migration has the same incarnation, but has never run. (rule 24)
+    // The destination of a live migration has the same incarnation, but has never run.
+    // (rule 24: migration switchover)
     const bool is_other = seen->arrival == Arrival::no;
     const Incarnation& live = copies.live.front()->incarnation;
     return unseen && (seen->incarnation > live || (is_other && seen->incarnation == live));

@@ -1,5 +1,6 @@
 // Indexes the cluster state by instance and by host. Above all, it determines whether a VM of an
-// instance may exist where the leader cannot see it. (rules 14, 15, 18)
+// instance may exist where the leader cannot see it. (rule 14: lost and stopped hosts; rule 15:
+// inherited host leases; rule 18: unknown is not down)
 #pragma once
 
 #include <cstdint>
@@ -17,7 +18,7 @@ struct Copies {
   std::vector<const Observed*> live;   // VMs on responsive hosts, newest first.
   std::vector<const Observed*> disks;  // Disks without a VM on responsive hosts, newest first.
   // Destinations of live migrations on responsive hosts, complete ones first. They have never run,
-  // and count neither as a VM nor as a disk. (rule 24)
+  // and count neither as a VM nor as a disk. (rule 24: migration switchover)
   std::vector<const Observed*> arrivals;
   const Observed* left = nullptr;      // The source of the newest completed live migration.
   std::vector<const Observed*> tried;  // All entries of responsive hosts, with failed starts.
@@ -30,7 +31,7 @@ struct Copies {
   // without a guard.
   const HostView* unfenced = nullptr;
   // The lost host on which a released VM may still run. `unknown` is then set. Cutting its power
-  // would only end the service, so it is not `unfenced`. (rule 35)
+  // would only end the service, so it is not `unfenced`. (rule 35: release from self-fencing)
   const HostView* released_on = nullptr;
   std::string unknown;          // Why it may run where the leader cannot see it; usually empty.
   bool newest_is_live = false;  // live.front() is newer than every unknown VM.
@@ -92,16 +93,19 @@ class ObservedByName {
   std::vector<std::size_t> next_;
 };
 
-// True when the VM may still run on a lost host, or still have its shared storage open. (rule 14)
+// True when the VM may still run on a lost host, or still have its shared storage open.
+// (rule 14: lost and stopped hosts)
 [[nodiscard]] bool may_run_on(const HostView& lost, const Observed& vm);
 [[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
 
-// True when the host's fencing is confirmed, or it was removed from the cluster (null). (rule 14)
+// True when the host's fencing is confirmed, or it was removed from the cluster (null).
+// (rule 14: lost and stopped hosts)
 [[nodiscard]] bool is_certainly_off(const HostView* host);
 
 // Explains why StateIndex::answers() is false for a host that is neither lost nor stopped.
 [[nodiscard]] std::string why_unreachable(const HostView& host);
-// True if the VM's storage class is hung, while its host works with the others. (rule 37.7)
+// True if the VM's storage class is hung, while its host works with the others.
+// (rule 37.7: suspended storage classes)
 [[nodiscard]] bool is_in_suspended_class(const HostView& host, const Observed& vm);
 [[nodiscard]] std::string describe_suspension(const HostView& host, const Observed& vm);
 

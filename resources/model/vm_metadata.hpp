@@ -68,7 +68,8 @@ struct VmMetadata {
   bool booted = false;       // The checks from the host have passed since the guest last booted.
   int resizes = 0;           // The number of live changes of its sizes.
   std::string last_reset{};  // ResetVm::request of the last reset that a user has asked for.
-  bool standby = false;      // It is a standby, and not yet the VM of its instance. (rule 29)
+  // It is a standby, and not yet the VM of its instance. (rule 29: standby takeover)
+  bool standby = false;
 };
 
 }  // namespace cierzo

@@ -23,7 +23,8 @@ namespace cierzo {
 struct HypervisorProcess {
   std::int64_t pid = 0;       // Zero when it has ended, or when VMs have no process.
   std::uint64_t started = 0;  // Ticks since boot, as in /proc/PID/stat.
-  bool dma = false;           // It has devices that write to memory by themselves (vfio). (rule 14)
+  // It has devices that write to memory by themselves (vfio). (rule 14: lost and stopped hosts)
+  bool dma = false;
   bool operator==(const HypervisorProcess&) const = default;
 };
 
@@ -134,19 +135,20 @@ class ComputeDriver {
   [[nodiscard]] virtual std::vector<OriginalVm> hold_originals(
       const std::vector<std::string>& uuids) = 0;
 
-  // Creates a transient VM, paused: its CPUs do not run before run() (rule 17). Creates its disk if
-  // there is none or `new_disk` is set, and retains a disk that the new one supersedes. Fails
-  // with `already_exists` when the name is taken. If StartVm::standby can take over, it becomes
-  // that paused VM. Otherwise the instance's standby is removed first.
+  // Creates a transient VM, paused: its CPUs do not run before run() (rule 17: command fencing).
+  // Creates its disk if there is none or `new_disk` is set, and retains a disk that the new one
+  // supersedes. Fails with `already_exists` when the name is taken. If StartVm::standby can take
+  // over, it becomes that paused VM. Otherwise the instance's standby is removed first.
   [[nodiscard]] virtual Outcome create(const StartVm& start) = 0;
   // Boots a standby. Only the guest channel reaches it; for the other calls, the instance has no
-  // VM. Fails with `already_exists` while the instance has a VM or a disk here. (rule 29)
+  // VM. Fails with `already_exists` while the instance has a VM or a disk here.
+  // (rule 29: standby takeover)
   [[nodiscard]] virtual Outcome start_standby(const StartStandby& start) = 0;
   // Removes the standby with its disk, unless it is a later one. Succeeds when there is none.
   [[nodiscard]] virtual Outcome stop_standby(const InstanceName& name,
                                              const Incarnation& incarnation) = 0;
   // Finds the process of the VM with this incarnation, which the guard must get before the CPUs run
-  // (rule 17). Fails when there must be a process and it cannot be found.
+  // (rule 17: command fencing). Fails when there must be a process and it cannot be found.
   [[nodiscard]] virtual Outcome find_process(const InstanceName& name,
                                              const Incarnation& incarnation,
                                              HypervisorProcess& found) = 0;
@@ -156,7 +158,8 @@ class ComputeDriver {
   [[nodiscard]] virtual Outcome suspend(const InstanceName& name,
                                         const Incarnation& incarnation) = 0;
   // Writes the new incarnation of a VM that is about to be resumed. It works while the VM's process
-  // is stopped, and succeeds when the VM has that incarnation already. (rule 16)
+  // is stopped, and succeeds when the VM has that incarnation already.
+  // (rule 16: resume and incarnations)
   [[nodiscard]] virtual Outcome renew(const InstanceName& name, const Resume& resume) = 0;
   // Asks the guest to power off, by ACPI and through its guest channel. Does not wait for it.
   [[nodiscard]] virtual Outcome shutdown(const InstanceName& name,

@@ -1,5 +1,5 @@
 // The calls that must work while the file system of the host's disks hangs. They use neither that
-// file system nor the hypervisor, and do not throw. (rule 37)
+// file system nor the hypervisor, and do not throw. (rule 37: hung disks)
 #pragma once
 #include <map>
 #include <set>

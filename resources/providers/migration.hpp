@@ -1,5 +1,5 @@
-// Live migration, an optional capability of a compute driver (rule 24). No call waits for the end
-// of a migration. drivers.hpp has the rules for threads and errors.
+// Live migration, an optional capability of a compute driver (rule 24: migration switchover). No
+// call waits for the end of a migration. drivers.hpp has the rules for threads and errors.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -57,7 +57,8 @@ class Migration {
   // disk is copied, and a durable record that the VM has yet to arrive. The record is removed by
   // ComputeDriver::renew() or with the disk. Refuses when there is a VM of that name, or a disk
   // without such a record. Sets `destination` to opaque text for the source's migrate(). A VM
-  // with a replicated disk gets the files of the replica of that generation instead. (rule 25.13)
+  // with a replicated disk gets the files of the replica of that generation instead.
+  // (rule 25.13: migration onto a replica)
   [[nodiscard]] virtual Outcome expect(const StartVm& like, std::uint64_t disk_bytes,
                                        std::uint64_t replica, std::string& destination) = 0;
 

@@ -1,5 +1,6 @@
-// Replicated disks, an optional capability of a compute driver (rule 25). ComputeDriver::poll()
-// reports the replicas and the links. drivers.hpp has the rules for threads and errors.
+// Replicated disks, an optional capability of a compute driver (rule 25: disk replication).
+// ComputeDriver::poll() reports the replicas and the links. drivers.hpp has the rules for threads
+// and errors.
 #pragma once
 #include <cstdint>
 
@@ -8,7 +9,7 @@
 
 namespace cierzo {
 
-// True when this `detach` gives up the link of that generation. (rule 25.2)
+// True when this `detach` gives up the link of that generation. (rule 25.2: drop before detach)
 [[nodiscard]] inline bool is_detached_by(const Replicate& detach, std::uint64_t generation) {
   return generation < detach.generation && !detach.generations.contains(generation);
 }
@@ -38,7 +39,7 @@ class Replication {
 
   // Flushes the attached replicas, and clears the bits of the blocks that they then have on their
   // disks, if that is worthwhile. Call it every few seconds. A failure leaves the bits.
-  // (rule 25.11)
+  // (rule 25.11: dirty bitmaps)
   virtual void shrink_bitmaps(const InstanceName& name) = 0;
 };
 

@@ -203,7 +203,8 @@ std::string Context::describe_retry(const std::string& what, const Failure& fail
 
 std::string Context::describe_progress(const Action& action) const {
   const HostView* on = index.host(action.on);
-  // A host cannot see that a command has ended until its hypervisor answers. (rule 17)
+  // A host cannot see that a command has ended until its hypervisor answers.
+  // (rule 17: command fencing)
   const bool is_stuck = on && on->state == HostState::online && !on->hypervisor_answers;
   return progress_of(action.work, index.host_name(action.on)) +
          (is_stuck ? "; " + why_unreachable(*on) : "");

@@ -74,9 +74,10 @@ class Context {
   }
   [[nodiscard]] Subject subject(std::size_t resource, std::size_t which) const;
 
-  // Adds an action to the plan. The instance waits instead if the host does not answer (rule 18) or
-  // is in maintenance, if a concurrency limit is reached, or if the action is backing off. For a
-  // cloud instance `on` is zero: the action goes to the gateway, and a StopVm becomes terminate().
+  // Adds an action to the plan. The instance waits instead if the host does not answer (rule 18:
+  // unknown is not down) or is in maintenance, if a concurrency limit is reached, or if the action
+  // is backing off. For a cloud instance `on` is zero: the action goes to the gateway, and a StopVm
+  // becomes terminate().
   Decision emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
                 bool despite_maintenance = false);
   // Gives up the instance's launch, which must exist.
@@ -90,7 +91,8 @@ class Context {
   Decision wait_for_command(const Action& sent);
   // Makes the instance wait for something that the cluster lacks. Its resource is then degraded.
   Decision block(const InstanceName& instance, ReasonCode code, std::string text);
-  // Blocks the instance if mass-failure protection forbids its failover. (rule 19)
+  // Blocks the instance if mass-failure protection forbids its failover.
+  // (rule 19: mass-failure protection)
   Decision block_in_mass_failure(const Subject& s);
   // Makes the instance wait while the failure of `what` is backing off, and passes otherwise.
   Decision back_off(const InstanceName& instance, const std::string& what, const Failure& failure);

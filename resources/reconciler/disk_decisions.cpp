@@ -179,7 +179,8 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   }
   if (!copies.unknown.empty()) return refuse_while_unknown(name, copies);
   if (auto refusal = protect_replica(cluster, index, record, awaited.has_value())) return *refusal;
-  // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
+  // A guard only pauses such a VM, which then still has its external disks open.
+  // (rule 14: lost and stopped hosts)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
       lost && lost->state == HostState::lost && lost->fencing_status != FencingStatus::proven &&
       !instance.external_disks.empty()) {

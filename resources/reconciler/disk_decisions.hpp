@@ -22,7 +22,7 @@ struct DiskDecision {
 [[nodiscard]] DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& instance);
 
 // Asks the planner to make a replica the instance's disk: the one that is in sync or, with `force`,
-// the newest complete one. Refuses while the VM runs or may run. (rule 25.3)
+// the newest complete one. Refuses while the VM runs or may run. (rule 25.3: promotion)
 [[nodiscard]] DiskDecision request_promotion(const ClusterState& cluster,
                                              const InstanceName& instance, bool force);
 

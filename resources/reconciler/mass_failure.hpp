@@ -1,6 +1,6 @@
-// Mass-failure protection (rule 19). When too many hosts fail at once, a switch is the likelier
-// cause. Failover is then suspended until they return or an administrator confirms their loss, so
-// that VMs do not run twice and the remaining hosts are not overloaded.
+// Implements rule 19 (mass-failure protection). When too many hosts fail at once, a switch is the
+// likelier cause. Failover is then suspended until they return or an administrator confirms their
+// loss, so that VMs do not run twice and the remaining hosts are not overloaded.
 //
 // It depends only on the hosts' states, so a new leader reaches the same result. There is no time
 // window: a host counts until it returns or its loss is confirmed (agentctl host confirm-lost). A

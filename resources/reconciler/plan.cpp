@@ -229,7 +229,7 @@ Decision stop_before_power_off(Context& ctx, const Subject& s) {
   return ctx.emit(s.name, s.vm->host, make_stop(s.instance, *s.vm), "its host is shutting down");
 }
 
-// The steps of a quarantined instance keep its VM running, and start none. (rule 31)
+// The steps of a quarantined instance keep its VM running, and start none. (rule 31: quarantine)
 constexpr Step quarantine_table[] = {
     {When::always, [](Steps& x, auto& s) { return x.redundancy.drop_lost_replicas(s); }},
     {When::always,
@@ -265,7 +265,7 @@ void plan_quarantined(Steps& steps, const DesiredResource& desired) {
                     desired.wanted[which],
                     ctx.index.copies(instance),
                     ctx.cluster.ensure_of(desired, instance.name)};
-    // No VM runs during a promotion. (rule 25.3)
+    // No VM runs during a promotion. (rule 25.3: promotion)
     if (s.copies.launch || ctx.disk_record(s).replication.state == ReplicationState::promoting)
       continue;
     take_first_step(quarantine_table, steps, s);

@@ -22,7 +22,7 @@ struct Blocked {
 };
 
 // An undeclared VM or disk that is left alone. It predates the cluster's recovery, and its resource
-// has not been applied or deleted since. (rule 22)
+// has not been applied or deleted since. (rule 22: bootstrap and recovery)
 struct Kept {
   InstanceName instance;
   HostId host;
@@ -44,7 +44,8 @@ struct Leaving {
   std::string reason;       // Why it waits or is blocked. Otherwise at most a remark.
   bool live = false;        // It is live-migrated.
   ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
-  bool has_turn = false;  // Its live migration begins once the VM is guarded. (rule 35.5)
+  // Its live migration begins once the VM is guarded. (rule 35.5: guarding again)
+  bool has_turn = false;
   // No replica's host can take the VM, so a full copy replaces its replicated disk on this host.
   bool replaces_copy = false;
   std::string restart{};  // Why the move restarts the running VM; empty if it is not known to.
@@ -77,7 +78,8 @@ struct Termination {
   std::string reason;
 };
 
-// Changes to the launches, which the leader stores before it calls a cloud. (rule 26)
+// Changes to the launches, which the leader stores before it calls a cloud.
+// (rule 26: cloud launches)
 struct CloudPlan {
   std::vector<LaunchOrder> launches;
   std::vector<Termination> terminations;
@@ -99,7 +101,8 @@ struct Plan {
   std::vector<Blocked> blocked;
   // The time of the next plan at the latest, when a backoff or a timeout ends.
   std::optional<Time> requeue_at;
-  // Why mass-failure protection prevents failover; empty when it does not. (rule 19)
+  // Why mass-failure protection prevents failover; empty when it does not.
+  // (rule 19: mass-failure protection)
   std::string mass_failure;
   // The circuit breakers to store in the catalog, and those to delete.
   std::vector<CircuitBreaker> opened;
@@ -111,7 +114,8 @@ struct Plan {
   // sent before the record of its instance is stored.
   std::vector<DiskRecord> disk_records;
   // The hosts to fence: lost ones whose VMs may still run, and unreachable ones that had no guard.
-  // It is empty while too many hosts are unreachable. (rules 14, 19)
+  // It is empty while too many hosts are unreachable.
+  // (rule 14: lost and stopped hosts; rule 19: mass-failure protection)
   std::set<HostId> hosts_to_fence;
   std::vector<Kept> kept;  // Each of them is also in `blocked`.
   std::vector<Leaving> leaving;
@@ -122,7 +126,8 @@ struct Plan {
   std::map<InstanceName, RequestOutcome> requests;  // Those of ClusterState::requests that ended.
   std::map<ResourceName, Leases> new_leases{};  // Each replaces Resource::leases in the catalog.
   std::map<InstanceName, StandbyStatus> standbys{};  // Of the instances that are to have one.
-  // Release records to store or delete. They precede actions as `disk_records` do. (rule 35)
+  // Release records to store or delete. They precede actions as `disk_records` do.
+  // (rule 35: release from self-fencing)
   std::vector<ReleaseRecord> releases{};
   // The SetGuarding commands. They change nothing in a VM, so no status or event shows them.
   std::vector<Action> guarding{};
@@ -130,7 +135,8 @@ struct Plan {
 
 // The same state always gives the same plan. Nothing is done to an unknown instance, and no
 // instance is started twice. A start is planned only when every host that may have the instance
-// has reported or is lost (rules 14, 15). Planning again after applying a plan gives no action.
+// has reported or is lost (rule 14: lost and stopped hosts; rule 15: inherited host leases).
+// Planning again after applying a plan gives no action.
 [[nodiscard]] Plan plan(const ClusterState& cluster);
 
 // Returns the entries that `agentctl retry` stores: a reset breaker for each role that has a

@@ -85,7 +85,8 @@ namespace cierzo {
                                                         const std::string& inputs);
 
 // True when the VM or disk predates the cluster's recovery, and its resource has not been applied
-// or deleted since. That is assumed of a disk whose age and resource are unknown. (rule 22)
+// or deleted since. That is assumed of a disk whose age and resource are unknown.
+// (rule 22: bootstrap and recovery)
 [[nodiscard]] bool predates_recovery(const Observed& seen,
                                      const std::optional<Recovered>& recovered);
 

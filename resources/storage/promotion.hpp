@@ -1,5 +1,5 @@
 // The changes of a ReplicationRecord, and the questions that decide on a promotion. Pure.
-// (docs/design/LEADERSHIP.md, rule 25)
+// (rule 25: disk replication)
 //
 // The leader stores one change at a time, each made from the stored record, and sends no command
 // that depends on a change before a quorum has it. Degrading and promoting both leave `in_sync` and
@@ -25,7 +25,8 @@ namespace cierzo {
 }
 
 // The lowest generation that this cluster has assigned itself. A recovered catalog may be older
-// than the disks, so what it says about a lower generation is not trusted. (rule 25.6)
+// than the disks, so what it says about a lower generation is not trusted.
+// (rule 25.6: replicas after a recovery)
 [[nodiscard]] std::uint64_t first_trusted_generation(const ClusterState& cluster);
 
 // The record's replica on that host, or the one that is not in sync yet. They may be nullptr.
@@ -44,19 +45,19 @@ void drop_replica(const ClusterState& cluster, const StateIndex& index, DiskReco
 void degrade(const ClusterState& cluster, const StateIndex& index, DiskRecord& record);
 
 // Calls degrade() because another VM is about to use the disk, and notes which copies are current
-// until then. `next` is to become DiskRecord::incarnation. (rule 25.15)
+// until then. `next` is to become DiskRecord::incarnation. (rule 25.15: saved blocks)
 void degrade_for_start(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                        const Incarnation& next);
 // Takes that note from all copies but those with `kept`, because the disk has changed unrecorded.
 // Without `kept`, it was changed on purpose, so no copy is audited at all.
 void outdate_former_copies(ReplicationRecord& record, const Incarnation& kept = {});
 
-// Notes that the VM is attached to the replica that was syncing. (rule 25.1)
+// Notes that the VM is attached to the replica that was syncing. (rule 25.1: in sync after attach)
 void note_in_sync(ReplicationRecord& record);
 
 // Raises the generation to the first of a new timeline, because the instance continues on a disk
 // that may lack data of its replicas. The record must not name a current replica. A second call
-// changes nothing. (rule 25.5)
+// changes nothing. (rule 25.5: keeping old replicas)
 void begin_timeline(ReplicationRecord& record);
 
 // Makes the record name this replica as the instance's next disk. With `disk_is_sound`, the present
@@ -65,14 +66,15 @@ void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskR
                      const HostedReplica& replica, bool disk_is_sound = false);
 
 // Makes the replica on that host the instance's next disk, because a VM has migrated onto it.
-// Precondition: it is in sync, and the source has confirmed the migration. (rule 25.13)
+// Precondition: it is in sync, and the source has confirmed the migration.
+// (rule 25.13: migration onto a replica)
 void hand_over(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                HostId host);
 // Returns Resume::replicas from then until a VM has run. It is empty for any other record or host.
 [[nodiscard]] std::set<std::uint64_t> replicas_handed_over(const DiskRecord& record, HostId host);
 
 // The generation of a replica that is in sync, or that was in sync before a start whose VM has
-// not run. It is 0 if there is none. (rule 25.8)
+// not run. It is 0 if there is none. (rule 25.8: failing primary)
 [[nodiscard]] std::uint64_t generation_with_all_writes(const ClusterState& cluster,
                                                        const DiskRecord& record);
 // Such a replica whose host answers, or nullptr.
@@ -83,13 +85,13 @@ void hand_over(const ClusterState& cluster, const StateIndex& index, DiskRecord&
 // That replica of the instance if its host has reported it, or nullptr.
 [[nodiscard]] const HostedReplica* find_replica(const StateIndex& index, const InstanceName& name,
                                                 const RecordedReplica& recorded);
-// The record's replicas that are in sync and whose hosts answer. (rule 25.3)
+// The record's replicas that are in sync and whose hosts answer. (rule 25.3: promotion)
 [[nodiscard]] std::vector<const HostedReplica*> find_replicas_in_sync(const StateIndex& index,
                                                                       const DiskRecord& record);
 
 // True when an outdated replica may have data that the disk with this ID lacks, so that it must be
 // retained and not erased: it belongs to a former disk or timeline, or predates a recovery.
-// (rule 25.5)
+// (rule 25.5: keeping old replicas)
 [[nodiscard]] bool may_be_last_copy(const ClusterState& cluster, const ReplicationRecord& record,
                                     const Replica& replica, const std::string& disk_id);
 

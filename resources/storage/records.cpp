@@ -298,7 +298,8 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
 }
 
 void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
-  // A new VM writes to its own disk alone. (rules 25.2, 25.5)
+  // A new VM writes to its own disk alone.
+  // (rule 25.2: drop before detach; rule 25.5: keeping old replicas)
   if (is_new && has_replica(of(instance).replication) && !ignores_clause(cluster_, 2)) {
     DiskRecord& record = edit(instance);
     RecordedReplica current = record.replication.replicas.front();
@@ -407,7 +408,8 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
   }
   if (record.abandoned) return std::nullopt;
   if (record.host == no_host) {
-    // The catalog has lost the record, and the replica may be all that is left. (rule 25.6)
+    // The catalog has lost the record, and the replica may be all that is left.
+    // (rule 25.6: replicas after a recovery)
     const HostedReplica* replica = find_complete_replica(index, instance.name);
     if (replica && copies.live.empty() && copies.disks.empty()) {
       return AwaitedDisk{"no online host has its disk", replica->host->id};

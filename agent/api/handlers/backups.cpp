@@ -1,5 +1,6 @@
 // The requests of `agentctl backup`. A handler that needs the repository answers with `pending`
-// until its query has ended, so that no change begins long after its request. (rule 10)
+// until its query has ended, so that no change begins long after its request.
+// (rule 10: leader lease check)
 #include <algorithm>
 
 #include "agent/api/child.hpp"

@@ -77,7 +77,8 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    std::string body) {
   if (changes.empty()) return call.answer({200, std::move(body)});
-  // A whole catalog must fit into one message, or no new leader could ever recover it. (rule 5)
+  // A whole catalog must fit into one message, or no new leader could ever recover it.
+  // (rule 5: taking office)
   std::size_t bytes = call.cluster.catalog_bytes();
   for (const election::CatalogChange& change : changes) {
     bytes += change.key.size() + change.value.value_or("").size();

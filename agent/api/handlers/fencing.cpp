@@ -53,11 +53,12 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
 
 }  // namespace
 
-// Either all of the hosts are recorded as lost, or none. (rule 14)
+// Either all of the hosts are recorded as lost, or none. (rule 14: lost and stopped hosts)
 void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   Confirmed confirmed = to_confirm({request.hosts().begin(), request.hosts().end()}, hosts);
-  // No guard makes up for a wrong confirmation while a lease is extended. (rule 34.8)
+  // No guard makes up for a wrong confirmation while a lease is extended.
+  // (rule 34.8: fencing during maintenance)
   const election::NetworkMaintenanceStatus network = call.cluster.network_maintenance();
   for (const HostId host : confirmed.fresh) {
     if (!network.unreachable.contains(host)) continue;
@@ -92,7 +93,8 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
                             answer_when_stored(std::move(text), described.answer));
 }
 
-// The record names the agent's run, so that only a later start of the agent ends it. (rule 14)
+// The record names the agent's run, so that only a later start of the agent ends it.
+// (rule 14: lost and stopped hosts)
 void record_stopped_host(const Call& call, HostId host, const std::string& run) {
   const std::string current = call.cluster.agent_run(host);
   if (current.empty())

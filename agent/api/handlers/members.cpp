@@ -15,7 +15,7 @@ namespace {
 
 // Returns the instances that a lost host may still run: those that it reported, and those whose
 // start was sent to it since. Without a report that includes every declared instance that fencing
-// does not stop. (rule 14)
+// does not stop. (rule 14: lost and stopped hosts)
 std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& lost) {
   std::set<std::string> names;
   for (const Observed& observed : cluster.observed) {
@@ -32,7 +32,8 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
     }
   }
   for (const auto& [name, record] : cluster.releases) {
-    if (record.host == lost.id && !is_certainly_off(&lost)) names.insert(name.value);  // rule 35
+    // See rule 35 (release from self-fencing).
+    if (record.host == lost.id && !is_certainly_off(&lost)) names.insert(name.value);
   }
   if (lost.inventory_known) return names;
   for (const DesiredResource* declared : cluster.declared()) {
@@ -88,7 +89,7 @@ ChangeKind::Value change_kind(const HostChange& change) {
 }
 
 // A tested change begins within this time or never. With the time that forwarding allows, that is
-// before a forwarding host reports an unknown outcome. (rule 10)
+// before a forwarding host reports an unknown outcome. (rule 10: leader lease check)
 constexpr Duration tested_change_timeout = AddressTester::answer_timeout + std::chrono::seconds(2);
 constexpr Duration tested_change_retry = std::chrono::milliseconds(50);
 

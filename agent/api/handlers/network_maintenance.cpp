@@ -1,4 +1,5 @@
-// Begins and ends network maintenance, and answers once the hosts have acknowledged. (rule 34)
+// Begins and ends network maintenance, and answers once the hosts have acknowledged.
+// (rule 34: long leases)
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"

@@ -1,4 +1,5 @@
-// Rebuilds the cluster from this host's state after a permanent loss of quorum. (rule 22)
+// Rebuilds the cluster from this host's state after a permanent loss of quorum.
+// (rule 22: bootstrap and recovery)
 #include <algorithm>
 
 #include "agent/api/route_table.hpp"

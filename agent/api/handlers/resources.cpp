@@ -94,7 +94,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   std::vector<election::CatalogChange> changes;
   if (wanted == Ensure::absent) changes = leader.desired().settlement_changes(name);
   if (found == nullptr) {
-    // An undeclared resource may have VMs or disks from before a recovery. (rule 22)
+    // An undeclared resource may have VMs or disks from before a recovery.
+    // (rule 22: bootstrap and recovery)
     if (changes.empty() ||
         std::ranges::count(leader.kept_after_recovery(), name, &Kept::resource) == 0) {
       return call.answer(no_resource(call, leader.desired(), name));

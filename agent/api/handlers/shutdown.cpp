@@ -1,4 +1,4 @@
-// The shutdown of a host or of the whole cluster. (rule 28)
+// The shutdown of a host or of the whole cluster. (rule 28: host shutdown)
 #include <algorithm>
 #include <utility>
 

@@ -17,7 +17,7 @@
 
 namespace cierzo::api {
 
-// Without a leader the view shows what this host knows, and says so. (rule 21)
+// Without a leader the view shows what this host knows, and says so. (rule 21: no quorum)
 StatusView status_without_resources(const Call& call, Leader* leader) {
   StatusView view;
   append(*view.mutable_hosts(), call.cluster.host_rows());

@@ -117,7 +117,7 @@ class Gateway::Exchange : public ConsoleClient, public std::enable_shared_from_t
   }
 
   // After a stall the agent may find old changes whose clients have timed out. Such a client may
-  // have sent another change since, so the old one must not begin. (rule 10)
+  // have sent another change since, so the old one must not begin. (rule 10: leader lease check)
   void on_body(std::string body) {
     if (request_.method == "GET") return dispatch(std::move(body));
     if (gateway_.unconfirmed_bytes_ + body.size() > unconfirmed_bytes_max)

@@ -22,7 +22,7 @@ namespace cierzo::api {
 namespace {
 
 // After a recovery, the admission would adopt the VMs and disks that the catalog has lost. The job
-// would then replace their data, or delete it after a failure. (C3)
+// would then replace their data, or delete it after a failure. (rule C3: cleanup of a failed clone)
 bool has_unlisted_data(const ClusterState& cluster, const DesiredResource& copy) {
   if (!cluster.may_be_newer_than_catalog(copy.resource->name)) return false;
   const auto is_own = [&](const InstanceName& vm) {

@@ -52,7 +52,7 @@ Verdict decide_rehearsal(const std::string& body, jobs::Job job, const std::stri
     rehearsal.set_check_instance(vm->name.value);
   }
   verdict.response.body = row;
-  verdict.changes.clear();  // H1
+  verdict.changes.clear();  // (rule H1: no stored changes)
   verdict.changes.push_back({job_key(job.id()), job.SerializeAsString()});
   return verdict;
 }

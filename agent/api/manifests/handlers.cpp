@@ -74,7 +74,8 @@ void get_manifest(const Call& call, Leader& leader) {
   const Time give_up = call.executor.now() + planning_limit;
   if (!leader.desired().quarantined().contains(name))
     return reply_aside(call, leader, Lane::status, give_up, print);
-  // Printing expands the resource, which may be what has ended an agent before. (rule 31)
+  // Printing expands the resource, which may be what has ended an agent before.
+  // (rule 31: quarantine)
   const Decide decide = [print](const election::Catalog&) {
     return Verdict(ApiResponse{200, print()});
   };
@@ -86,7 +87,8 @@ void get_manifest(const Call& call, Leader& leader) {
 void delete_manifest(const Call& call, Leader& leader) {
   const std::string& name = call.target.name;
   const DesiredResource* found = leader.desired().find_declared({name});
-  // The undeclared VMs that a recovery has kept are deleted only by `agentctl delete`. (rule 22)
+  // The undeclared VMs that a recovery has kept are deleted only by `agentctl delete`.
+  // (rule 22: bootstrap and recovery)
   if (found == nullptr || !has_manifest(*found->resource)) return call.answer(no_manifest(name));
   if (call.target.planned && *call.target.planned != std::to_string(found->resource->revision)) {
     return call.answer(refused(name + " has changed since it was read; nothing was changed", {},

@@ -27,7 +27,7 @@ void add_degradation(api::HostRow& row, const DegradedRecords& degraded);
 
 // Returns the status line for maintenance of the whole cluster. Zero `left` means no end.
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);
-// Returns the status line for network maintenance, or an empty string. (rule 34)
+// Returns the status line for network maintenance, or an empty string. (rule 34: long leases)
 [[nodiscard]] std::string describe_network_maintenance(
     const election::NetworkMaintenanceStatus& status, const election::Members& members);
 

@@ -172,8 +172,8 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_state(from_word(api::HostState::Value_Parse, to_string(host.state)));
   const bool unreachable_or_lost =
       host.state == HostState::unreachable || host.state == HostState::lost;
-  if (unreachable_or_lost && host.unjoined)
-    row.set_state(api::HostState::unjoined);  // Even after its lease has expired. (rule 22)
+  // A host stays unjoined even after its lease has expired. (rule 22: bootstrap and recovery)
+  if (unreachable_or_lost && host.unjoined) row.set_state(api::HostState::unjoined);
   row.set_voter(voter);
   row.set_address(host.address);
   if (unreachable_or_lost) {

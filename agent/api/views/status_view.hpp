@@ -19,7 +19,8 @@ void clear_reason(api::HostRow& row);
 // Adds the reason that the hypervisor or the storage of a host fails with `error`.
 void add_hypervisor_error(api::HostRow& row, const PollError& error);
 
-// The advice for a host that has recovered the cluster although the cluster still runs. (rule 22)
+// The advice for a host that has recovered the cluster although the cluster still runs.
+// (rule 22: bootstrap and recovery)
 [[nodiscard]] std::string rival_cluster(const std::string& host);
 
 // `report` is the host's last report, or null. `hypervisor_error` says why there is no current one.
@@ -37,7 +38,8 @@ void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
 // Returns what is wrong with a host's guest network; empty if nothing is.
 [[nodiscard]] std::string describe_network(const NetworkState& state);
 
-// Describes the undeclared VMs that the host keeps after a recovery. May be empty. (rule 22)
+// Describes the undeclared VMs that the host keeps after a recovery. May be empty.
+// (rule 22: bootstrap and recovery)
 [[nodiscard]] std::string describe_kept_vms(HostId host, const std::set<Kept>& all);
 [[nodiscard]] std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
                                                           const std::vector<HostFacts>& hosts);

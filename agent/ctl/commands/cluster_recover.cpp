@@ -1,7 +1,7 @@
 // agentctl cluster recover: rebuilds the cluster from the state of this host after quorum is lost
-// permanently (rule 22). If a host that is declared lost still runs, its VMs run twice. The
-// subcommand therefore shows the effect on every host and asks the user to type the name of this
-// one. Without a terminal it needs --yes.
+// permanently (rule 22: bootstrap and recovery). If a host that is declared lost still runs, its
+// VMs run twice. The subcommand therefore shows the effect on every host and asks the user to type
+// the name of this one. Without a terminal it needs --yes.
 #include <istream>
 #include <string>
 

@@ -1,5 +1,6 @@
 // agentctl host rotate-key: gives this host a new key pair while its VMs keep running. Each step
-// can be repeated, so the command continues a rotation that was interrupted. (rule 23)
+// can be repeated, so the command continues a rotation that was interrupted.
+// (rule 23: membership changes)
 #include <thread>
 
 #include "agent/config/host_keys.hpp"

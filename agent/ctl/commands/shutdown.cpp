@@ -1,5 +1,6 @@
 // agentctl host shutdown and agentctl cluster shutdown: prepare this host, or all hosts, for being
-// powered off. Neither powers anything off. cierzo-shutdown.service runs the first one. (rule 28)
+// powered off. Neither powers anything off. cierzo-shutdown.service runs the first one.
+// (rule 28: host shutdown)
 #include <algorithm>
 #include <climits>
 #include <map>

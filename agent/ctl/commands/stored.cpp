@@ -49,7 +49,8 @@ std::map<std::string, std::string> require_disks_kept(const Context& context,
     revisions[declared.name.value] = "";
     const std::string name = stored_name(status, declared);
     if (name.empty()) {
-      // A recovered cluster can have disks of a resource that its catalog lacks. (rule 22)
+      // A recovered cluster can have disks of a resource that its catalog lacks.
+      // (rule 22: bootstrap and recovery)
       if (declared.ensure != Ensure::absent) continue;
       errors.push_back(declared.type + "." + declared.name.value +
                        ": `ensure: absent` deletes disks; remove the declaration");

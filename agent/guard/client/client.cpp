@@ -122,7 +122,8 @@ void GuardClient::pause_unguarded(Time now) {
   if (shm == nullptr) return;
   const Time deadline{shm->deadline.load()};
   if (deadline == guard::disarmed || deadline > now) return;
-  // A zero deadline means that there never was a lease, so destroy_after has no start. (rule 14)
+  // A zero deadline means that there never was a lease, so destroy_after has no start.
+  // (rule 14: lost and stopped hosts)
   const bool releases_disks =
       deadline > Time{} && now >= deadline + Duration{shm->destroy_after.load()};
   for (std::size_t i = 0; i < shm->slot_count; ++i) {

@@ -1,5 +1,5 @@
-// The agent's interface to the guard (rules 12 to 17). GuardClient implements it for a real host,
-// and the cluster simulator has its own implementation.
+// The agent's interface to the guard (rule 13: self-fencing). GuardClient implements it for a real
+// host, and the cluster simulator has its own implementation.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -30,7 +30,7 @@ class Guard {
   // Signals that the agent is alive. The guard kills an agent that stops calling it every
   // beat_every.
   virtual void beat(Time now) = 0;
-  // True if the guard is running. A host without a guard sends no stamps. (rule 13)
+  // True if the guard is running. A host without a guard sends no stamps. (rule 13: self-fencing)
   [[nodiscard]] virtual bool alive(Time now) const = 0;
   // Returns why the host is unguarded and what to do about it, or an empty string.
   [[nodiscard]] virtual std::string error(Time now) const = 0;
@@ -56,7 +56,7 @@ class Guard {
   [[nodiscard]] virtual std::uint64_t mapping_id() const = 0;
 
   // Releases the instance's present process from self-fencing, or guards it again. That lasts until
-  // the process ends, also if the agent or the guard restarts. (rule 35)
+  // the process ends, also if the agent or the guard restarts. (rule 35: release from self-fencing)
   virtual void set_released(const InstanceName& name, bool released) = 0;
   [[nodiscard]] virtual Guarding guarding(const InstanceName& name) const = 0;
 
@@ -73,7 +73,7 @@ class Guard {
   [[nodiscard]] virtual Outcome manage(const ManagedVm& vm) = 0;
   // Asks the guard to resume a process that it paused under `generation`, and waits for the answer.
   // Succeeds if the process is already running. Fails with `not_found` unless manage() was called
-  // first, because an unmanaged VM must not run. (rule 17)
+  // first, because an unmanaged VM must not run. (rule 17: command fencing)
   [[nodiscard]] virtual Outcome resume(const InstanceName& name, guard::Generation generation) = 0;
 
   static constexpr Duration beat_every = std::chrono::milliseconds(100);

@@ -38,7 +38,8 @@ class CloneJobs final : public JobKind {
     catalog_ = is_needed ? catalog : election::Catalog{};
   }
 
-  // C2: whoever starts the copy, none of its VMs runs before the job has ended.
+  // Whoever starts the copy, none of its VMs runs before the job has ended.
+  // (rule C2: no start during a clone)
   void observe(ClusterState& cluster) const override {
     for (const auto& [id, job] : jobs_.records()) {
       const DesiredResource* copy =
@@ -160,7 +161,7 @@ class CloneJobs final : public JobKind {
     return true;
   }
 
-  // C3: the copy has never run, so its deletion loses nothing.
+  // The copy has never run, so its deletion loses nothing. (rule C3: cleanup of a failed clone)
   void fail(JobRound& round, jobs::Job& job, const std::string& error) {
     if (round.has_revision()) return jobs_.cancel(job, error);  // The next round does it.
     if (job.state() == jobs::WAITING) job.clear_parts();

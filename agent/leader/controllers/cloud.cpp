@@ -1,5 +1,5 @@
-// Cloud overflow (rule 26): stores the launches and terminations that the planner orders, makes the
-// calls that the stored records need, and sweeps instances that have no record.
+// Cloud overflow (rule 26: cloud launches): stores the launches and terminations that the planner
+// orders, makes the calls that the stored records need, and sweeps instances that have no record.
 // resources/cloud/lifecycle.hpp decides what each reply means.
 #include <fmt/core.h>
 
@@ -251,7 +251,8 @@ class CloudController final : public Controller {
     changes_[moved.instance] = {moved};
   }
 
-  // Frees the instances whose old server a responding cloud fails to delete. (rule 26.13)
+  // Frees the instances whose old server a responding cloud fails to delete.
+  // (rule 26.13: abandoned launches)
   void set_aside_undeleted(const ClusterState& cluster) {
     for (const auto& [cloud, poll] : polls_) {
       for (const CloudLaunch* stored : find_overdue_deletions(poll)) {
@@ -263,7 +264,8 @@ class CloudController final : public Controller {
     }
   }
 
-  // Frees the instances that wait for a failing cloud although their role names another. (rule 26)
+  // Frees the instances that wait for a failing cloud although their role names another.
+  // (rule 26: cloud launches)
   void leave_failing_clouds(const ClusterState& cluster) {
     const CloudState& state = cluster.cloud;
     const std::map<std::string, Time> before = std::exchange(failing_since_, {});
@@ -339,7 +341,7 @@ class CloudController final : public Controller {
   }
 
   // Ends a launch whose cloud was removed by force. Its record stays until it is cut off.
-  // (rule 26.15)
+  // (rule 26.15: cloud removal)
   void forget(CloudLaunch launch) {
     if (!complete_ || launch.phase == LaunchPhase::terminated) return;
     launch.phase = LaunchPhase::terminated;

@@ -1,5 +1,6 @@
-// The return of cloud instances to the hosts (rule 26): stores what review_returns() decides, so
-// that the next leader continues a drain. A new leader measures the time of free capacity again.
+// The return of cloud instances to the hosts (rule 26: cloud launches): stores what
+// review_returns() decides, so that the next leader continues a drain. A new leader measures the
+// time of free capacity again.
 #include "monitor/autoscale/cloud_return.hpp"
 
 #include <utility>

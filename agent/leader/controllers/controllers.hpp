@@ -69,20 +69,21 @@ struct ControllerContext {
 [[nodiscard]] std::unique_ptr<Controller> make_plan_results_controller(const Desired& desired,
                                                                        CatalogWriter& catalog);
 // Follows the shutdowns of hosts and of the cluster. It must precede the next controller, which
-// deletes the evidence that a host's agent was restarted. (rule 28)
+// deletes the evidence that a host's agent was restarted. (rule 28: host shutdown)
 [[nodiscard]] std::unique_ptr<Controller> make_shutdown_controller(const ControllerContext& context,
                                                                    Leader& leader);
-// Ends the state "stopped" of hosts whose agents are running again. (rule 14)
+// Ends the state "stopped" of hosts whose agents are running again.
+// (rule 14: lost and stopped hosts)
 [[nodiscard]] std::unique_ptr<Controller> make_stopped_hosts_controller(
     const ControllerContext& context);
 // Detects a full-cluster outage, and grants the missing hosts a boot grace period.
 [[nodiscard]] std::unique_ptr<Controller> make_outage_controller(const ControllerContext& context,
                                                                  const Leader& leader);
 // Keeps the grace period after a loss of quorum, which `begins` with this term or is in the
-// catalog. It must follow the outage controller. (rule 33)
+// catalog. It must follow the outage controller. (rule 33: failover delay)
 [[nodiscard]] std::unique_ptr<Controller> make_quorum_grace_controller(
     const ControllerContext& context, const Leader& leader, bool begins);
-// Sets HostView::lost_at and the cluster's `failover_delay`. (rule 33)
+// Sets HostView::lost_at and the cluster's `failover_delay`. (rule 33: failover delay)
 [[nodiscard]] std::unique_ptr<Controller> make_failover_delay_controller(
     const ControllerContext& context);
 // Adds the faults of the network, which outlive the controller, to ClusterState::host_faults.
@@ -91,17 +92,19 @@ struct ControllerContext {
 // Records the hosts that half work. It must follow the shutdown controller.
 [[nodiscard]] std::unique_ptr<Controller> make_degraded_hosts_controller(
     const ControllerContext& context);
-// Makes voters of the hosts that joined with a token and asked for a vote. (rule 23)
-// `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
+// Makes voters of the hosts that joined with a token and asked for a vote (rule 23: membership
+// changes). `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
 [[nodiscard]] std::unique_ptr<Controller> make_voter_promotion_controller(
     const ControllerContext& context, Time& not_before);
 // Scales the roles that have `autoscale`, and keeps Leader::autoscaling() up to date.
 [[nodiscard]] std::unique_ptr<Controller> make_autoscale_controller(
     const ControllerContext& context, Leader& leader, AutoscaleHost host);
-// Launches and terminates cloud instances, and fills in ClusterState::cloud. (rule 26)
+// Launches and terminates cloud instances, and fills in ClusterState::cloud.
+// (rule 26: cloud launches)
 [[nodiscard]] std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
                                                                 Leader& leader);
-// Brings cloud instances back to the hosts. It must follow the cloud controller. (rule 26)
+// Brings cloud instances back to the hosts. It must follow the cloud controller.
+// (rule 26: cloud launches)
 [[nodiscard]] std::unique_ptr<Controller> make_cloud_return_controller(
     const ControllerContext& context, Leader& leader);
 // Sends problems and failovers to the notification targets, and keeps Leader::deliveries() current.

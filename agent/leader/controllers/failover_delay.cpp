@@ -1,5 +1,5 @@
 // Tells the planner since when each host is lost, and which hosts have a grace period after a loss
-// of quorum. (rule 33)
+// of quorum. (rule 33: failover delay)
 #include <algorithm>
 #include <map>
 #include <utility>

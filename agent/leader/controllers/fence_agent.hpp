@@ -1,6 +1,7 @@
 // Runs fence agents, the programs that power a host off and so prove that nothing runs there
-// (rule 14). They have the interface of the package fence-agents: `key=value` lines on standard
-// input and no arguments, so that no secret appears in the process list.
+// (rule 14: lost and stopped hosts). They have the interface of the package fence-agents:
+// `key=value` lines on standard input and no arguments, so that no secret appears in the process
+// list.
 #pragma once
 #include <functional>
 #include <map>

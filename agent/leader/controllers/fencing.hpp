@@ -1,5 +1,5 @@
 // Fences the hosts that the plan names, stores a fencing record for each, and deletes the record
-// when the host answers again. Main loop only. (rule 14)
+// when the host answers again. Main loop only. (rule 14: lost and stopped hosts)
 #pragma once
 #include <map>
 #include <string>
@@ -21,7 +21,8 @@ class FencingController final : public Controller, private FenceTargets {
   void tick() override { clear_records(); }
 
   // Deletes the fencing record of each host that answers again, and the record of each host that
-  // has now joined a recovered cluster. (rules 14, 22)
+  // has now joined a recovered cluster.
+  // (rule 14: lost and stopped hosts; rule 22: bootstrap and recovery)
   void clear_records();
   [[nodiscard]] std::string progress(HostId host) const { return fencer_.progress(host); }
 

@@ -1,9 +1,10 @@
 // Detects a full-cluster outage, so that hosts that boot later than the quorum are waited for.
 //
-// Such a host is lost like any other (rules 14, 15), since nothing runs there. But its VMs would
-// start elsewhere on empty disks, a moment before it is back with their data. Leaders therefore
-// store the boot ID under which they last saw each host. If the voters that have not rebooted since
-// are no quorum, the cluster had no leader, and the missing hosts probably lost power too.
+// Such a host is lost like any other (rule 14: lost and stopped hosts; rule 15: inherited host
+// leases), since nothing runs there. But its VMs would start elsewhere on empty disks, a moment
+// before it is back with their data. Leaders therefore store the boot ID under which they last saw
+// each host. If the voters that have not rebooted since are no quorum, the cluster had no leader,
+// and the missing hosts probably lost power too.
 #include <algorithm>
 #include <set>
 #include <utility>

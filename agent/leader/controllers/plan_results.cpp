@@ -35,7 +35,8 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
       if (!cluster.disk_records.contains(replica.instance)) instances_left.insert(replica.instance);
     }
   }
-  for (const auto& [name, record] : cluster.releases) instances_left.insert(name);  // rule 35
+  // See rule 35 (release from self-fencing).
+  for (const auto& [name, record] : cluster.releases) instances_left.insert(name);
   std::set<ResourceName> in_cloud;
   for (const auto& [name, launch] : cluster.cloud.launches) {
     instances_left.insert(name);

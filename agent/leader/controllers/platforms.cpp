@@ -23,7 +23,7 @@ class PlatformController final : public Controller {
   void observe(ClusterState& cluster) const override { recall_platforms(stored_, cluster.hosts); }
 
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
-    // A write voids the next plan, and nothing here is urgent. (rule 30)
+    // A write voids the next plan, and nothing here is urgent. (rule 30: outdated plans)
     if (!plan.actions.empty() || catalog_.is_writing()) return;
     const PlatformRecord record = record_platforms(cluster.hosts);
     if (record != stored_) {

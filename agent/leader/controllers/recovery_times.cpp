@@ -11,7 +11,8 @@ namespace cierzo {
 namespace {
 
 constexpr const char* recovery_times_prefix = "recovery/";
-// A write voids the next plan, so it waits for a pause in the leader's work. (rule 30)
+// A write voids the next plan, so it waits for a pause in the leader's work.
+// (rule 30: outdated plans)
 constexpr Duration pause_before_storing_times = std::chrono::seconds(1);
 constexpr std::size_t recovery_records_per_write_max = 64;
 // The rest of the catalog's 6 MiB is left to the resources.

@@ -1,5 +1,6 @@
 // Passes the shutdowns of hosts and of the cluster to the planner, and ends them when the hosts are
-// back. It also turns a stopped host that had no VM into a lost one for the planner. (rule 28)
+// back. It also turns a stopped host that had no VM into a lost one for the planner.
+// (rule 28: host shutdown)
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -191,7 +192,8 @@ class ShutdownController final : public Controller {
     return changed;
   }
 
-  // No VM starts on the host while its stopped record exists, so it needs no fencing. (rule 14)
+  // No VM starts on the host while its stopped record exists, so it needs no fencing.
+  // (rule 14: lost and stopped hosts)
   void observe_vacated(HostView& host, ClusterState& cluster) const {
     const auto stop = stops_.find(host.id);
     const bool is_powered_off = records().contains(host.id);

@@ -1,6 +1,6 @@
 // A host whose agent was stopped gracefully is recorded as stopped, so that its VMs are not failed
 // over. This controller deletes the record when a later run of that agent reports a host lease of
-// this term. (rule 14)
+// this term. (rule 14: lost and stopped hosts)
 #include <vector>
 
 #include "agent/leader/controllers/controllers.hpp"

@@ -38,7 +38,7 @@ struct JobDependencies {
   LeaderObserver& observer;
   const Desired& desired;
   std::string cluster_id;
-  std::function<bool()> may_act;  // (rule 10)
+  std::function<bool()> may_act;  // (rule 10: leader lease check)
   std::function<ClusterState()> cluster;
   std::function<std::int64_t()> wall_seconds;
   std::function<std::string()> random_id;  // At least eight hexadecimal digits.

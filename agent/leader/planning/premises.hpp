@@ -1,4 +1,5 @@
-// The facts that a plan rests on, and that may change while it is computed. Pure. (rule 30)
+// The facts that a plan rests on, and that may change while it is computed. Pure.
+// (rule 30: outdated plans)
 #pragma once
 #include <cstdint>
 #include <set>

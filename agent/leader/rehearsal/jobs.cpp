@@ -91,7 +91,8 @@ class Rehearsals final : public JobKind {
     enter(round, job, jobs::RUNNING);
   }
 
-  // H3: returns whether the test VMs may boot now, and cancels the job if their capacity is needed.
+  // Returns whether the test VMs may boot now, and cancels the job if their capacity is needed.
+  // (rule H3: spare capacity only)
   bool watch_capacity(JobRound& round, const jobs::Job& job) {
     if (awaits_first_reports(round.cluster())) return false;
     const Time now = deps_.executor.now();
@@ -151,7 +152,8 @@ class Rehearsals final : public JobKind {
     enter(round, job, jobs::DELETING);
   }
 
-  // H4: a task ends only when its VMs and files are gone. A lost host removes them by itself.
+  // A task ends only when its VMs and files are gone. A lost host removes them by itself.
+  // (rule H4: rehearsal cleanup)
   void await_cleanup(JobRound& round, jobs::Job& job) {
     jobs_.cancel_tasks(job);
     std::string open;

@@ -11,7 +11,8 @@
 namespace cierzo {
 
 // Starts a thread that cancels the task once the rest of its step would take the reservations of
-// other disks, or the margin in which the host pauses VMs. `need` is a clause for that error. (C5)
+// other disks, or the margin in which the host pauses VMs. `need` is a clause for that error.
+// (rule C5: disk headroom)
 [[nodiscard]] std::jthread watch_headroom(const HostDrivers& drivers,
                                           const std::string& storage_class, const std::string& need,
                                           TaskControl& control);

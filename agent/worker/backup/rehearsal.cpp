@@ -100,7 +100,7 @@ std::string identify_image_files(const Image& image) {
   return identity;
 }
 
-// H3: the copying may have taken hours.
+// The copying may have taken hours. (rule H3: spare capacity only)
 void await_boot_permission(RunningTask& running) {
   running.control.begin_step("checking the failover capacity");
   for (Duration waited{}; running.free_memory_kib == 0; waited += boot_permission_poll) {

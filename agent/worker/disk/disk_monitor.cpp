@@ -55,7 +55,8 @@ void DiskMonitor::poll_disk_probes() {
     const bool counts = classes_[name].problem.empty() || is_unreadable_;
     Watched& watched = watched_.try_emplace(name, Watched{DiskJudge(hung_timeout_)}).first->second;
     update_class_health(watched, std::move(readings), counts);
-    // The first report with the replicas of a class that was suspended must have it. (rule 37.2)
+    // The first report with the replicas of a class that was suspended must have it.
+    // (rule 37.2: record before kill)
     health_.recovering |= watched.health.recovering;
     if (!counts) continue;
     health_.latency_ms = std::max(health_.latency_ms, watched.health.latency_ms);

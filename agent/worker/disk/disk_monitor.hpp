@@ -1,5 +1,5 @@
 // Follows the health of the file systems of this host's disks, and fences VMs while one hangs
-// (rule 37). Main loop only.
+// (rule 37: hung disks). Main loop only.
 #pragma once
 #include <functional>
 #include <optional>
@@ -32,7 +32,7 @@ class DiskMonitor {
   // Makes the suspended classes count again, because the hypervisor may hang with them.
   void note_failed_poll();
   // Suspends the hung classes if it `may_suspend`, so that the others can be managed, and ends the
-  // suspension of those that work. (rule 37.7)
+  // suspension of those that work. (rule 37.7: suspended storage classes)
   void suspend_hung_classes(bool may_suspend);
   [[nodiscard]] bool is_suspended(const std::optional<DiskUse>& disk) const {
     return disk && suspended_.contains(disk->storage_class);

@@ -360,7 +360,8 @@ UniqueFd Restic::stage(const Source& source, const std::string& directory) const
 }
 
 // Each kept file gets an empty *placeholder* of its size and time, so that restic takes the content
-// from the parent. If restic cannot do that, it stores the placeholder's zeros. (PITFALLS.md, K5)
+// from the parent. If restic cannot do that, it stores the placeholder's zeros.
+// (pitfall K5: lost repository data)
 Restic::Stored Restic::store_addition(const std::string& parent, const std::vector<File>& kept,
                                       const Source& source, const Words& tags,
                                       const std::string& directory) {
@@ -429,7 +430,8 @@ bool Restic::has_lost_packs() const {
   fail(output);
 }
 
-// restic uploads nothing that its index lists, even for a full backup. (PITFALLS.md, K5)
+// restic uploads nothing that its index lists, even for a full backup.
+// (pitfall K5: lost repository data)
 void Restic::with_pack_check(const std::function<void()>& store) {
   std::future<bool> has_lost = std::async(std::launch::async, [this] { return has_lost_packs(); });
   store();

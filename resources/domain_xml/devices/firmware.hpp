@@ -23,7 +23,7 @@ void set_working_files(pugi::xml_node domain, const std::string& variables_file)
 
 // Moves the SATA CD-ROM drives that UEFI firmware boots from to USB, where its reads cannot
 // deadlock QEMU. They keep their target names. Call it after tune_disks().
-// (docs/design/PITFALLS.md, L35)
+// (pitfall L35: SATA CD deadlock)
 void move_boot_cdroms_to_usb(pugi::xml_node domain);
 
 // Adds the bus and the disk of the firmware volume, after all other disks. Returns that disk, which

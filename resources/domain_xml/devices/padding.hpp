@@ -1,6 +1,6 @@
 // The workaround for a bug of QEMU before 9.0: the live migration of an emulated VM loses writes to
 // memory whose size is a multiple of 256 KiB, and libvirt rounds every size to that.
-// (docs/design/PITFALLS.md, L29)
+// (pitfall L29: lost writes under emulation)
 //
 // `qemu_version` is in libvirt's form, in which 7002022 is 7.2.22.
 #pragma once

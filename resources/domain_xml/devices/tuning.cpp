@@ -10,7 +10,8 @@ namespace {
 using pugi::xml_node;
 
 constexpr int network_queues_max = 8;  // Each takes a thread of the host's kernel.
-// An older QEMU aborts at the end of a backup of a disk in an I/O thread. (PITFALLS.md L34)
+// An older QEMU aborts at the end of a backup of a disk in an I/O thread.
+// (pitfall L34: I/O thread abort)
 constexpr unsigned long io_threads_since = 10'000'000;
 
 // Another process serves a vhost-user disk.

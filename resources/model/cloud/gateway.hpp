@@ -1,5 +1,5 @@
 // The command for the cloud gateway: the one host that connects cloud instances to the guest
-// networks. (rule 27)
+// networks. (rule 27: cloud gateway)
 #pragma once
 #include <string>
 #include <vector>
@@ -29,7 +29,7 @@ struct GatewayPeer {
 
 // Returns a preshared key of WireGuard (Base64) that is made from the cloud's ID of an instance. It
 // is no secret. It fails the handshake of a duplicate, which has the same user data but another ID.
-// The guest derives it in the same way (cloud/user_data.cpp). (rule 26.10)
+// The guest derives it in the same way (cloud/user_data.cpp). (rule 26.10: duplicate instances)
 [[nodiscard]] inline std::string preshared_key_of(std::string id) {
   std::erase_if(id, [](char letter) { return letter == '-' || letter == '_'; });
   id.resize(42, 'A');

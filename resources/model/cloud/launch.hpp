@@ -1,4 +1,5 @@
-// Clouds and the instances that are launched in them, as the catalog stores them. (rules 26, 27)
+// Clouds and the instances that are launched in them, as the catalog stores them.
+// (rule 26: cloud launches; rule 27: cloud gateway)
 #pragma once
 #include <cstdint>
 #include <map>
@@ -73,7 +74,7 @@ enum class LaunchPhase {
   terminated,   // The cloud has confirmed that it is terminated or was never launched.
 };
 
-// One attempt to run an instance in a cloud. An instance has at most one. (rule 26)
+// One attempt to run an instance in a cloud. An instance has at most one. (rule 26: cloud launches)
 struct CloudLaunch {
   InstanceName instance;
   ResourceName resource;

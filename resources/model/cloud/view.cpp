@@ -15,7 +15,8 @@ bool has_successor(const ClusterState& cluster, const CloudLaunch& launch) {
   });
 }
 
-// True when some host forwards the traffic of an ending launch or may do so. (rule 27.4)
+// True when some host forwards the traffic of an ending launch or may do so.
+// (rule 27.4: cut-off launches)
 bool may_be_connected(const ClusterState& cluster, const CloudLaunch& launch) {
   if (has_successor(cluster, launch)) return false;
   const InstanceName& name = launch.instance;

@@ -7,7 +7,8 @@
 
 namespace cierzo {
 
-// True unless the host is lost or its agent is stopped. A gateway ends with either. (rule 27)
+// True unless the host is lost or its agent is stopped. A gateway ends with either.
+// (rule 27: cloud gateway)
 [[nodiscard]] inline bool may_be_gateway(const HostView& host) {
   return host.state != HostState::lost && host.state != HostState::stopped;
 }

@@ -1,4 +1,4 @@
-// The state of the file system that has a host's disks. Pure. (rule 37)
+// The state of the file system that has a host's disks. Pure. (rule 37: hung disks)
 #pragma once
 #include <cstdint>
 #include <optional>

@@ -10,7 +10,7 @@ constexpr std::uint64_t cache_entry_bytes = 64 << 10, bytes_per_l2_table = 512 <
 constexpr std::uint64_t default_refcount_reach = 8ULL << 30, default_l2_reach = 256ULL << 30;
 // QEMU maps the whole cache at once, which a small host would refuse for a huge, empty disk.
 constexpr std::uint64_t cached_disk_bytes_max = 8ULL << 40;
-constexpr std::uint64_t snapshot_bytes_per_second = 128ULL << 30;  // PITFALLS.md, L32
+constexpr std::uint64_t snapshot_bytes_per_second = 128ULL << 30;  // (pitfall L32: slow snapshots)
 
 }  // namespace
 

@@ -1,5 +1,5 @@
 // The values that describe a replicated disk: the catalog's record, the reports of its hosts,
-// and the leader's commands. docs/design/LEADERSHIP.md, rule 25, says how they are used. Pure.
+// and the leader's commands. Rule 25 (disk replication) says how they are used. Pure.
 //
 // The primary is the host that has the instance's disk and runs its VM. A replica is a copy of
 // the root disk and all volumes on another host. Each attempt to make a replica has a generation of
@@ -44,7 +44,8 @@ struct ReplicationPolicy {
   bool operator==(const ReplicationPolicy&) const = default;
 };
 
-// The blocks that a primary has saved before a resync removed their differences. (rule 25.15)
+// The blocks that a primary has saved before a resync removed their differences.
+// (rule 25.15: saved blocks)
 struct ResyncFindings {
   std::uint64_t id = 0;  // Replicate::audit; 0 if there are none.
   std::uint64_t saved_blocks = 0;
@@ -87,7 +88,7 @@ struct RecordedReplica {
 };
 
 // A copy that was current once, and has no acknowledged write that the disk lacks. The next replica
-// on its host may use it up. (rule 25.11)
+// on its host may use it up. (rule 25.11: dirty bitmaps)
 struct FormerCopy {
   HostId host;
   // That of the replica, or of the replica that has taken over from the disk.
@@ -95,7 +96,7 @@ struct FormerCopy {
   bool is_disk = false;       // It is the disk of a former primary.
   std::uint64_t dropped = 0;  // ReplicationRecord::generation after it ceased to be current.
   // DiskRecord::incarnation when the copy was given up for the present or the next VM, if it was
-  // current until then. Otherwise zero. (rule 25.15)
+  // current until then. Otherwise zero. (rule 25.15: saved blocks)
   Incarnation current_after{};
   bool missed_a_run = false;  // It was current until an earlier VM began, whose writes it lacks.
   bool operator==(const FormerCopy&) const = default;
@@ -112,7 +113,8 @@ struct ReplicationRecord {
   // live migration, a generation that was in sync, until a VM has run. Otherwise 0.
   std::uint64_t promoted = 0;
   // The generation before the last start of a VM. Replicas up to this one are free of any damage
-  // that the disk suffered at rest, so they are retained unless they catch up. (rule 25.10)
+  // that the disk suffered at rest, so they are retained unless they catch up.
+  // (rule 25.10: damaged or outdated disks)
   std::uint64_t before_start = 0;
   // Only the last one can be out of sync. While promoting, these are the other replicas in sync.
   std::vector<RecordedReplica> replicas{};
@@ -149,7 +151,7 @@ using DiskSamples = std::map<std::string, DiskSample>;  // By volume. The root d
          disk.clusters <= replica.clusters + trimmed;
 }
 
-// How a new replica gets the content of the disk. (rule 25.11)
+// How a new replica gets the content of the disk. (rule 25.11: dirty bitmaps)
 enum class SyncMethod {
   full,        // It begins empty, and gets all data.
   bitmap,      // It was a current copy, and gets the blocks that a dirty bitmap marks.
@@ -189,7 +191,8 @@ struct PrimaryState {
   std::vector<ReplicaLink> links{};  // By generation. Without any, the VM writes to its disk alone.
   bool own_disk_fails = false;       // The links have failed because of the primary's own disk.
   DiskLayout layout{};
-  // The generations of the copies for which the disk has a valid dirty bitmap. (rule 25.11)
+  // The generations of the copies for which the disk has a valid dirty bitmap.
+  // (rule 25.11: dirty bitmaps)
   std::set<std::uint64_t> bitmaps{};
   // When the VM appeared, or last gained or lost an attached replica. Hosts send an age.
   Time since{};
@@ -305,7 +308,8 @@ struct Replicate {
   std::uint64_t reuses = 0;
   bool reuses_disk = false, lacks_space = false;
   std::string storage_class{};  // For `serve`.
-  // For `copy` and `digest`: the ID of the audit, a generation that rises with each. (rule 25.15)
+  // For `copy` and `digest`: the ID of the audit, a generation that rises with each.
+  // (rule 25.15: saved blocks)
   std::uint64_t audit = 0;
   // For `copy`: Replica::history, if that copy is to be audited.
   CopyHistory history{};

@@ -18,7 +18,8 @@ struct StorageTraits {
   bool survives_host_loss;
   // No host has the only copy of the data, although a failover may need a promotion first.
   bool redundant;
-  // A paused VM still holds the disk, so it must be destroyed before another one starts. (rule 14)
+  // A paused VM still holds the disk, so it must be destroyed before another one starts.
+  // (rule 14: lost and stopped hosts)
   bool needs_fencing;
   // The destination of a live migration needs a copy of the disk, which may be its replica.
   bool copied_on_migration;
@@ -26,7 +27,8 @@ struct StorageTraits {
   // Each of the next two is true for one kind. Outside the code of that kind, ask for a property
   // above, or for the data that the question is about, such as has_replica() of the record.
 
-  // A second host keeps a replica, which can be promoted to become the disk there. (rule 25)
+  // A second host keeps a replica, which can be promoted to become the disk there.
+  // (rule 25: disk replication)
   bool replicated = false;
   // The disk is in the Ceph pool and belongs to no host. A start fences the earlier VMs there.
   bool pooled = false;

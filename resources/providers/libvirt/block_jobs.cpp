@@ -78,7 +78,8 @@ BlockGraph BlockJobs::graph_to_change(const DomainFound& domain, const VolumePat
   return {domain.handle.get(), paths};
 }
 
-// If the migration completes all the same, the leader discards its result. (rule 25.13)
+// If the migration completes all the same, the leader discards its result.
+// (rule 25.13: migration onto a replica)
 void BlockJobs::end_for_detach(const DomainFound& domain) {
   abort_backup_for_replica(domain);
   if (migrations_.is_running(domain.metadata->instance)) virDomainAbortJob(domain.handle.get());

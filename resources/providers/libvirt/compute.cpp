@@ -368,8 +368,9 @@ std::optional<firmware::Stored> LibvirtCompute::create_domain(const Connection& 
     // libvirt deletes the TPM state with an earlier domain, so each attempt provides it again.
     std::optional<firmware::Stored> stored;
     if (keeps_firmware(start.instance.volumes)) stored = keepers_.provide(start, xml);
-    // Domains are transient, so that neither libvirt nor a host reboot starts them (rule 13). The
-    // test driver cannot create them paused, but runs nothing, so a later pause suffices.
+    // Domains are transient, so that neither libvirt nor a host reboot starts them (rule 13:
+    // self-fencing). The test driver cannot create them paused, but runs nothing, so a later pause
+    // suffices.
     const unsigned flags = test_driver_ ? 0 : VIR_DOMAIN_START_PAUSED;
     const Domain made(virDomainCreateXML(connection.get(), xml.c_str(), flags));
     if (made) {

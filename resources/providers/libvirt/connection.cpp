@@ -52,7 +52,7 @@ std::shared_ptr<VmEventSink>* share(const std::shared_ptr<VmEventSink>& sink) {
 void free_share(void* opaque) { delete static_cast<std::shared_ptr<VmEventSink>*>(opaque); }
 VmEventSink& sink_of(void* opaque) { return **static_cast<std::shared_ptr<VmEventSink>*>(opaque); }
 
-// Runs on libvirt's event thread, so it must not block (docs/design/PITFALLS.md, L5).
+// Runs on libvirt's event thread, so it must not block. (pitfall L5: blocking callbacks)
 void on_lifecycle(virConnectPtr, virDomainPtr domain, int event, int, void* opaque) {
   const char* name = virDomainGetName(domain);
   switch (static_cast<virDomainEventType>(event)) {
@@ -158,7 +158,8 @@ void free_weak(void* opaque) { delete static_cast<std::weak_ptr<LinkState>*>(opa
 
 // Returns no connection, and sets `error`, if it fails.
 Connection open(const std::string& uri, std::string& error) {
-  // GLib aborts the process if a new connection gets no descriptor for its event loop (L17).
+  // GLib aborts the process if a new connection gets no descriptor for its event loop.
+  // (pitfall L17: GLib abort)
   if (!has_free_descriptors(descriptor_headroom)) {
     error = "too many open files; raise LimitNOFILE= in the agentd unit";
     return {};
@@ -288,7 +289,8 @@ Connection Link::get() const {
   std::vector<Connection> dead;  // Closed after the mutex is released.
   std::unique_lock lock(state_->mutex);
   if (!state_->connection) throw unreachable(state_->error);
-  // The test driver runs in this process, and another connection could be another host. (L13)
+  // The test driver runs in this process, and another connection could be another host.
+  // (pitfall L13: test driver)
   if (state_->uri.starts_with("test:///")) return state_->connection;
   while (!state_->idle.empty()) {
     Connection last = std::move(state_->idle.back());  // The most recently used.

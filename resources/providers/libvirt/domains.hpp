@@ -75,8 +75,8 @@ class DomainList {
  public:
   [[nodiscard]] std::vector<DomainRow> list(Link& link, const Connection& connection);
   // Undefines our domains if they have become persistent, as by `virsh edit`. libvirt would keep
-  // their names after they stop, and could start them at boot. Running domains keep running. (rule
-  // 13)
+  // their names after they stop, and could start them at boot. Running domains keep running.
+  // (rule 13: self-fencing)
   void undefine_ours(const Connection& connection);
   // Returns HostInventory::foreign_vms, from the `running` domains and the last undefine_ours().
   [[nodiscard]] std::vector<std::string> foreign_names(const std::vector<DomainRow>& running) const;

@@ -21,7 +21,8 @@ class EventLoop {
         std::abort();
       }
     });
-    // Without a timer the loop would block forever (L3). The timer also bounds the time to stop.
+    // Without a timer the loop would block forever (pitfall L3: idle event loop). The timer also
+    // bounds the time to stop.
     timer_ = virEventAddTimeout(
         500, [](int, void*) {}, nullptr, nullptr);
     thread_ = std::thread([this] {

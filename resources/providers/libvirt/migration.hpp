@@ -80,7 +80,7 @@ class LibvirtMigration : public Migration {
 };
 
 // Returns the metadata that the source has given a migrated domain. Throws Refused if the migration
-// is incomplete. (rule 24)
+// is incomplete. (rule 24: migration switchover)
 [[nodiscard]] std::string read_arrived_metadata(const DomainFound& domain);
 
 // Creates a directory in which QEMU can create sockets. Throws Refused.

@@ -2,7 +2,8 @@
 //
 // libvirt changes nothing about a domain while it waits for the domain's process, and a self-fenced
 // process does not respond. One query by a monitoring tool, or a restart of libvirtd, would then
-// block the resume forever. So a file records the new incarnation before the VM runs (rule 16).
+// block the resume forever. So a file records the new incarnation before the VM runs.
+// (rule 16: resume and incarnations)
 #pragma once
 #include <string>
 

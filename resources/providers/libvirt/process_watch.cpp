@@ -44,7 +44,8 @@ std::vector<std::string> words_of(const std::string& command_line) {
   return words;
 }
 
-// After SIGKILL, only the threads that wait for a hung disk still show it. (rule 37.8)
+// After SIGKILL, only the threads that wait for a hung disk still show it.
+// (rule 37.8: agent restart on hung disks)
 std::string read_qemu_command_line(pid_t pid) {
   for (const auto& task : try_list_directory("/proc/" + std::to_string(pid) + "/task")) {
     if (std::string text = file_text(task / "cmdline"); !text.empty()) return text;

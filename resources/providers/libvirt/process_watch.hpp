@@ -48,7 +48,7 @@ class ProcessWatch {
   [[nodiscard]] HypervisorProcess process(const ProcessName& name) const;
 
   // Sends SIGKILL after `delay`, or at once if the process is stopped. A hung QEMU ignores SIGTERM,
-  // and libvirt waits 10 s before it sends SIGKILL. (rule 13)
+  // and libvirt waits 10 s before it sends SIGKILL. (rule 13: self-fencing)
   // A process that is busy with its files gets up to 6 s more, to store the bitmaps of its disks.
   void kill_after(const ProcessName& name, Duration delay);
   void cancel_kill(const ProcessName& name);

@@ -1,5 +1,5 @@
 // The cloud driver for OpenStack. A launch is a port, optionally a floating IP, and a server. The
-// request that creates each of them also marks it as this cluster's. (rule 26)
+// request that creates each of them also marks it as this cluster's. (rule 26: cloud launches)
 #pragma once
 #include "resources/cloud/driver.hpp"
 #include "resources/providers/openstack/connector.hpp"

@@ -1,5 +1,5 @@
 // The cloud gateway of a real host: a small router in a network namespace of its own. It changes
-// neither the host's forwarding settings nor its main routing table. (rule 27)
+// neither the host's forwarding settings nor its main routing table. (rule 27: cloud gateway)
 //
 //   host                                  namespace
 //   guest bridge -- one veth per peer --  has the peer's MAC, answers ARP for its address

@@ -1,4 +1,4 @@
-// Chooses the cloud for a launch among those that a role names. (rule 26)
+// Chooses the cloud for a launch among those that a role names. (rule 26: cloud launches)
 #pragma once
 #include <string>
 

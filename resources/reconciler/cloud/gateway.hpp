@@ -1,4 +1,4 @@
-// Chooses the cloud gateway and keeps its peers equal to the launches. (rule 27)
+// Chooses the cloud gateway and keeps its peers equal to the launches. (rule 27: cloud gateway)
 #pragma once
 #include <string>
 

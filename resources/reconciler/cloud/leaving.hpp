@@ -1,5 +1,5 @@
 // Drains and terminates the cloud instances that are still declared, but return to the hosts or are
-// about to be interrupted. The ordinary steps then start them again. (rule 26)
+// about to be interrupted. The ordinary steps then start them again. (rule 26: cloud launches)
 #pragma once
 #include "resources/reconciler/context.hpp"
 

@@ -95,7 +95,8 @@ Decision order_launch(Context& ctx, const Subject& s, const std::string& shortag
   return ctx.wait(s.name, ReasonCode::cloud_launch, "launching in cloud " + overflow.cloud);
 }
 
-// A host may return with the paused VM that the launch has replaced. (rule 16)
+// A host may return with the paused VM that the launch has replaced.
+// (rule 16: resume and incarnations)
 Decision stop_replaced_vm(Context& ctx, const Subject& s) {
   for (const Observed* seen : ctx.index.observed(s.name)) {
     if (seen->presence != Presence::present || !StateIndex::answers(*ctx.index.host(seen->host))) {

@@ -1,5 +1,6 @@
 // The steps that are particular to instances in a cloud. While the gateway reports on one, the
-// ordinary steps provision, repair, drain and stop it. (rules 26, 27)
+// ordinary steps provision, repair, drain and stop it.
+// (rule 26: cloud launches; rule 27: cloud gateway)
 #pragma once
 #include <vector>
 

@@ -13,7 +13,8 @@ namespace cierzo {
 
 std::optional<VmSpec> pending_growth(const ClusterState& cluster, const DesiredResource& desired,
                                      const Instance& instance, const Observed& vm) {
-  // A recovered catalog may be older than the VMs, so the resource must be applied first. (rule 22)
+  // A recovered catalog may be older than the VMs, so the resource must be applied first.
+  // (rule 22: bootstrap and recovery)
   if (vm.spec == instance.spec || vm.host == HostId{} ||
       cluster.may_be_newer_than_catalog(desired.resource->name) ||
       !restart_reason(cluster, desired, instance, vm).empty()) {
@@ -167,7 +168,8 @@ Decision grow_vm(Context& ctx, const Subject& s) {
   for (ResizeVm& work : make_resizes(ctx, s)) {
     if (!resize_obstacle(ctx, s, work).empty()) continue;
     if (must_leave_replicas(ctx, s, work)) {
-      // The record is stored first, and the replicas are then detached like any others. (rule 25.2)
+      // The record is stored first, and the replicas are then detached like any others.
+      // (rule 25.2: drop before detach)
       degrade(ctx.cluster, ctx.index, ctx.ledger().records().edit(s.instance));
       return ctx.wait(s.name, ReasonCode::resize_pending, "detaching its replica for the resize");
     }

@@ -1,7 +1,7 @@
 // Ends the servers of replicas that get no more writes, and removes the replicas that are no longer
 // needed. An outdated replica stays until a newer one is complete, because it is the only copy that
-// survives the loss of the primary meanwhile (rule 25.5). These steps act or pass, and never make
-// an instance wait.
+// survives the loss of the primary meanwhile (rule 25.5: keeping old replicas). These steps act or
+// pass, and never make an instance wait.
 #pragma once
 #include "resources/reconciler/context.hpp"
 

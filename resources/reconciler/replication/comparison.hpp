@@ -1,5 +1,6 @@
 // Compares a disk with its replica before a VM starts on it. No record shows that a host has put
-// back an earlier state of a disk, but the replica's content does. (rule 25.10)
+// back an earlier state of a disk, but the replica's content does.
+// (rule 25.10: damaged or outdated disks)
 //
 //   1. The replica's host inspects the replica, and reports its samples.
 //   2. The start takes them to the primary, and fails if the disk is behind.

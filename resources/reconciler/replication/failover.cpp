@@ -103,7 +103,8 @@ bool must_wait_for_space(Context& ctx, const Subject& s, const HostedReplica& to
 }
 
 // Returns the replica that was in sync before starts that have all failed, or nullptr. A host
-// records each VM in the disk's owner file before it runs, so none has written since. (rule 25.8)
+// records each VM in the disk's owner file before it runs, so none has written since.
+// (rule 25.8: failing primary)
 const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.disk_record(s);
   if (record.replication.state != ReplicationState::degraded || !s.copies.live.empty() ||
@@ -167,7 +168,8 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
     reason = "host " + primary->name + " " + describe_loss(*primary);
   if (record.host == HostId{}) reason = "no host has its disk";
   Replicate step{Replicate::Step::promote, record.replication.promoted};
-  step.hurries = !primary || !StateIndex::answers(*primary);  // (rule 25.10)
+  // See rule 25.10 (damaged or outdated disks).
+  step.hurries = !primary || !StateIndex::answers(*primary);
   return ctx.emit(s.name, host->id, std::move(step), std::move(reason));
 }
 

@@ -1,4 +1,4 @@
-// Promotes the replica of an instance whose own disk cannot be used. (rule 25)
+// Promotes the replica of an instance whose own disk cannot be used. (rule 25: disk replication)
 //
 //   1. The record names the replica as the next disk. From then on no VM of the instance may run.
 //   2. A VM that is still on the former primary is destroyed, or fenced with its host.
@@ -15,7 +15,8 @@ namespace cierzo::reconciler {
 // link says nothing about the current replica.
 [[nodiscard]] bool has_superseded_vm(const Context& ctx, const Subject& s);
 
-// Returns a replica that has every acknowledged write and whose host answers. (rule 25.3)
+// Returns a replica that has every acknowledged write and whose host answers.
+// (rule 25.3: promotion)
 [[nodiscard]] const HostedReplica* find_promotable(Context& ctx, const Subject& s);
 
 // Returns why the VM could not start on its disk if that were on this host; empty when it could.

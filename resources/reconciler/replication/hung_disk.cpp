@@ -32,7 +32,8 @@ std::string why_not_fenced(const Context& ctx, const Subject& s, const Observed&
   return find_sent_to<StartVm>(ctx, seen) ? "its start has not ended" : "";
 }
 
-// Makes the record `promoting`, or returns why no replica can take over. (rule 37.2)
+// Makes the record `promoting`, or returns why no replica can take over.
+// (rule 37.2: record before kill)
 std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.disk_record(s);
   if (record.replication.state == ReplicationState::promoting) {
@@ -58,7 +59,8 @@ std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
 }
 
 // A stateless VM may still serve from its memory, so it is killed only if a new one can serve at
-// once. Takes the capacity for that one, or returns why there will be none. (rule 37.6)
+// once. Takes the capacity for that one, or returns why there will be none.
+// (rule 37.6: hung stateless VMs)
 std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& seen) {
   if (!s.instance.volumes.empty() ||
       find_by(ctx.index.host(seen.host)->snapshot_holders, &SnapshotHolder::instance, s.name))

@@ -1,4 +1,4 @@
-// Fails an instance over from a host whose disk hangs. (rule 37)
+// Fails an instance over from a host whose disk hangs. (rule 37: hung disks)
 #pragma once
 #include "resources/reconciler/context.hpp"
 

@@ -471,7 +471,8 @@ void Redundancy::update_record(const Subject& s) {
     return;
   }
   const PrimaryState& primary = s.vm->primary;
-  // A replica has all acknowledged writes, which a failing disk may not have. (rule 25.8)
+  // A replica has all acknowledged writes, which a failing disk may not have.
+  // (rule 25.8: failing primary)
   const bool fails = primary.own_disk_fails && !ignores_clause(ctx_.cluster, 8);
   if (fails && before.state == ReplicationState::in_sync) return;
   // Only a lost catalog can leave the record behind a link.
@@ -489,19 +490,20 @@ void Redundancy::update_record(const Subject& s) {
   if (current_.has_dropped || primary.unknown) return;
   const ReplicaLink* link = syncing ? primary.link(syncing->generation) : nullptr;
   if (link && (link->state == Link::attached || ignores_clause(ctx_.cluster, 1))) {
-    note_in_sync(records.edit(s.instance).replication);  // rule 25.1
+    note_in_sync(records.edit(s.instance).replication);  // (rule 25.1: in sync after attach)
   } else if (has_replica(before)) {
     if (!ctx_.cluster.quarantined.contains(s.instance.resource)) drop_surplus(s);
   } else if (before.state == ReplicationState::degraded && primary.links.empty() &&
              !storage_traits(s.instance.disk).replicated) {
-    // The generations stay, because replicas that must be retained may still exist. (rule 25.5)
+    // The generations stay, because replicas that must be retained may still exist.
+    // (rule 25.5: keeping old replicas)
     records.edit(s.instance).replication = {
         ReplicationState::none, before.generation, {}, 0, before.before_start};
   }
 }
 
 // The record has a higher generation than the link, and is stored before the command is sent.
-// (rule 25.2)
+// (rule 25.2: drop before detach)
 Decision Redundancy::detach_dropped_replica(const Subject& s) {
   const Observed& vm = *s.vm;
   if (const Action* sent = ctx_.index.replicating(s.name, vm.host))
@@ -593,7 +595,8 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
   if (current_.destination || !needs_full_copy) return {};
   const std::vector<const HostView*> awaited = find_awaited_hosts(ctx_, s);
   Time until = s.vm->primary.since + replica_timeout_of(s);
-  if (!s.instance.replication.timeout) {  // Not even a small disk is copied for a glitch. (rule 33)
+  // Not even a small disk is copied for a glitch. (rule 33: failover delay)
+  if (!s.instance.replication.timeout) {
     for (const HostView* host : awaited) {
       until = std::max(until, failover_delay_end(ctx_, s, *host));
       if (awaits_reboot(*host)) until = std::max(until, s.vm->primary.since + replica_timeout_max);

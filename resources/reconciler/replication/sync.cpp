@@ -37,7 +37,7 @@ bool is_too_slow_for_audit(const HostView& host) {
 }
 
 // Returns the replicas that the disk is compared with, because a copy of it is about to replace
-// one. The move does not wait for a host that is unfit or about to go. (rule 25.15)
+// one. The move does not wait for a host that is unfit or about to go. (rule 25.15: saved blocks)
 std::vector<const HostedReplica*> find_references(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.disk_record(s);
   if (std::ssize(record.replication.replicas) < s.instance.replication.copies) return {};
@@ -93,7 +93,7 @@ ReusableCopy find_reusable_copy(const Context& ctx, const Subject& s, HostId hos
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {
     const Replica& old = *one.replica;
     if (one.host->id != host || !(old.complete || old.reverts)) continue;
-    // Without a VM this is only a forecast. (rule 25.5)
+    // Without a VM this is only a forecast. (rule 25.5: keeping old replicas)
     if (s.vm && may_be_last_copy(ctx.cluster, record, old, s.vm->primary.layout.id)) continue;
     if (old.storage_class == s.instance.storage_class)
       return {old.generation, false, has_bitmap(old.base)};

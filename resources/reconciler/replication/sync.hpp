@@ -1,4 +1,5 @@
-// The steps that bring a recorded replica into sync. Its host chooses the method. (rule 25.11)
+// The steps that bring a recorded replica into sync. Its host chooses the method.
+// (rule 25.11: dirty bitmaps)
 //
 //   full         serve -> copy -> attach
 //   bitmap       serve -> copy -> attach

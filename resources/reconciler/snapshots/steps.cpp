@@ -30,7 +30,8 @@ Decision retain_older_disk(Context& ctx, const Subject& s) {
 
 Decision roll_back_disk_on(Context& ctx, const Subject& s, HostId host, const Rollback& rollback,
                            const std::string& why) {
-  // The record is stored before the command is sent, and no replica is current then. (rule 25.9)
+  // The record is stored before the command is sent, and no replica is current then.
+  // (rule 25.9: dropping all replicas)
   DiskRecord& record = ctx.ledger().records().edit(s.instance);
   if (has_replica(record.replication) || record.replication.promoted != 0)
     degrade(ctx.cluster, ctx.index, record);
@@ -135,7 +136,7 @@ void delete_orphaned_snapshots(Context& ctx) {
   for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
     const DesiredResource& desired = cluster.desired[resource];
     const ResourceName& name = desired.resource->name;
-    // A recovered catalog may lack snapshots that are wanted. (rule 22)
+    // A recovered catalog may lack snapshots that are wanted. (rule 22: bootstrap and recovery)
     if (cluster.snapshots->busy.contains(name) || cluster.may_be_newer_than_catalog(name) ||
         desired.resource->ensure == Ensure::absent) {
       continue;

@@ -11,7 +11,8 @@
 namespace cierzo::reconciler {
 namespace {
 
-// The files of a mount point are on the root disk until a VM has mounted its volume. (rule 29.4)
+// The files of a mount point are on the root disk until a VM has mounted its volume.
+// (rule 29.4: stateful takeover)
 bool may_replace_root_disk(const Context& ctx, const Subject& s) {
   if (!s.instance.stateful || ignores_clause(ctx.cluster, 4, 29)) return true;
   return std::ranges::all_of(s.instance.volumes, [&](const auto& volume) {

@@ -1,5 +1,5 @@
 // Decides whether a standby takes the place of a boot. A takeover is an ordinary start that names
-// the standby, so the steps that start a VM call these functions. Pure. (rule 29)
+// the standby, so the steps that start a VM call these functions. Pure. (rule 29: standby takeover)
 #pragma once
 #include <string>
 

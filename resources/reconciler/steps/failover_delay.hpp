@@ -1,5 +1,5 @@
 // Delays the failovers that need a boot, because a lost host that returns in time only has to
-// resume its VMs. (rule 33)
+// resume its VMs. (rule 33: failover delay)
 #pragma once
 #include "resources/reconciler/context.hpp"
 

@@ -25,7 +25,8 @@ Decision request_fencing(Context& ctx, const Subject& s) {
     if (on->state == HostState::lost || on->fencing_due != Time{}) unfenced = on;
   }
   if (!unfenced) return Decision::pass();
-  // A host without a guard has no extension, but its silence is just as planned. (rule 34)
+  // A host without a guard has no extension, but its silence is just as planned.
+  // (rule 34: long leases)
   if (ctx.cluster.network_maintenance && unfenced->state != HostState::lost)
     return Decision::pass();
   const auto& outage = ctx.cluster.outage;
@@ -33,7 +34,7 @@ Decision request_fencing(Context& ctx, const Subject& s) {
     ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
   } else if (const Time until = failover_delay_end(ctx, s, *unfenced);
              ctx.cluster.now < until && !find_ready_standby(ctx, s)) {
-    ctx.requeue(until);  // rule 33
+    ctx.requeue(until);  // (rule 33: failover delay)
   } else if (unfenced->fencing_due <= ctx.cluster.now && !unfenced->maintenance &&
              !ctx.mass_failure.too_many && !ctx.cluster.maintenance) {
     ctx.plan.hosts_to_fence.insert(unfenced->id);

@@ -7,14 +7,14 @@
 namespace cierzo::reconciler {
 
 // Requeues for the times at which a shared disk is released or fencing is due. No report announces
-// them. (rule 14)
+// them. (rule 14: lost and stopped hosts)
 void requeue_for_fencing(Context& ctx);
 
 // Asks for the fencing of a host whose loss must be proved before the instance may start. This step
-// always passes. (rule 14)
+// always passes. (rule 14: lost and stopped hosts)
 Decision request_fencing(Context& ctx, const Subject& s);
 
-// Destroys the older of two VMs of the instance. (rule 16)
+// Destroys the older of two VMs of the instance. (rule 16: resume and incarnations)
 Decision stop_duplicate(Context& ctx, const Subject& s);
 
 // Destroys a VM that a newer one has superseded, and retains its disk.

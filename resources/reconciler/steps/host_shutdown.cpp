@@ -17,7 +17,8 @@ bool are_all_hosts_stopping(const ClusterState& cluster) {
   });
 }
 
-// Only the source can confirm a migration, and the destination's VM waits for that. (rule 24)
+// Only the source can confirm a migration, and the destination's VM waits for that.
+// (rule 24: migration switchover)
 bool awaits_resume(const ClusterState& cluster, const Observed& source) {
   if (source.leave.state != Leave::State::left || cluster.now >= source.since + resume_timeout)
     return false;

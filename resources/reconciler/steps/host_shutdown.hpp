@@ -1,4 +1,4 @@
-// Takes the VMs off a host that is about to be powered off. (rule 28)
+// Takes the VMs off a host that is about to be powered off. (rule 28: host shutdown)
 //
 // Until HostView::shutdown_at, the VMs that can be live-migrated leave that way. All others are
 // shut down at once, and then start elsewhere by the usual steps if their data is there. Unlike a

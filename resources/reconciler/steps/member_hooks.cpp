@@ -114,7 +114,8 @@ Decision run_leave(Context& ctx, const Subject& s) {
     const Member& member = joined.member;
     if (is_wanted(s.desired, member) || may_still_drain(ctx, s.desired, member.name)) continue;
     const Observed* member_vm = ctx.index.may_run(member.name);
-    if (member_vm && predates_recovery(*member_vm, ctx.cluster.recovered)) continue;  // (rule 22)
+    // See rule 22 (bootstrap and recovery).
+    if (member_vm && predates_recovery(*member_vm, ctx.cluster.recovered)) continue;
     if (!can_run_leave(s.desired, *s.vm, joined.on)) continue;
     if (ctx.requeue_retry(joined.failure)) continue;
     return ctx.emit(s.name, s.vm->host,

@@ -7,7 +7,7 @@
 namespace cierzo::reconciler {
 
 // Waits for a guest that takes no commands if a role needs them, or else for its first check from
-// the host. Silence is not failure, so nothing is done to the VM. (rule 18)
+// the host. Silence is not failure, so nothing is done to the VM. (rule 18: unknown is not down)
 Decision await_guest(Context& ctx, const Subject& s);
 
 // Gives the guest its address, host name and /etc/hosts.

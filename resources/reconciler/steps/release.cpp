@@ -84,7 +84,7 @@ class ReleasePlanner {
     }
   }
 
-  // A quarantine or safe mode leaves a recorded release as it is. (rule 31)
+  // A quarantine or safe mode leaves a recorded release as it is. (rule 31: quarantine)
   [[nodiscard]] bool stays_released(const Observed& vm) const {
     if (value_or(wanted_, vm.name.value) == vm.host) return true;
     const ReleaseRecord* stored = find_value(ctx_.cluster.releases, vm.name);

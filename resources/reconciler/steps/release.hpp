@@ -1,5 +1,6 @@
 // Releases the VMs that can never fail over from self-fencing, and keeps their addresses from other
-// instances. StateIndex keeps the instance itself from starting elsewhere. Pure. (rule 35)
+// instances. StateIndex keeps the instance itself from starting elsewhere. Pure.
+// (rule 35: release from self-fencing)
 //
 //   record stored -> SetGuarding{released} ... SetGuarding{} -> host's report -> record deleted
 #pragma once

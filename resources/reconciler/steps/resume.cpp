@@ -14,7 +14,8 @@ namespace cierzo::reconciler {
 namespace {
 
 // True when the catalog proves that no host has a newer VM. Every start raises `before_start` above
-// the links of the earlier VMs, and every move names its host, before it is sent. (rule 33.5)
+// the links of the earlier VMs, and every move names its host, before it is sent.
+// (rule 33.5: early resume)
 bool is_recorded_as_newest(const Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);

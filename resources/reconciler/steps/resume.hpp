@@ -10,7 +10,8 @@ class Evacuation;
 // Lets a drain or a change of the storage class move a VM that is paused for lack of space.
 Decision move_vm_without_space(Context& ctx, Evacuation& evacuation, const Subject& s);
 
-// Resumes a paused VM, unless it was superseded or may have been. (rule 16)
+// Resumes a paused VM, unless it was superseded or may have been.
+// (rule 16: resume and incarnations)
 Decision resume_vm(Context& ctx, const Subject& s);
 
 // Makes the instance wait while a VM must stay paused, because its disk lacks space or keeps

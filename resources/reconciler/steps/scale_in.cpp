@@ -45,7 +45,8 @@ std::optional<Time> paused_drain_deadline(const DesiredResource& desired, const 
   return until;
 }
 
-// True when there is a sign of a later VM. The target of a live migration is not one. (rule 24)
+// True when there is a sign of a later VM. The target of a live migration is not one.
+// (rule 24: migration switchover)
 bool was_replaced(const Copies& copies, const Observed& vm) {
   const auto is_newer = [&](const Observed* other) {
     return other != &vm && other->arrival == Arrival::no && other->incarnation >= vm.incarnation;
@@ -81,7 +82,8 @@ JoinStatus membership_of(const Context& ctx, std::size_t resource, const Instanc
   return status;
 }
 
-// Like any paused VM, a surplus one is resumed only if no other VM of it may run. (rule 16)
+// Like any paused VM, a surplus one is resumed only if no other VM of it may run.
+// (rule 16: resume and incarnations)
 Decision resume_to_drain(Context& ctx, std::size_t resource, const Instance& surplus,
                          const Observed& vm) {
   const auto until = paused_drain_deadline(ctx.cluster.desired[resource], surplus, vm);
@@ -136,7 +138,7 @@ bool is_starting_up(const Context& ctx, Dependencies& dependencies, const Subjec
 
 // A reader that cannot start now is awaited only if data would be lost: its
 // failing `start` may mean that it needs the data. A reader that cannot be seen may still send
-// (rule 18), but does not hold up a drain that has begun.
+// (rule 18: unknown is not down), but does not hold up a drain that has begun.
 Decision await_readers(Context& ctx, std::size_t resource, const Instance& surplus,
                        const Observed& surplus_vm) {
   const DesiredResource& desired = ctx.cluster.desired[resource];
@@ -193,7 +195,7 @@ Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, c
   if (desired.resource->ensure != Ensure::running) return Decision::pass();
   if (vm.run == RunState::paused) return resume_to_drain(ctx, resource, surplus, vm);
   if (vm.run != RunState::running) return Decision::pass();
-  // Only the newer of two VMs drains. (rule 16)
+  // Only the newer of two VMs drains. (rule 16: resume and incarnations)
   const Observed* newest = ctx.index.copies(surplus).current_vm();
   if (newest && newest != &vm) return Decision::pass();
   const std::string why = surplus_reason(desired, surplus);

@@ -36,7 +36,8 @@ Decision block_removal_of_needed_data(Context& ctx, const Instance& surplus,
                                       const Instance& reader);
 
 // True when the instance is surplus and has time left to finish its work. That includes an instance
-// that cannot be seen, because hosts report to a new leader one after another. (rules 18, 19)
+// that cannot be seen, because hosts report to a new leader one after another.
+// (rule 18: unknown is not down; rule 19: mass-failure protection)
 [[nodiscard]] bool may_still_drain(const Context& ctx, const DesiredResource& desired,
                                    const InstanceName& name);
 

@@ -7,7 +7,8 @@
 
 namespace cierzo::reconciler {
 
-// Makes an instance wait that may run on a host that does not answer. (rule 18)
+// Makes an instance wait that may run on a host that does not answer.
+// (rule 18: unknown is not down)
 Decision await_host(Context& ctx, const Subject& s);
 
 // Starts the VM on its disk while that disk's host is online. A stateless VM gets a new disk when

@@ -1,5 +1,6 @@
 // The warm pool keeps the next instances of an autoscaled role booted and paused. They are surplus
-// instances, so a scale-out simply finds a paused VM and resumes it. (rule 16)
+// instances, so a scale-out simply finds a paused VM and resumes it.
+// (rule 16: resume and incarnations)
 //
 // A warm VM gets its network and takes no work. It runs `start` only with RoleType::warm_start.
 // A VM that has served is shut down as in any scale-in, and a new one takes its place in the pool.

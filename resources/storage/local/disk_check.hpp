@@ -1,4 +1,5 @@
-// Checks that the files of a replicated disk are intact and current. (rule 25.10)
+// Checks that the files of a replicated disk are intact and current.
+// (rule 25.10: damaged or outdated disks)
 //
 // The cost depends on the metadata, which is 64 MiB for 512 GiB of data, and is limited in time.
 // All functions block, throw Refused, and require that no process writes to the files. The kind of
@@ -36,7 +37,7 @@ void check_disk(const Disks& disks, const StartVm& start);
 void note_checked(const Disks& disks, const InstanceName& name);
 
 // Writes a new stamp into each file of the disk, so that an older copy of a file can be recognized.
-// A disk that has changed since its VM stopped loses its bitmaps. (rule 25.12)
+// A disk that has changed since its VM stopped loses its bitmaps. (rule 25.12: bitmap validity)
 void stamp_disk(const Disks& disks, const StartVm& start);
 // Writes the stamps again that QEMU has cleared. The VM may be running.
 void restamp_disk(const Disks& disks, const InstanceName& name);

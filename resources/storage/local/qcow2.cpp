@@ -229,7 +229,8 @@ void Disks::clear_unfinished() const {
     for (const InstanceName& name : instances_in(directory, owner_suffix)) {
       if (classes_.locate(name) != storage_class) continue;
       const std::string path = overlay_path(name);
-      // Even the removal of a missing file waits for a file system that hangs. (rule 37.8)
+      // Even the removal of a missing file waits for a file system that hangs.
+      // (rule 37.8: agent restart on hung disks)
       if (const std::string draft = path + std::string(unfinished_suffix); fs::exists(draft, error))
         fs::remove(draft, error);
       if (path_exists(path)) {

@@ -38,7 +38,7 @@ std::string qcow2_header(const std::string& path) {
   return is_ours ? header : std::string(autoclear_byte + 1, '\0');
 }
 
-// See PITFALLS.md, L22, for what it costs to return the space.
+// Returning the space can take seconds. (pitfall L22: internal snapshots)
 void change_snapshot(const std::string& path, const char* option, const std::string& name,
                      bool returns_space = false) {
   const std::string discard = returns_space ? "true" : "false";

@@ -18,7 +18,8 @@ struct Qcow2Metadata {
 };
 [[nodiscard]] Qcow2Metadata read_metadata_of(const std::string& path);
 
-// The name of the bitmap that covers the differences from the copy of that generation. (rule 25.11)
+// The name of the bitmap that covers the differences from the copy of that generation.
+// (rule 25.11: dirty bitmaps)
 [[nodiscard]] inline std::string replica_bitmap(std::uint64_t generation) {
   return "cz-" + std::to_string(generation);
 }
@@ -40,8 +41,9 @@ void remove_invalid_backup_bitmaps(const std::string& path);
 // Makes QEMU ignore all bitmaps, which leaks their clusters, and changes nothing else. Returns
 // false if there were none.
 bool disown_bitmaps(const std::string& path);
-// Must precede `qemu-img check -r`, which would otherwise erase the file's snapshots (PITFALLS.md,
-// L23). It removes all bitmaps, and refuses if QEMU cannot open the file for writing.
+// Must precede `qemu-img check -r`, which would otherwise erase the file's snapshots (pitfall L23:
+// repair erases snapshots). It removes all bitmaps, and refuses if QEMU cannot open the file for
+// writing.
 void prepare_for_repair(const std::string& path);
 
 // The next three take time in proportion to the file's metadata: 0.5 s for 100 GiB of data.

@@ -1,4 +1,5 @@
-// Finds the blocks in which two copies of a disk differ, without sending their data. (rule 25.12)
+// Finds the blocks in which two copies of a disk differ, without sending their data.
+// (rule 25.12: bitmap validity)
 //
 // A digest file has the SHA-256 of each block at the block's index. That of a block of zeros is
 // zeros, so the file is as sparse as its disk. The functions block, and throw Refused.

@@ -34,7 +34,7 @@ constexpr std::size_t tool_output_max = 64 << 20;
 // An old VM would write again when its entry expires, and a paused process can wait for months.
 constexpr const char* blocklist_seconds = "315360000";
 // Images have no exclusive lock. It does not exclude a second writer, and librbd replaces a
-// blocklist entry with one of an hour when it breaks the lock. (docs/design/PITFALLS.md, C1)
+// blocklist entry with one of an hour when it breaks the lock. (pitfall C1: cooperative RBD lock)
 constexpr const char* features = "--image-feature=layering";
 
 // Parses the first JSON value that starts a line. Warnings may surround it.

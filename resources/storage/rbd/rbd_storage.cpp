@@ -231,7 +231,8 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
     writer.clients.merge(clients);
   }
   set(writer_key + environment_.random_id() + environment_.random_id(), encode(writer));
-  // The source of a live migration has confirmed that its VM is gone. (rule 24)
+  // The source of a live migration has confirmed that its VM is gone.
+  // (rule 24: migration switchover)
   for (const auto& [id, source] : index.writers) {
     if (claim == Claim::arrived && source.instance == name) unset(writer_key + id);
   }
@@ -241,7 +242,7 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
 // ---- Start
 
 // Ends the lineage of disks that a deleted resource has left under this name, as its deletion would
-// have, but retains them. Returns true if it has changed the index. (D5)
+// have, but retains them. Returns true if it has changed the index. (rule D5: no inherited disks)
 bool RbdStorage::retire_predecessor(const Index& index, const InstanceName& name,
                                     const Incarnation& since, const Incarnation& incarnation) {
   if (!has_only_older_versions(index, name, {monitor_->owner().cluster, since}) ||

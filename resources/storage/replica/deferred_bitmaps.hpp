@@ -1,6 +1,6 @@
-// The empty bitmaps that the large files of a former replica get from their first VM (rule
-// 25.11). qemu-img would first search all reference counts for a free cluster, while the VM is
-// down. They are kept in memory, because a missing bitmap costs only a comparison. Thread-safe.
+// The empty bitmaps that the large files of a former replica get from their first VM (rule 25.11:
+// dirty bitmaps). qemu-img would first search all reference counts for a free cluster, while the VM
+// is down. They are kept in memory, because a missing bitmap costs only a comparison. Thread-safe.
 #pragma once
 #include <cstdint>
 #include <map>

@@ -1,4 +1,5 @@
-// Makes a new replica from a copy of the disk that the host already has. (rules 25.11, 25.12)
+// Makes a new replica from a copy of the disk that the host already has.
+// (rule 25.11: dirty bitmaps; rule 25.12: bitmap validity)
 //
 // A copy that a bitmap covers becomes the replica itself. Any other is only a seed: the replica
 // begins as its duplicate, and a comparison finds what it lacks, so no seed can make it wrong.

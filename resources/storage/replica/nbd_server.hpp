@@ -24,7 +24,8 @@ namespace cierzo {
 }
 
 // The export in which the primary counts its flushes of the replica, and the name of that file. A
-// replica with a lower count than the primary remembers was rolled back. (rule 25.12)
+// replica with a lower count than the primary remembers was rolled back.
+// (rule 25.12: bitmap validity)
 inline constexpr const char* flush_count_name = "flush-count";
 inline constexpr std::size_t flush_count_bytes = 512;
 
@@ -97,8 +98,8 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
   return "disk-" + std::to_string(position);
 }
 
-// Sets whether the deletion of a snapshot returns its space to the file system (PITFALLS.md, L22).
-// It does not throw, because the deletion works either way.
+// Sets whether the deletion of a snapshot returns its space to the file system (pitfall L22:
+// internal snapshots). It does not throw, because the deletion works either way.
 void pass_snapshot_discards(const std::string& directory, const std::string& node, bool are_passed);
 
 // Ends the server and that of its undo log, and waits until they have closed their files. Succeeds

@@ -90,7 +90,8 @@ std::string listing_lock_name(const ReplicaDirectory& replica) {
   return progress_lock_name(replica) + " listing";
 }
 
-// Another thread writes, so that a class that hangs does not hold up the poll. (rule 37.7)
+// Another thread writes, so that a class that hangs does not hold up the poll.
+// (rule 37.7: suspended storage classes)
 void note_progress_until(const ReplicaDirectory& replica,
                          std::chrono::steady_clock::time_point until) {
   if (!NamedLock(progress_lock_name(replica), std::chrono::milliseconds(0)).is_held()) return;
@@ -413,8 +414,8 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
   const Image image = disks_.find(step.image);
   (void)make_owner(name, step, image);
   std::optional<EarlierCopy> copy = find_copy(name, step);
-  // A replica in another class is duplicated, so that the disk is audited against it. (rule 25.15)
-  // It is never used up, which would free no space in this class.
+  // A replica in another class is duplicated, so that the disk is audited against it (rule 25.15:
+  // saved blocks). It is never used up, which would free no space in this class.
   const bool changes_class =
       copy && disks_.classes().class_of(copy->files.at("")) != step.storage_class;
   if (changes_class && (step.reuses == 0 || step.reuses_disk || step.lacks_space)) copy.reset();

@@ -35,14 +35,15 @@ class ReplicaStore {
 
   // Creates a replica, from an earlier copy if there is one, and starts its server. For a
   // comparison, a thread does that once it has hashed the files. Does nothing if that generation
-  // exists, so that no generation is served twice (rule 25.4). Refuses if this host's image is not
-  // the primary's. Precondition: with `step.reuses_disk`, the instance has no VM on this host.
+  // exists, so that no generation is served twice (rule 25.4: one server per generation). Refuses
+  // if this host's image is not the primary's. Precondition: with `step.reuses_disk`, the instance
+  // has no VM on this host.
   void serve(const InstanceName& name, const Replicate& step);
   void confirm(const InstanceName& name, std::uint64_t generation);
   // Begins to hash a complete and served replica into the digest files that its server exports.
   void digest(const InstanceName& name, std::uint64_t generation, std::uint64_t audit);
   // Gives the files of a complete and served replica to the VM that this host expects. The replica
-  // stays as it is. (rule 25.13)
+  // stays as it is. (rule 25.13: migration onto a replica)
   void lend(const Instance& instance, std::uint64_t generation);
 
   // These two are for a scrub, and may overlap with other calls. They refuse unless the replica is

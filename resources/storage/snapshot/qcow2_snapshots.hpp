@@ -19,7 +19,7 @@ namespace cierzo {
                                                         const std::string& snapshot);
 
 // True if QEMU can delete the snapshot and give its space to the file system within about a second
-// (PITFALLS.md, L22). The file may be in use. Any error gives false.
+// (pitfall L22: internal snapshots). The file may be in use. Any error gives false.
 [[nodiscard]] bool can_return_space(const std::string& path, const std::string& snapshot);
 
 // Gives the file the content and the size of the snapshot. With `keeps_bitmaps`, its valid bitmaps

@@ -20,7 +20,7 @@ namespace {
 // The most that the reading adds to the guest's pause.
 constexpr auto reply_hold_limit = std::chrono::milliseconds(250);
 // The requests that prepare and finish a migration have the domain's cookie. During some of the
-// short ones, libvirtd answers no question about the domain. (PITFALLS.md, L31)
+// short ones, libvirtd answers no question about the domain. (pitfall L31: calls during migration)
 constexpr ssize_t finish_request_bytes_min = 256;
 constexpr int relay_poll_ms = 100;
 

@@ -1,5 +1,5 @@
 // Reads and saves the blocks in which a running VM's disk differs from a reference
-// (resync_audit.hpp), before a resync removes that difference. (rule 25.15)
+// (resync_audit.hpp), before a resync removes that difference. (rule 25.15: saved blocks)
 //
 // An object lasts for one `copy` step, of which it takes a limited time. The methods block. They
 // throw Refused only if a suspect block cannot be saved, so no other failure holds up the resync.

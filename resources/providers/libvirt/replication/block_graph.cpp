@@ -111,7 +111,7 @@ struct BlockGraph::Impl : BlockNodes {
       }
       if (joining != 0) children.push_back(write_only(joining, disk));
       // With a majority, the guest would go on writing without a replica that is recorded as in
-      // sync. (rule 25.14)
+      // sync. (rule 25.14: writes reach all replicas)
       if (children.size() > 1) {
         add(quorum_prefix + disk.node, {{"driver", "quorum"},
                                         {"children", children},

@@ -1,4 +1,5 @@
-// The dirty bitmaps with which a replica catches up. (rules 25.11, 25.12)
+// The dirty bitmaps with which a replica catches up.
+// (rule 25.11: dirty bitmaps; rule 25.12: bitmap validity)
 //
 // Invariant: the bitmap of generation G covers every block in which the disk may differ from the
 // copy G, even after a power cut of that copy's host. It is on libvirt's qcow2 node, because a
@@ -24,7 +25,8 @@ inline constexpr const char *tracked_bitmap = "cz-tracked", *since_start_bitmap 
 // Records the writes from now on, until begin_bitmap() takes them or forget_writes() is called.
 void track_writes(BlockNodes& nodes);
 void forget_writes(BlockNodes& nodes);
-// Records all writes of a VM that has not written yet, in finer steps than a block. (rule 25.15)
+// Records all writes of a VM that has not written yet, in finer steps than a block.
+// (rule 25.15: saved blocks)
 void track_writes_since_start(BlockNodes& nodes);
 
 // Returns the ranges that a bitmap marks, including the writes that were in progress at the call.

@@ -195,7 +195,8 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
         if (hypervisor_.find(name)) {
           refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         }
-        // A damaged replica must not replace a disk, even one whose host is down. (rule 25.10)
+        // A damaged replica must not replace a disk, even one whose host is down.
+        // (rule 25.10: damaged or outdated disks)
         const bool is_checked = replicas_.verify(name, step.generation, step.hurries);
         replicas_.promote(name, step.generation, step.incarnation);
         if (is_checked) note_checked(disks_, name);

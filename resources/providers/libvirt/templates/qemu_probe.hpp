@@ -2,7 +2,7 @@
 // after an installation or an upgrade, which delays a failover by seconds. It keeps the result on
 // disk, so a needless request is cheap. Any thread may call.
 //
-// A probe can hang forever, and then blocks every start on the host (docs/design/PITFALLS.md, L30).
+// A probe can hang forever, and then blocks every start on the host (pitfall L30: hung QEMU probe).
 // This class therefore kills a probe's QEMU that stays idle, whichever client has caused the probe.
 // That process runs no guest, so a needless kill only delays starts: libvirt takes the emulator for
 // missing until it has probed again.

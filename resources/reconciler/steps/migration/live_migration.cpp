@@ -141,7 +141,8 @@ std::string why_replica_is_unready(const Context& ctx, const Subject& s, const H
 }
 
 // Makes the record name the replica on which the VM has arrived as the next disk. The replica has
-// every write only if it was in sync throughout the migration. (rule 25.13)
+// every write only if it was in sync throughout the migration.
+// (rule 25.13: migration onto a replica)
 void accept_replica(Context& ctx, const Subject& s, const Observed& arrival) {
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const RecordedReplica* replica = replica_on(record, arrival.host);

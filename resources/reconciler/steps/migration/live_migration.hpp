@@ -1,4 +1,4 @@
-// Live migration of an evacuated VM. (rule 24)
+// Live migration of an evacuated VM. (rule 24: migration switchover)
 //
 //   both hosts support it                  -> MigrateVm, sent to the source host
 //   the source reports that the VM has left -> the VM on the destination is resumed
@@ -8,7 +8,8 @@
 // Meanwhile two hosts have a VM of the same incarnation. The destination's VM counts neither as a
 // duplicate nor as a disk (Copies::arrivals), so no other step has to know about it.
 //
-// A VM with a replicated disk migrates onto a replica, which is made first if need be. (rule 25.13)
+// A VM with a replicated disk migrates onto a replica, which is made first if need be.
+// (rule 25.13: migration onto a replica)
 #pragma once
 #include <map>
 #include <optional>

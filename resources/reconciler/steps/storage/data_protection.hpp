@@ -10,7 +10,8 @@ namespace cierzo::reconciler {
 // Keeps a stateful instance from starting without the disk that has its data.
 Decision await_disk(Context& ctx, const Subject& s);
 
-// Blocks an instance whose last start found its disk damaged or outdated. (rule 25.10)
+// Blocks an instance whose last start found its disk damaged or outdated.
+// (rule 25.10: damaged or outdated disks)
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk);
 
 // Makes the instance wait while hosts have yet to report on its external disks.

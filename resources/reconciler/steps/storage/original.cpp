@@ -23,7 +23,8 @@ Decision take_imported_disks(Context& ctx, const Subject& s) {
       is_pooled && std::ranges::any_of(ctx.cluster.hosts, [&](const HostView& host) {
         return StateIndex::answers(host) && std::ranges::count(host.pool.disks, s.name) > 0;
       });
-  // After a recovery, an instance without a record may have run for months. (rule 25.6)
+  // After a recovery, an instance without a record may have run for months.
+  // (rule 25.6: replicas after a recovery)
   const bool may_have_run = ctx.cluster.may_be_newer_than_catalog(resource.name);
   if (find_complete_replica(ctx.index, s.name) || (is_in_pool && may_have_run))
     return Decision::pass();

@@ -23,7 +23,8 @@ ActionSpec removal_of_predecessor(const Instance& instance, const Observed& old)
 }
 
 // A replica has no incarnation, but an instance that has never run cannot have one of its own.
-// After a recovery, the catalog may not know that it has run. (rule 25.6)
+// After a recovery, the catalog may not know that it has run.
+// (rule 25.6: replicas after a recovery)
 Decision remove_predecessor_replica(Context& ctx, const Subject& s) {
   const std::vector<HostedReplica>& replicas = ctx.index.replicas(s.name);
   if (replicas.empty() || s.vm || s.instance.since == Incarnation{} ||

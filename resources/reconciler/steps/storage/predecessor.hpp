@@ -1,6 +1,6 @@
 // Clears away what a deleted resource has left under the name of an instance, so that the instance
 // never runs on it. That happens when the resource is declared again before its deletion has ended,
-// or before a lost host has returned. (docs/design/STORAGE.md, D5)
+// or before a lost host has returned. (rule D5: no inherited disks)
 #pragma once
 
 #include "resources/reconciler/context.hpp"
