@@ -32,7 +32,7 @@ struct LibvirtConfig {
   std::vector<std::string> trusted_vms{}, shared_addresses{};  // Of `filter` in agentd.yaml.
   std::string keeper_program = "agentd";  // It runs the firmware keepers and the disk probe.
   ClassDirectories storage_classes{};     // `storage.classes` of agentd.yaml.
-  std::string saved_rules_file{};         // See network/saved_rules.hpp.
+  std::string saved_rules_file{};         // For agent/package/keep-filter; empty for none.
 };
 
 // The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls

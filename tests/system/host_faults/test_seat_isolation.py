@@ -1,11 +1,13 @@
 """The packet filter of labs: seats of several VMs, several labs, and hosts whose nft fails."""
 
 import json
+import pathlib
 import signal
 
 import pytest
 
 from harness import samples
+from harness.cluster import REPOSITORY, SOCKET
 
 HOSTS = 2
 MANIFEST = """\
@@ -74,15 +76,15 @@ def test_restarted_agent_rebuilds_the_rules_and_a_later_lab_is_blocked(cluster):
     assert reached_by(cluster, "later-vm-student1") == OPEN
 
 
-def test_an_agent_that_cannot_list_its_vms_restores_their_rules(cluster):
+def test_the_saved_rules_return_without_the_agent(cluster):
+    """The script of cierzo-filter.service runs until the host ends, so this test is the last."""
     host = cluster.host(1)
-    host.stop("agentd", signal.SIGKILL)
-    host.daemons["libvirtd"].signal(signal.SIGSTOP)
-    try:
+    host.stop("agentd")
+    host.start("keep-filter", REPOSITORY / "agent/package/keep-filter",
+               pathlib.Path(SOCKET).with_suffix(".nft"))
+    for _ in ("before its monitor listens", "afterward"):
         host.run("nft", "flush", "ruleset")
-        cluster.start_agent(host)
         cluster.wait_until(lambda: "from_czs" in host.run("nft", "list", "ruleset"), 30,
                            "the rules of the seats are back")
-    finally:
-        host.daemons["libvirtd"].signal(signal.SIGCONT)
+    cluster.start_agent(host)
     samples.wait_for_state(cluster, "pairs", "running")

@@ -39,13 +39,23 @@ void read_filter_state(const std::string& text, FilterInput& input) {
   }
 }
 
+// Replaces the file. Without VMs, or after an error, there is none.
+void save_filter_rules(const std::string& file, const FilterInput& input) {
+  if (file.empty()) return;
+  // `create` fails the whole transaction if the table exists, so newer rules are never replaced.
+  const std::string text =
+      std::string("create table bridge ") + filter_table + "\n" + filter_ruleset(input);
+  if (!input.vms.empty() && guarded([&] { write_whole_file(file, text); }).ok()) return;
+  (void)guarded([&] { remove_file(file); });
+}
+
 }  // namespace
 
 Firewall::Firewall(const LibvirtConfig& config)
     : file_(config.state_directory + "/packet-filter"),
       shared_addresses_(config.shared_addresses),
       networks_(config.networks),
-      saved_(config.saved_rules_file),
+      saved_rules_file_(config.saved_rules_file),
       stored_(file_text(file_)) {
   read_filter_state(stored_, input_);
   for (const std::string& name : config.trusted_vms) input_.trusted.insert({name});
@@ -128,7 +138,7 @@ std::string Firewall::load() {
   if (!result.ok)
     return "nft failed: " + (result.timed_out ? "it timed out" : brief(result.output));
   if (!intact) counters_.clear();
-  saved_.save(input);
+  save_filter_rules(saved_rules_file_, input);
   loaded_ = std::move(input);
   // If another program has made a change meanwhile, the next call sees another generation.
   generation_ = before ? std::optional(*before + 1) : netfilter_.generation();
@@ -182,7 +192,6 @@ Firewall::State Firewall::maintain(const Vms& running) {
     }
   }
   const std::lock_guard lock(nft_mutex_);
-  saved_.record_poll();
   State state;
   if (loaded_ && !loaded_->vms.empty() &&
       (Clock::now() - counters_read_ >= read_counters_every ||

@@ -13,7 +13,6 @@
 #include "resources/filter/ruleset.hpp"
 #include "resources/os/netfilter.hpp"
 #include "resources/providers/libvirt/factory.hpp"
-#include "resources/providers/libvirt/network/saved_rules.hpp"
 
 namespace cierzo::libvirt {
 
@@ -64,7 +63,7 @@ class Firewall {
   const std::string file_;
   const std::vector<std::string> shared_addresses_;
   const HostNetworks networks_;
-  SavedRules saved_;
+  const std::string saved_rules_file_;
   std::mutex input_mutex_;  // For the next five. Starts add to them while nft runs.
   FilterInput input_;       // Its `vms` follow from vms_.
   Vms vms_;
