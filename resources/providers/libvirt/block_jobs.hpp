@@ -54,6 +54,8 @@ class BlockJobs {
   // Returns the block graph for a change of the replica, after it has ended a backup's job. It does
   // not wait for the guest, which may hang on its disk.
   [[nodiscard]] BlockGraph graph_to_change(const DomainFound& domain, const VolumePaths& paths);
+  // Ends a backup that has begun since. A step calls it again if it has waited before its change.
+  void abort_backup_for_replica(const DomainFound& domain);
   // Ends a backup's job, and a live migration, which may be onto that replica. That needs the
   // monitor, so the connections to the replica must be broken first.
   void end_for_detach(const DomainFound& domain);
@@ -61,7 +63,6 @@ class BlockJobs {
  private:
   // Returns false if the instance has no backup.
   bool cancel_backup(const InstanceName& name, const std::string& cause);
-  void abort_backup_for_replica(const DomainFound& domain);
 
   Migrations migrations_;
   mutable std::mutex mutex_;

@@ -323,6 +323,7 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
     remove_file(connection->own_digests(disk.volume));
   }
   forget_writes(graph.nodes());
+  hypervisor_.block_jobs.abort_backup_for_replica(domain);
   with_vm_paused(domain, [&] { graph.join(generation, server); });
   tune_sockets();
   graph.catch_up(generation, rate());
@@ -340,6 +341,7 @@ void LibvirtReplication::attach(const DomainFound& domain, BlockGraph& graph,
   const auto connection = connection_to(domain, step.generation);
   const auto sizes = graph.state().primary.layout.sizes;
   connection->flush(sizes);  // The guest need not wait for most of it.
+  hypervisor_.block_jobs.abort_backup_for_replica(domain);
   with_vm_paused(domain, [&] {
     graph.attach(step.generation, [&] { connection->flush(sizes, attached_timeout); });
   });
