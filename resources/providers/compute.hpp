@@ -127,7 +127,7 @@ class ComputeDriver {
   ComputeDriver& operator=(const ComputeDriver&) = delete;
   virtual ~ComputeDriver() = default;
 
-  // A call may overtake an earlier one that waits for a disk. The earlier one then fails.
+  // Calls may overlap. One that is overtaken while it hangs fails instead of returning old facts.
   [[nodiscard]] virtual HostPoll poll() = 0;
   // Keeps the foreign VMs with these UUIDs from starting, without changing them, and releases those
   // of earlier calls. Returns their states in the same order, without those that it cannot find

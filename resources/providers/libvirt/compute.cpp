@@ -42,6 +42,9 @@ constexpr auto nudge_after = 300ms;
 // Long enough for a healthy QEMU to close its disks, far less than the 10 s that libvirt waits.
 constexpr auto kill_delay = 3s;
 constexpr auto destroy_timeout = 10s;
+// Younger polls overlap all the time, because each shutdown of a VM has its own. No caller waits
+// longer than this.
+constexpr auto overtaken_poll_limit = 20s;
 
 // Returns advice if the image is in a directory that other users cannot enter, such as /root. That
 // is no proof: QEMU may run as root, or have access through its group.
@@ -126,7 +129,6 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
 // ---- Poll
 
 HostPoll LibvirtCompute::poll() {
-  std::unique_lock turn(polling_);
   const unsigned number = ++polls_begun_;
   const auto began = steady_clock::now();
   HostPoll poll;
@@ -134,11 +136,13 @@ HostPoll LibvirtCompute::poll() {
   std::map<InstanceName, std::string> unsaved;
   if (!test_driver_) unsaved = keepers_.maintain();
   // A class may hang for hours. The poll must not act on its old list of VMs after that.
+  const auto is_outdated = [&] {
+    return number != polls_begun_ && steady_clock::now() - began > overtaken_poll_limit;
+  };
+  const Outcome outdated{FailureKind::timeout, "a later poll has begun"};
   const auto try_storage = [&](const std::function<void()>& call) {
-    turn.unlock();
     const Outcome outcome = guarded(call);
-    turn.lock();
-    if (number != polls_begun_) refuse(FailureKind::timeout, "a later poll has begun");
+    if (is_outdated()) throw Refused{outdated};
     return outcome;
   };
   const auto ask_storage = [&](const std::function<void()>& call) {
@@ -231,10 +235,10 @@ HostPoll LibvirtCompute::poll() {
     poll.host.platform = qemu_probe_->platform();
     poll.host.vm_platforms = group_by_platform(rows);
   });
-  if (poll.outcome.ok() || number != polls_begun_) return poll;
+  if (is_outdated()) poll.outcome = outdated;
+  if (poll.outcome.ok() || is_outdated()) return poll;
   firewall_.restore();  // The VMs run on without libvirtd.
   hypervisor_.domains.drop_handles();
-  turn.unlock();
   poll.disks_known = guarded([&] { poll.disks = storage_.list(); }).ok();
   return poll;
 }

@@ -33,7 +33,7 @@ class LibvirtCompute : public ComputeDriver {
 
   HostPoll poll() override;
   std::vector<OriginalVm> hold_originals(const std::vector<std::string>& uuids) override {
-    const std::lock_guard turn(polling_);
+    const std::lock_guard lock(originals_mutex_);
     return originals_.hold(hypervisor_.link, uuids);
   }
   Outcome create(const StartVm& start) override;
@@ -119,8 +119,8 @@ class LibvirtCompute : public ComputeDriver {
   FirmwareKeepers keepers_;
   Originals originals_;
   ArrivalMarks arrivals_;
-  std::mutex polling_;        // A poll holds it, except while it uses a storage class.
-  unsigned polls_begun_ = 0;  // Under `polling_`.
+  std::mutex originals_mutex_;
+  std::atomic<unsigned> polls_begun_ = 0;
 };
 
 }  // namespace cierzo::libvirt

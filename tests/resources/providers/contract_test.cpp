@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <thread>
 #include <vector>
 
 #include "resources/guest/scripts.hpp"
@@ -464,6 +465,24 @@ TEST(SnapshotDeletion, IsNeitherTakenForAHangNorEndedByAReset) {
   });
   EXPECT_FALSE(compute.read_activity(name).value_or(GuestActivity{}).waits_for_storage);
   EXPECT_TRUE(compute.reset(name, start.incarnation).ok());
+}
+
+// Each shutdown of a VM polls beside the worker, for which a failure makes all VMs unknown.
+TEST(OverlappingPolls, AllSucceed) {
+  std::string why;
+  const auto host = make_test_host(HostKind::test_driver, why);
+  ComputeDriver& compute = host->drivers().compute;
+  const StartVm start = start_of(1, 1);
+  ASSERT_TRUE(compute.create(start).ok());
+  ASSERT_TRUE(compute.run(start.instance.name, start.incarnation).ok());
+  const auto keep_polling = [&] {
+    for (int i = 0; i < 100; ++i) {
+      const HostPoll poll = compute.poll();
+      ASSERT_TRUE(poll.outcome.ok()) << poll.outcome.text;
+    }
+  };
+  const std::jthread other(keep_polling);
+  keep_polling();
 }
 
 }  // namespace
