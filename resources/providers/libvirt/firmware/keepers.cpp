@@ -165,6 +165,7 @@ void FirmwareKeepers::start_keeper(const std::string& order, Duration limit) con
 }
 
 std::map<InstanceName, std::string> FirmwareKeepers::maintain() {
+  const std::lock_guard lock(maintaining_);
   const auto now = std::chrono::steady_clock::now();
   std::erase_if(failures_,
                 [&](const auto& one) { return now > one.second.first + keeper_restart_pause; });

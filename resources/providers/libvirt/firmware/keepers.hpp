@@ -37,7 +37,7 @@ class FirmwareKeepers {
 
   // Replaces the keepers that have died. Returns why the state of an instance is not being saved.
   // Its VM must be paused, and attach() then fails with that reason. It needs no libvirtd, and does
-  // not throw. One thread at a time calls it.
+  // not throw.
   [[nodiscard]] std::map<InstanceName, std::string> maintain();
 
   // Keeps the variables that ended VMs have left unsaved, and removes their orders. It must precede
@@ -62,6 +62,7 @@ class FirmwareKeepers {
   const StorageDrivers& storage_;
   const std::string orders_;    // The directory of the keepers' orders, in memory.
   mutable std::mutex closing_;  // Held while an order is written or closed.
+  std::mutex maintaining_;      // For failures_, and so that two polls do not both start a keeper.
   // The last failed start of a keeper, by its order.
   std::map<std::string, std::pair<std::chrono::steady_clock::time_point, std::string>> failures_;
 };
