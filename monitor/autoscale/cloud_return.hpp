@@ -17,7 +17,8 @@ struct ReturnMemory {
   using Role = std::pair<ResourceName, RoleName>;
   // Since when the hosts have had the capacity for the next instance of a role, without a break.
   std::map<Role, Time> capacity_since;
-  // These have missed a drain deadline, and are not drained again while they report a load.
+  // The instances that have missed a drain deadline. They are not drained again while they report a
+  // load.
   std::set<InstanceName> overdue;
 };
 

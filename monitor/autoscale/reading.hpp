@@ -10,7 +10,7 @@
 namespace cierzo {
 
 struct RoleReading {
-  // Without `window_min`, and without `value` for a program.
+  // The caller must add `window_min`, and also `value` if the policy is a program.
   ScalingInput input;
   // All metrics of the resource by "ROLE.NAME", each summed over the instances that report it.
   std::map<std::string, double> metrics;
@@ -18,7 +18,7 @@ struct RoleReading {
   std::vector<std::string> warm;  // "shop-server-3: paused on node2", for each warm instance.
 };
 
-// A role that only waits for its `start` to run with new inputs still serves.
+// True when the role serves in this VM, even if its `start` has yet to run with new inputs.
 [[nodiscard]] bool is_serving(const RoleType& role, const Observed& vm);
 
 // `resource` is an index into `cluster.desired`, and must have a policy for the role.

@@ -20,10 +20,11 @@ namespace cierzo {
 struct ScalingInput {
   int desired = 0;  // The current number of instances, including those that boot.
   int ready = 0;    // The instances that serve.
-  // The policy's metric, the length of its queue, or the count that its program printed.
+  // The value of the policy's metric, the length of its queue, or the count that its program
+  // printed.
   std::optional<double> value{};
   double running = 0;  // The value of AutoscalePolicy::running.
-  // False if a metric lacks the part of an instance. `value` is then only a lower bound.
+  // False if an instance has not reported the metric. `value` is then only a lower bound.
   bool complete = true;
   int window_min = 0;  // The highest minimum of the open time windows.
 };

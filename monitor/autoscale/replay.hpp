@@ -40,7 +40,7 @@ struct ReplayResult {
   std::vector<ScalingPoint> history;
 };
 
-// The scaler sees the mean load of the last interval.
+// Replays a load trace. The scaler sees the mean load of the last interval.
 [[nodiscard]] ReplayResult replay_load(const std::vector<TraceSample>& samples,
                                        const ReplayOptions& options, const Scaler& scaler);
 

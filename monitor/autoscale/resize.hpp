@@ -27,8 +27,8 @@ struct Resized {
                                                         const Resource& resource,
                                                         const RoleName& role);
 
-// Lets those instances use the hosts again, as far as a scale-out would. Returns the resource to
-// store, or none if nothing changes. It simulates host losses like resize_role().
+// Lets the instances of find_unlaunched() use the hosts again, as far as a scale-out would. Returns
+// the resource to store, or none if nothing changes. It simulates host losses like resize_role().
 [[nodiscard]] std::optional<Resource> return_to_hosts(ClusterState cluster,
                                                       const ResourceName& resource,
                                                       const RoleName& role);

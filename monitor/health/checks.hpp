@@ -30,7 +30,8 @@ inline constexpr Duration startup_grace = std::chrono::minutes(2);
 class Checks {
  public:
   struct Result {
-    // `excused` is a failure that may not be the guest's. Enough of them make the role unknown.
+    // `excused` is a failure whose cause may lie outside the guest. Several in a row make the
+    // role's health unknown.
     enum class Kind { passed, failed, unanswered, excused } kind = Kind::unanswered;
     std::string text;  // The last lines of its output.
   };

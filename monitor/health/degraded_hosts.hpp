@@ -29,7 +29,8 @@ struct DegradationChange {
   DegradedRecord record{};
 };
 
-// An object lasts for one term. All periods restart with it, so they end late rather than early.
+// An object lasts for one leader term. Its timers restart with each term, so they expire late
+// rather than early.
 class DegradationPolicy {
  public:
   // Takes the catalog's records: those of the degraded hosts, and of those that have returned.

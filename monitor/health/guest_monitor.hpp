@@ -58,9 +58,11 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void refresh_outputs();  // Probes at once for the outputs of a `start`.
   void role_drained(const RoleName& role, bool done);
   void member_script_ended(const RunScript& run, bool ok);  // For `join` and `leave`.
-  // A guest that reboots `by_itself` again and again gets no further time for its boot.
+  // Notes that the guest is booting again. A guest that keeps rebooting `by_itself` gets no new
+  // boot grace period.
   void was_reset(bool by_itself = false);
-  // Forgets the failures so far. The boot begins only when the guest has obeyed.
+  // Clears the failed health checks. The new boot counts only from the moment when the guest
+  // reboots.
   void was_asked_to_reboot();
   void forget_restarts(const RoleName& role) { checks_.forget_restarts(role); }
 
@@ -75,13 +77,13 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] Time answers_since() const { return answers_since_; }
   // True when the guest refuses commands, because it is frozen or rejects the login.
   [[nodiscard]] bool refuses() const { return !error_.empty(); }
-  // Returns when the guest was last asked something that it has answered.
+  // Returns when the last request that the guest answered was sent.
   [[nodiscard]] std::optional<Time> last_answer() const { return last_answer_; }
   // True while the guest has not yet answered in this boot, for at most `usual_boot_time`.
   [[nodiscard]] bool is_booting() const;
   // True once the volumes and the network are set up in this boot of the guest.
   [[nodiscard]] bool is_configured() const { return !knowledge_.network_digest.empty(); }
-  // True while a former standby lacks that setup.
+  // True while a former standby has yet to set up its volumes and its network.
   [[nodiscard]] bool is_taking_over() const { return knowledge_.was_standby && !is_configured(); }
   [[nodiscard]] bool role_failing(const RoleName& role) const;
   // Fills in what is known of the guest, its roles and their checks.

@@ -36,9 +36,10 @@ class HangDetector {
   // A guest that still answers was asked to shut down.
   void note_shutdown_request() { asked_to_stop_ = true; }
 
-  // Returns true when only the guest's activity can tell more. Call it every few seconds.
+  // Records the signs of life. Returns true if there are none, and the caller must pass the guest's
+  // disk and network activity to take(). Call it every few seconds.
   [[nodiscard]] bool observe(const Signs& signs);
-  // Takes that activity. None says that it is unknown.
+  // Records the guest's disk and network counters. None means that they could not be read.
   void take(const std::optional<GuestActivity>& activity, Time now);
 
   [[nodiscard]] const Silence& silence() const { return silence_; }

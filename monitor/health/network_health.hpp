@@ -36,7 +36,7 @@ class NetworkHealth {
   void set_vms(const std::vector<Vm>& vms, Time now);
   // Returns the probe that is due, if any. Pass its result to take() before asking again.
   [[nodiscard]] std::optional<NetworkQuery> begin_probe(Time now);
-  // An empty result says that the probe has timed out.
+  // Records the result of a probe. An empty result means that the probe has timed out.
   void take(const NetworkFindings& result, Time now);
 
   // True when a health check has begun to fail since the last ARP probe, so one is due at once.

@@ -36,7 +36,8 @@ class ReplyJudge {
   // True when a guest without an agent has shown a sign of life since its check began to fail, and
   // has not been asked to reboot. It may be shutting down, and a reset could cost its data.
   [[nodiscard]] bool deserves_reboot(const InstanceName& instance, Time now) const;
-  // The failures of the guest then do not count for its shutdown timeout.
+  // Notes that the guest was asked to reboot. Its failed checks are ignored during its shutdown
+  // timeout.
   void note_reboot_request(const InstanceName& instance, Time now);
 
  private:

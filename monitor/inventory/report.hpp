@@ -18,7 +18,7 @@ struct Unfinished {
   Action action;
 };
 
-// Why a host's last poll failed. The text is empty when it did not.
+// Why a host's last poll of its hypervisor failed. The text is empty after a successful poll.
 struct PollError {
   std::string text;
   bool disks_unreadable = false;

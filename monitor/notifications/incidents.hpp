@@ -27,7 +27,7 @@ struct Incident {
 [[nodiscard]] std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& plan,
                                                    std::int64_t now);
 
-// The occurrences of one key, for one target.
+// The repeats of one incident (Incident::key), as counted for one notification target.
 struct IncidentSeries {
   Incident last{};
   std::int64_t seen_at = 0, sent_at = 0;
@@ -40,7 +40,8 @@ struct IncidentSeries {
 struct IncidentLog {
   // Counts the incident unless it is known. Those beyond 200 keys share the key "other".
   void add(const Incident& incident, std::int64_t now);
-  // Notes that the target has accepted this earlier copy of a series.
+  // Notes that the target has accepted a notification for `sent`, an earlier copy of one of the
+  // series.
   void note_sent(const IncidentSeries& sent, std::int64_t now);
 
   std::map<std::string, IncidentSeries> series{};  // By key.

@@ -31,7 +31,8 @@ struct Problem {
   std::vector<Remedy> remedies{};
 };
 
-// The key of the problem that a target cannot be reached. That target is not told of it.
+// Returns the Subject::key of the problem "this target is unreachable". Only the other targets are
+// notified of it.
 [[nodiscard]] inline std::string failing_target_key(const std::string& name) {
   return "notify/" + name;
 }
@@ -44,8 +45,8 @@ struct InstanceProgress {
 // The state of the cluster at one moment.
 struct Observation {
   std::vector<Problem> problems{};
-  // The keys whose problems another one may hide now, so that they do not end. One that ends with
-  // a slash or a dot stands for all that start with it.
+  // The keys of problems that another problem may be masking, and that must not count as resolved.
+  // A key that ends with a slash or a dot is a prefix.
   std::vector<std::string> hidden{};
   bool awaits_fencing = false;  // A host is silent, and its VMs cannot fail over yet.
   std::map<std::string, InstanceProgress> instances{};  // By name.

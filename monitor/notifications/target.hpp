@@ -31,7 +31,7 @@ struct Target {
   bool operator==(const Target&) const = default;
 };
 
-// How the deliveries to a target fare.
+// The results of the recent deliveries to a notification target.
 struct DeliveryStatus {
   std::int64_t last_sent = 0;  // Seconds since 1970; 0 if nothing was sent.
   int failures = 0;            // Consecutive failed attempts.

@@ -46,7 +46,7 @@ struct Moment {
 
 class Tracker {
  public:
-  // Continues where the ledger's writer has stopped.
+  // Resumes from the ledger that the previous leader has stored.
   Tracker(const Ledger& ledger, Moment start);
 
   // Takes the state of the cluster, every few seconds. `after` is Target::after. Returns the
@@ -98,8 +98,8 @@ class Tracker {
   Time observed_at_{};
   Time ends_from_{};     // A new leader does not know all problems at once.
   Time next_message_{};  // The earliest time for a message without a failover.
-  // Of the last host failure: its begin, until when its message may wait for the failover, and
-  // until when it may explain failing health checks.
+  // The times of the last host failure: when it began, until when its notification may wait for the
+  // failover, and until when it may explain failing health checks.
   Time outage_since_{}, hold_until_{}, aftermath_until_{};
   Time busy_until_{};                         // The failover is not known to be over before this.
   std::map<std::string, Resolved> resolved_;  // When the end of each problem was sent, for a while.

@@ -49,7 +49,7 @@ struct LossEffect {
   Kind kind = Kind::restart;
   std::string to{};  // The host or the cloud where it restarts.
   std::string reason{};
-  // The end of its host's lease does not stop it. (rule 14: lost and stopped hosts)
+  // The VM keeps running when its host's lease expires. (rule 14: lost and stopped hosts)
   bool is_unguarded = false;
 };
 

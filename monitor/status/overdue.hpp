@@ -10,8 +10,9 @@
 
 namespace cierzo {
 
-// Each other state has a time limit. The times add up until the declared state is reached, so a
-// loop through several states is found too. The time of a long operation does not count.
+// Each state other than the declared one has a time limit. The times add up until the declared
+// state is reached, so a loop through several states is found too. The time of a long operation
+// does not count.
 class OverdueInstances {
  public:
   // Takes the status of every plan.

@@ -22,7 +22,8 @@ struct BackupLabel {
   std::int64_t time = 0;  // Seconds since 1970.
   bool manual = false;    // No schedule made it.
   std::string lineage{};  // It changes when the resource starts again with empty disks.
-  // It orders the backups of one cluster, because `time` may be wrong.
+  // The position among the backups of one cluster. They are ordered by it, because `time` may be
+  // wrong.
   std::int64_t sequence = 0;
   unsigned clock_epoch = 0;     // The times of two backups are comparable only if this is equal.
   std::string origin{};         // The name of a host that made it, which tells clusters apart.
@@ -56,7 +57,7 @@ struct StoredPart : PartLabel {
 };
 
 struct StoredBackup : BackupLabel {
-  // Every part is there, with all of its disks. Nothing else counts as a backup.
+  // True if the repository has every part with all of its disks. Only then is the backup usable.
   bool complete = false;
   std::map<unsigned, StoredPart> parts{};       // By index.
   std::int64_t verified_at = 0, failed_at = 0;  // The last verification with each result, or 0.

@@ -17,7 +17,7 @@ namespace cierzo {
 
 // True when a backup has the instance's disks.
 [[nodiscard]] bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles);
-// Returns the first roles of the stateful instances that no schedule covers.
+// Returns the first role of each stateful instance that no scheduled backup covers.
 [[nodiscard]] std::set<RoleName> unprotected_roles(const DesiredResource& desired);
 
 // Returns the policy's times of day as minutes since Monday 00:00 in its time zone.
@@ -32,7 +32,8 @@ struct ScheduleState {
 // late after each further one, but never later than the next regular run.
 [[nodiscard]] bool is_run_due(std::int64_t every, std::int64_t first_retry,
                               const ScheduleState& state, std::int64_t now);
-// The same for a schedule by time of day. `latest` is its last time that is not after `now`, or 0.
+// Like is_run_due(), for a schedule by time of day. `latest` is its last time that is not after
+// `now`, or 0.
 [[nodiscard]] bool is_timed_run_due(std::int64_t latest, std::int64_t first_retry,
                                     const ScheduleState& state, std::int64_t now);
 

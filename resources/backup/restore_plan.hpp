@@ -10,7 +10,8 @@ namespace cierzo {
 
 struct RestorePlan {
   std::string refusal{};  // Why the disks do not fit the resource; empty if they do.
-  // A change of the resource after which they do. Empty if there is none that keeps its data.
+  // The change of the resource that would make the disks fit. Empty if every such change would lose
+  // its data.
   std::string remedy{};
   std::set<InstanceName> volumes_only{};  // They keep their root disks, which have another image.
   std::vector<std::string> left_out{};  // One sentence for each kind of disk that is not restored.

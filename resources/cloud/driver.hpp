@@ -49,7 +49,7 @@ enum class CloudError {
   unknown,    // The call may have had its effect, or may still have it.
   refused,    // It launched or deleted nothing: it was not sent, not allowed or not valid.
   throttled,  // The same, but it may succeed after a pause.
-  // The next two also speak for all earlier calls with the same token.
+  // The next two also prove the outcome of all earlier launch calls with the same token.
   no_capacity,  // No instance was launched. Another type or placement may work.
   terminated,   // The instance was launched and is terminated.
 };

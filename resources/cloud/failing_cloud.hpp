@@ -22,7 +22,8 @@ enum class EscapeStep { none, give_up, abandon };
 // True when a launch of `cluster` whose deletion is overdue can make way for a replacement.
 [[nodiscard]] bool can_set_aside(const ClusterState& cluster, const CloudLaunch& launch);
 
-// Like as_abandoned(), for such a launch. A role can have `overflow.max` of these in addition.
+// Like as_abandoned(), for a launch whose deletion is overdue. A role can have `overflow.max` such
+// records besides its active launches.
 [[nodiscard]] CloudLaunch as_undeleted(const CloudLaunch& launch, std::int64_t wall_seconds);
 [[nodiscard]] bool is_undeleted(const CloudLaunch& launch);
 

@@ -15,8 +15,8 @@ namespace cierzo {
 // for this long is given up, and after twice this time it counts as terminated and purged.
 inline constexpr Duration listing_delay_max = std::chrono::minutes(5);
 
-// The same for LaunchMode::at_most_once, where only a call that is still in flight can be missing.
-// Safety does not depend on it, because the instance of a later call is swept.
+// Like listing_delay_max, for LaunchMode::at_most_once, where only a call that is still in flight
+// can be missing. Safety does not depend on it, because the instance of a later call is swept.
 // (rule 26.12: proof of absence)
 inline constexpr Duration absence_time = cloud_call_limit;
 
@@ -66,7 +66,7 @@ enum class LaunchCall { none, launch, terminate };
 // repeated if its outcome is unknown, because only that yields the ID to terminate.
 [[nodiscard]] LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress);
 
-// The new state of a launch, and why it has ended against the planner's will.
+// The new state of a launch, and the cause if it has ended although it was still wanted.
 struct LaunchUpdate {
   enum class Cause { none, no_capacity, refused, halted };
   CloudLaunch launch;
@@ -74,7 +74,7 @@ struct LaunchUpdate {
   std::string text{};
 };
 
-// These take what the cloud has said. `wall_seconds` counts from 1970.
+// These update a launch from the cloud's reply. `wall_seconds` counts from 1970.
 [[nodiscard]] LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
                                              LaunchProgress& progress, std::int64_t wall_seconds);
 [[nodiscard]] LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
@@ -100,7 +100,7 @@ void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::si
     const std::vector<CloudInstance>& listed, const std::string& owner,
     const std::map<InstanceName, CloudLaunch>& launches);
 
-// The same for the attachments that no instance holds and that no launch needs.
+// Like find_orphans(), for the attachments that no instance holds and that no launch needs.
 // (rule 26.11: tagged attachments)
 [[nodiscard]] std::vector<CloudAttachment> find_unused_attachments(
     const CloudReply& listing, const std::string& owner,

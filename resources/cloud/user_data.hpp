@@ -12,7 +12,8 @@ namespace cierzo {
 
 inline constexpr std::size_t cloud_user_data_max =
     16 * 1024;  // Bytes before Base64, which every provider accepts.
-// What is left of that for a manifest's `user_data` and `ssh_authorized_keys` together.
+// The part of cloud_user_data_max that a manifest's `user_data` and `ssh_authorized_keys` may use
+// together.
 inline constexpr std::size_t own_user_data_max = 11 * 1024;
 
 // The file in the guest that has GuestSettings::launch_id.

@@ -16,7 +16,8 @@ namespace cierzo {
 // The thread pools for blocking calls. A call that hangs takes a thread only from its own pool, so
 // choose by what the call may wait for. agent/runtime/call_queue.cpp has the sizes.
 enum class Pool {
-  // Recovery. Each of these may have to free a call of another one, so they share no threads.
+  // The pools for recovery. A call in one of them may have to unblock a call in another, so they
+  // share no threads.
   disconnect,
   kill,
   resume,  // Ends the guard's pause, without waiting for the VM's process.
@@ -66,8 +67,8 @@ struct Strand {
   bool is_action = false;  // See action_strand().
 };
 
-// The same for a call that an action of the resource causes. It runs in the resource's WorkScope.
-// Periodic calls get none, because a quarantine of the resource would not end them.
+// Returns the strand for a call that an action of the resource causes. It runs in the resource's
+// WorkScope. Periodic calls get none, because a quarantine of the resource would not end them.
 [[nodiscard]] inline Strand action_strand(Pool pool, std::string name,
                                           const ResourceName& resource) {
   Strand strand(pool, std::move(name), resource.value);

@@ -17,7 +17,7 @@ struct IpPrefix {
 
   [[nodiscard]] int bits() const { return is_v6 ? 128 : 32; }
   [[nodiscard]] bool is_address() const { return length == bits(); }
-  // Returns the network of that length around it.
+  // Returns the network with that prefix length that contains this address.
   [[nodiscard]] IpPrefix truncated(int to_length) const;
   [[nodiscard]] bool contains(const IpPrefix& address) const {
     return address.truncated(length) == *this;

@@ -15,13 +15,14 @@ class Secret {
   Secret(std::string text) : text_(std::move(text)) {}
   Secret(const char* text) : text_(text) {}
 
-  // Call it where the value is used, and not to pass the value on.
+  // Returns the plain text. Call it only where the text is used, and pass the Secret itself
+  // everywhere else.
   [[nodiscard]] const std::string& reveal() const { return text_; }
 
   [[nodiscard]] bool empty() const { return text_.empty(); }
   [[nodiscard]] std::size_t size() const { return text_.size(); }
   void clear() { text_.clear(); }
-  // It detects changes. Its duration depends on the values, so it must not check a login.
+  // Only for detecting changes. The comparison is not constant-time, so it must not check a login.
   bool operator==(const Secret&) const = default;
 
  private:

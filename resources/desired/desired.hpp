@@ -20,7 +20,7 @@ namespace cierzo {
 [[nodiscard]] SetHealthChecks make_set_health_checks(const DesiredResource& desired,
                                                      std::size_t which,
                                                      const Incarnation& incarnation);
-// The instance may be surplus.
+// Builds the Configure action for a desired or a surplus instance.
 [[nodiscard]] Configure make_configure(const DesiredResource& desired, const Instance& instance,
                                        const Incarnation& incarnation);
 // Runs start, stop or drain in a desired or surplus instance. Precondition: the role has the
@@ -34,13 +34,14 @@ namespace cierzo {
                                          const RoleName& on, ScriptKind kind, const Member& member,
                                          const Incarnation& incarnation, std::string digest);
 
-// True when a policy uses the CPU use of the role's VMs. A program gets that of its own role.
+// True when an autoscaling policy needs the CPU use of the role's VMs. A policy with a program
+// always gets it for its own role.
 [[nodiscard]] bool reports_cpu(const Resource& resource, const RoleName& role);
 
 // Returns the instances of a role, ordered by position.
 [[nodiscard]] std::vector<const Instance*> members(const std::vector<Instance>& all,
                                                    const RoleName& role);
-// 0 if it lacks the role.
+// Returns the instance's position in the role, from 1, or 0 if it lacks the role.
 [[nodiscard]] int position_in(const Instance& instance, const RoleName& role);
 
 // These compute ScriptInput::digest without building the input: first the part that all instances

@@ -20,7 +20,8 @@ namespace cierzo {
 // Returns "RESOURCE-ROLE-POSITION".
 [[nodiscard]] InstanceName instance_name(const ResourceName& resource, const RoleName& role,
                                          int position);
-// Returns Slot::vm. For a slot without one, it returns the above, or in a lab "RESOURCE-ROLE-SEAT".
+// Returns Slot::vm. For a slot without one, it returns "RESOURCE-ROLE-POSITION", or in a lab
+// "RESOURCE-ROLE-SEAT".
 [[nodiscard]] InstanceName instance_name(const ResourceName& resource, const RoleName& role,
                                          const Slot& slot);
 // Returns a text that is equal for the slots of one VM: its static address, or else its name.

@@ -33,7 +33,8 @@ inline constexpr std::string_view imported_image_mark = "-imported";
 // Maps a key that identifies each access exactly to its description, such as "the image /etc/x".
 using HostAccess = std::map<std::string, std::string>;
 
-// True if all of them only name the image or the source of an import. None of those makes root.
+// True if every access only names the image or the source of an imported VM. Such an access gives
+// no root privileges on a host.
 [[nodiscard]] bool is_only_import(const HostAccess& access);
 
 // Returns the accesses of `desired` that `stored` does not have. `stored` may be null.

@@ -30,7 +30,8 @@ void number_by_names(std::vector<Slot>& slots);
 [[nodiscard]] std::vector<std::pair<RoleName, std::string>> find_name_clashes(
     const Resource& resource);
 
-// What the resources of one request must not take from each other or from the cluster.
+// The VM names and MAC addresses that are taken, by the cluster or by other resources of the same
+// request.
 struct IdentityScope {
   // `state` must outlive this object. `upcoming` is above the incarnation of every existing VM.
   // `cluster_id` makes the MAC addresses differ from those of other clusters.

@@ -22,7 +22,7 @@ namespace cierzo {
 // `cluster.quarantined`, without an error.
 void set_aside(ClusterState& cluster, std::size_t first, std::size_t last);
 
-// Attributes the work in its lifetime to the resource.
+// Returns a WorkScope that attributes a bug during planning to this resource.
 [[nodiscard]] inline WorkScope planning_scope(const DesiredResource& desired) {
   return {desired.is_outline ? WorkKind::quarantine : WorkKind::planning,
           desired.resource->name.value};

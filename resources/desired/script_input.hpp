@@ -10,7 +10,8 @@ namespace cierzo {
 
 struct DesiredResource;
 
-// Returns what a guest may see. In a lab, that is only its own seat.
+// Returns the input of the role's scripts in this instance. In a lab, it describes only the
+// instance's own seat.
 [[nodiscard]] ScriptInput script_input(const DesiredResource& desired, const Instance& instance,
                                        const RoleName& role);
 

@@ -13,8 +13,8 @@ namespace cierzo {
 // One disk of a running domain.
 struct BackupTarget {
   std::string device;  // "vdb"
-  std::string index;   // libvirt's number of the layer that the guest writes to.
-  std::string source;  // The path of that layer, or "POOL/IMAGE".
+  std::string index;  // N in <source index='N'>, which QEMU's node names contain: libvirt-N-format.
+  std::string source;  // The file that the guest writes to, or "POOL/IMAGE".
   bool operator==(const BackupTarget&) const = default;
 };
 using BackupTargets = std::map<std::string, BackupTarget>;  // By volume; "" is the root disk.
@@ -28,12 +28,13 @@ using BackupTargets = std::map<std::string, BackupTarget>;  // By volume; "" is 
 [[nodiscard]] std::string backup_job_xml(const BackupTargets& targets, const std::string& socket,
                                          const std::string& scratch_directory);
 
-// The end of the path of a disk's file in that directory.
+// Returns the end of the path of a disk's scratch file, below the `scratch_directory` of
+// backup_job_xml().
 [[nodiscard]] inline std::string scratch_file_suffix(const BackupTarget& target) {
   return "/scratch-" + target.device + ".qcow2";
 }
 
-// True when the text, such as QEMU's name of a file, contains such a suffix.
+// True when the text, such as QEMU's name of a file, contains a scratch_file_suffix().
 [[nodiscard]] inline bool names_scratch_file(const std::string& text) {
   const std::string prefix = "/scratch-";
   for (auto at = text.find(prefix); at != text.npos; at = text.find(prefix, at + 1)) {
@@ -46,7 +47,8 @@ using BackupTargets = std::map<std::string, BackupTarget>;  // By volume; "" is 
 struct Isolation {
   std::string name;             // Of the test VM's domain.
   std::set<std::string> disks;  // The files of its own writable disks.
-  // Its interface exchanges Ethernet frames as UDP datagrams between these ports of 127.0.0.1.
+  // The test VM's interface exchanges Ethernet frames as UDP datagrams between these ports of
+  // 127.0.0.1.
   std::uint16_t own_port = 0, switch_port = 0;
   std::string mac{};  // Selects that interface; by default the first. The others lead nowhere.
 };

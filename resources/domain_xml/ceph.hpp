@@ -7,7 +7,8 @@
 
 namespace cierzo {
 
-// The secret has no value yet. It is private, and libvirt never writes it to a file.
+// Returns the XML of the libvirt secret for the Ceph key, without the key itself. The secret is
+// private, and libvirt never writes it to a file.
 [[nodiscard]] std::string ceph_secret_xml(const CephLogin& login);
 
 // Turns a disk whose source is the file "POOL/IMAGE" into that RBD image.

@@ -9,12 +9,12 @@ namespace cierzo {
 
 // Merges `running`, libvirt's XML on the source, with `destination`, the result of domain_xml() on
 // the destination. `destination` supplies the sources of disks and interfaces, the kernel, the
-// console log and Cierzo's metadata, to which the last two are added. Throws std::invalid_argument
-// if their devices do not match.
+// console log and Cierzo's metadata, to which `disk_id` and `backup_mark` are added. Throws
+// std::invalid_argument if their devices do not match.
 [[nodiscard]] std::string migrated_xml(const std::string& running, const std::string& destination,
                                        const std::string& disk_id,
                                        const std::string& backup_mark = {});
-// These read them from the metadata of a migrated domain.
+// These read the disk ID and the backup mark from the metadata of a migrated domain.
 [[nodiscard]] std::string migrated_disk_id(const std::string& metadata);
 [[nodiscard]] std::string migrated_backup_mark(const std::string& metadata);
 

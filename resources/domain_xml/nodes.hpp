@@ -54,7 +54,8 @@ void convert_to_block_device(pugi::xml_node disk);
 // Returns the first interface with that MAC address, or a null node.
 pugi::xml_node find_interface(pugi::xml_node devices, const std::string& mac);
 
-// Printing indents each element by its depth, so a deep template would fill the memory.
+// True if the XML exceeds the nesting limit. Printing indents each element by its depth, so a deep
+// template would fill the memory.
 [[nodiscard]] bool is_nested_too_deeply(pugi::xml_node root);
 
 // Parses the instance's template, with placeholders for the values that only its host knows.

@@ -11,7 +11,8 @@ namespace cierzo {
 // By the number of the tap device. An interface without an entry is not pinned.
 using PortFilters = std::map<int, PortFilter>;
 
-// The first two arguments are those of the VM's metadata, and `networks` are its host's.
+// Returns the packet filter of each interface. `short_form` and `declared` come from the VM's
+// metadata, and `networks` are those of its host.
 [[nodiscard]] PortFilters port_filters(const std::optional<PortFilter>& short_form,
                                        const DeclaredInterfaces& declared,
                                        const std::vector<NetworkConfig>& networks);

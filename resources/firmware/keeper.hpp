@@ -26,7 +26,7 @@ struct KeeperOrder {
   State state{};  // It also has the parts that the VM does not use now, which must not be lost.
 };
 
-// Throws Refused.
+// Writes the file from which a firmware keeper reads its settings. Throws Refused.
 void write_order(const std::string& path, const KeeperOrder& order);
 
 // Returns the instance of that order if its VM runs without a keeper, and otherwise "". Throws

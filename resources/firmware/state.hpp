@@ -30,7 +30,8 @@ struct Stored {
   int slot = 0;                  // The current one: 1 or 2, or 0 if there is none.
   std::optional<State> state{};  // None if the volume is damaged.
 };
-// Never falls back to the other slot, whose state is outdated.
+// Reads the current slot of a firmware volume. It never falls back to the other slot, whose state
+// is outdated.
 [[nodiscard]] Stored decode_volume(std::string_view volume);
 // Returns the content of a new volume with this state. Throws like encode_record().
 [[nodiscard]] std::string encode_volume(const State& state);

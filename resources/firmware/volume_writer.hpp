@@ -19,7 +19,7 @@ class VolumeWriter {
     leaving,  // A live migration is reading the state of the devices, or has done so.
   };
 
-  // The functions below call these, which must not use this object.
+  // Callbacks that run inside the methods below. They must not use the VolumeWriter.
   struct Listener {
     std::function<void()> on_wait;     // At least every 20 ms while they wait for QEMU.
     std::function<void()> on_silence;  // Once a second while QEMU does not begin a command.

@@ -17,10 +17,12 @@ namespace cierzo {
 // The volumes must be mounted.
 [[nodiscard]] std::string await_roles_part(const std::set<RoleName>& roles);
 
-// Precedes the `start` of the role with the file $fact, and lets it start the held services.
+// Returns shell code that lets a role's `start` script start the held services. It runs before that
+// script, with the role's state file in $fact.
 [[nodiscard]] std::string offer_services_part();
 
-// Follows a successful `start`. After that of the last role, it ends the hold.
+// Returns shell code to run after a successful `start`. It releases the held services once the last
+// role has started.
 [[nodiscard]] std::string release_services_part();
 
 }  // namespace cierzo

@@ -18,7 +18,7 @@ struct Hotplug {
 
 [[nodiscard]] Hotplug hotplug_of(const VmMetadata& vm);
 
-// Returns an empty text for a VM that cannot have grown.
+// Returns the shell code for these sizes. It is empty for a VM that cannot have grown.
 [[nodiscard]] std::string hotplug_part(const Hotplug& sizes);
 
 // The guest stores the digest of its Configure with a mark of the VM's resizes. A resize thus makes

@@ -6,7 +6,7 @@
 
 namespace cierzo {
 
-// It leaves space for the lab and the role in a host name.
+// The longest name of a seat. A VM's host name must also have space for the lab and the role.
 inline constexpr std::size_t seat_name_max = 32;
 
 struct Seat {

@@ -39,8 +39,8 @@ namespace cierzo {
 // otherwise an empty string.
 [[nodiscard]] std::string keep_seat_addresses(const Resource& before, Resource& lab);
 
-// Returns how the change takes the disks of all seats at once, as a renamed role or a change from
-// `seats` to `roster` does. It is empty if the change does not.
+// Describes a change that would discard the disks of all seats at once, such as a renamed role or a
+// switch from `seats` to `roster`. The result is empty for any other change.
 [[nodiscard]] std::string find_renaming(const Resource& before, const Resource& lab);
 
 }  // namespace cierzo

@@ -30,7 +30,8 @@ struct StartVm {
   bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
   // The start fails if the disk is behind this replica. (rule 25.10: damaged or outdated disks)
   DiskSamples replica{};
-  // The patches that other hosts have in HostInventory::unsaved_variables.
+  // The UEFI variable changes that earlier VMs have left unsaved on other hosts
+  // (HostInventory::unsaved_variables).
   std::vector<std::string> unsaved_variables{};
   // The host's standby that takes over in place of a boot, or zero. If that standby cannot, the
   // host boots the VM as usual. (rule 29: standby takeover)
@@ -69,7 +70,8 @@ struct RestoreDisk {
   bool into_pool = false;   // The retained disk is local, and is copied into the Ceph pool.
 };
 
-// As a step for a failing role, it first asks a live guest without an agent to reboot.
+// Resets the VM. If the cause is a failing role, a live guest without a guest agent is first asked
+// to reboot.
 struct ResetVm {
   static constexpr bool loads_host = true;
   Incarnation incarnation;
@@ -125,7 +127,8 @@ struct Configure {
   std::string digest;  // Covers all settings. The guest keeps it until it reboots.
   NetworkBy network = NetworkBy::agent;
   std::vector<Interface> interfaces{};  // Instance::interfaces. They replace `address` and `mac`.
-  // The services of a former standby wait for these.
+  // The roles that have a `start` script. A former standby holds its services until those scripts
+  // have run.
   std::set<RoleName> roles_with_start{};
 };
 
@@ -195,8 +198,8 @@ struct MigrateVm {
   // The generation of the replica on `to`, on which a VM with a replicated disk arrives. No disk
   // is then copied. (rule 25.13: migration onto a replica)
   std::uint64_t replica = 0;
-  // Its cause is a drain, a degraded host, a rebalancing or a user's request, and it is canceled
-  // when that ends.
+  // True if the migration is for a drain, a degraded host, a rebalancing or a user's request. It is
+  // canceled when that cause ends.
   bool evacuates = false;
 };
 
@@ -272,7 +275,8 @@ struct Action {
   HostId on;
   ActionSpec work;
   std::string reason;  // For example "declared" or "host node1 lost".
-  // The instance's resource, if it is known. It only shares out capacity and attributes bugs.
+  // The instance's resource, if it is known. It is used only to share concurrency limits fairly and
+  // to attribute bugs.
   ResourceName resource{};
 };
 

@@ -39,7 +39,8 @@ struct BuiltInAttribute {
   std::string_view name;
   std::string_view summary;         // For the manual, in Markdown.
   std::string_view default_note{};  // For the manual, if `print` does not show the default.
-  // The scope is the one of these two that is set. An attribute with neither is ignored.
+  // Whichever of these two is set determines the attribute's scope. An attribute with neither is
+  // ignored.
   AttributeAccess<VmSettings> vm{};      // A resource sets it, and a role can override it.
   AttributeAccess<Resource> resource{};  // Only a resource sets it.
   // No type may use the name for an attribute or a role. A new attribute is never reserved,

@@ -23,7 +23,8 @@ struct HostCapacity {
   std::uint64_t memory_total_kib = 0, memory_free_kib = 0;  // For VMs.
   std::uint64_t memory_reserved_kib =
       0;  // Reserved for the host itself, and not part of the total.
-  // Free for VMs that return to their disks on this host. They may use the host's reserve.
+  // The memory that is free for VMs that restart on their existing disks here. It includes the
+  // host's own reserve.
   std::uint64_t memory_returning_kib = 0;
   int cpus_total = 0;
   int cpus_free = 0;  // Negative only after the configured capacity was lowered.

@@ -52,7 +52,8 @@ struct DesiredDigests {
   std::map<std::pair<RoleName, RoleName>, std::string> join_digests;
 };
 
-// A resource with what follows from it. Only make_desired() makes one, so its members agree.
+// A resource with its derived instances and digests. Only make_desired() makes one, so its members
+// agree.
 struct DesiredResource {
   std::shared_ptr<const Resource> resource;  // Never null.
   // Never null. It is the version that `resource` names, but a role with `link: down` has no
@@ -166,7 +167,7 @@ struct ClusterState {
   // a VM nor a disk only if that host is online and its `inventory_known` is set.
   std::vector<Observed> observed;
   std::vector<HostView> hosts;  // Every host of the cluster, ordered by ID, even a lost one.
-  // Each of these may still take effect, although `observed` does not show it yet.
+  // The unfinished commands. Each may still take effect, although `observed` does not show it yet.
   std::vector<InFlight> in_flight;
   // Recently requested image paths, and until when placement waits for all hosts to report on them.
   // The first host to report would otherwise get more than its share of VMs.
@@ -209,12 +210,13 @@ struct ClusterState {
   std::optional<FullOutage> quorum_grace{};
   // From the catalog. (rule 35: release from self-fencing)
   std::map<InstanceName, ReleaseRecord> releases{};
-  // What controllers measure now. Plans read only what the catalog has recorded of it.
+  // The host faults that are measured now. The planner ignores them until the catalog records the
+  // host as degraded.
   HostFaults host_faults{};
   // Only the prediction of recovery times reads these three. The history may be null.
   std::shared_ptr<const RecoveryHistory> recovery_history{};
   Duration time_to_loss{};  // From the failure of a host until it is lost.
-  // From then until its shared disks are free. (rule 14: lost and stopped hosts)
+  // From the loss of a host until its shared disks are free. (rule 14: lost and stopped hosts)
   Duration time_to_disk_release{};
 
   // Returns the desired and the quarantined resources, which all keep their addresses and disks.

@@ -124,7 +124,8 @@ enum class HostDrain { no, keep_disks, all };
 struct DrainOrder {
   HostDrain vms = HostDrain::no;
   bool for_reboot = false;  // The host keeps its replicas. It is false without a drain.
-  // The only running VMs that it may restart, which its user was told of. None allows all.
+  // The running VMs that the drain may restart: those that its user was warned about. None allows
+  // all.
   std::optional<std::set<InstanceName>> restarts{};
   bool operator==(const DrainOrder&) const = default;
 };
@@ -147,7 +148,8 @@ struct HostFacts {
   Time fencing_due{};
   // An administrator confirmed the loss, so mass-failure protection allows the failover.
   bool confirmed_lost = false;
-  // The loss was confirmed during a mass failure. It counts until no other host is away.
+  // The loss was confirmed during a mass failure. The host counts as part of that failure until all
+  // other hosts are back.
   bool in_mass_failure = false;
   bool returning = false;  // It responds, but its fencing record is not deleted yet.
   bool added = false;      // It has not been seen since it became a member, so it has no VMs.
@@ -188,7 +190,7 @@ struct HostView : HostFacts, HostInventory {
   bool may_be_rebooting = false;    // From its orderly shutdown until shortly after its return.
   bool lacks_kvm = false;           // It has a `kvm_problem`, and another host has KVM.
   std::optional<std::set<InstanceName>> drain_restarts{};  // DrainOrder::restarts
-  // Only a forecast has made it `lost`, which no text may state as a fact.
+  // The host is `lost` only in a simulation, so messages must not present the loss as a fact.
   bool is_loss_assumed = false;
 
   void set_drain(const DrainOrder& order) {

@@ -25,15 +25,15 @@ struct SeatIsolation {
   bool operator==(const SeatIsolation&) const = default;
 };
 
-// Its settings are those of the resource, with the overrides of its roles applied.
+// One desired VM. Its settings are those of the resource, with the overrides of its roles applied.
 struct Instance : VmSettings {
   InstanceName name;  // Slot::vm. It is also the name of the guest and of the disks.
   ResourceName resource;
   // In the order of the type. Never empty.
   std::vector<RoleName> roles;
   std::vector<int> positions;  // For each role, the position of this instance in it (from 1).
-  // Those of its main interface. The address comes from choose_address(), so it may be empty and
-  // may change with a DHCP lease.
+  // The IP and MAC addresses of its main interface. The address comes from choose_address(), so it
+  // may be empty and may change with a DHCP lease.
   std::string address, mac;
   std::string image;
   VmSpec spec;            // The settings that only a restart can change.

@@ -117,8 +117,8 @@ struct Observed {
   InstanceName name;
   HostId host;            // Zero for an entry of CloudState::vms.
   ResourceName resource;  // From the VM's metadata, so it may be undeclared, or empty.
-  // That of the VM, and not of its disk. If it is `unknown`, the other members are the last known
-  // state and prove nothing.
+  // Whether the VM exists, regardless of its disk. If it is `unknown`, the other members are the
+  // last known state and prove nothing.
   Presence presence = Presence::unknown;
   RunState run = RunState::running;  // It has no meaning unless the VM is present.
   std::uint64_t paused_under = 0;    // The number of the self-fencing pause, or 0.
@@ -159,7 +159,7 @@ struct Observed {
   std::string started_with_address{};  // The VM is on the network of this static address.
   bool forced_off = false;  // The last VM was destroyed, because its guest did not shut down.
   bool disk_unfit = false;  // The last start found the disk damaged or outdated. `start` says how.
-  // Those of the VM's interfaces about which the host has something to say.
+  // The VM's interfaces for which the host knows a lease, a problem or addresses from the guest.
   std::vector<ObservedInterface> interfaces{};
   std::string last_reset{};  // VmMetadata::last_reset
   // Read from the guard for each report. (rule 35: release from self-fencing)

@@ -33,7 +33,8 @@ struct HostPlatform {
   // Why `virtualization: auto` has found no KVM, and what to do. Empty with any other setting.
   std::string kvm_problem{};
   std::string processor{};  // The vendor, family and model of the physical CPU.
-  // The first probe of QEMU since the agent's start will soon provide the members below.
+  // True during the first probe of QEMU since the agent's start. The members below are not known
+  // yet.
   bool is_probing = false;
   std::string vendor{};                           // Of `cpu`: "Intel" or "AMD".
   GuestCpu cpu{};                                 // The best one that a VM can migrate with.

@@ -113,7 +113,7 @@ using Volumes = std::map<std::string, Volume>;  // By name.
 // its resource is expanded, and its guest cannot reach it. (docs/design/FIRMWARE.md)
 inline constexpr const char* firmware_volume = "firmware";
 inline constexpr std::uint64_t firmware_volume_bytes = 3 << 20;
-// Returns the volumes without that one.
+// Returns the volumes without the firmware volume.
 [[nodiscard]] Volumes declared_volumes(Volumes volumes);
 
 // Returns the volumes that Cierzo formats and mounts.
@@ -230,8 +230,9 @@ struct Resource : VmSettings {
   std::string type, type_digest;
   Ensure ensure = Ensure::running;
   std::map<RoleName, RoleSpec> roles;  // Exactly those that the manifest declares.
-  // Their VMs drain like surplus ones, and the leader then deletes the entries (scaling.hpp). They
-  // are ordered by role, and none has the name or the address of a declared slot.
+  // The slots that the manifest has dropped. Their VMs drain like surplus ones, and the leader then
+  // deletes the entries (scaling.hpp). They are ordered by role, and none has the name or the
+  // address of a declared slot.
   std::vector<LeavingSlot> leaving;
   std::string first_mac;  // Empty lets the leader choose each MAC.
   Update update = Update::rolling;

@@ -41,7 +41,8 @@ inline constexpr int shutdowns_per_host_max = 32;
 inline constexpr Duration usual_boot_time = std::chrono::minutes(2);
 // A boot holds up the other starts on its host for at most this long. Some guests never answer.
 inline constexpr Duration busy_boot_time = std::chrono::seconds(30);
-// The limit of a shutdown that is not worth GuestTimeouts::shutdown.
+// The shutdown timeout for the cases in which waiting for the full GuestTimeouts::shutdown is not
+// worthwhile.
 inline constexpr Duration short_stop_grace = std::chrono::seconds(30);
 inline constexpr const char* forced_off_text =
     "its guest did not shut down, so the VM was powered off. Unless the guest had hung, raise "

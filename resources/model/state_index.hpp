@@ -56,7 +56,7 @@ struct HostedReplica {
   const Replica* replica = nullptr;
 };
 
-// The same for a standby.
+// A standby and the host that has reported it, which may have gone offline since.
 struct HostedStandby {
   const HostView* host = nullptr;
   const Standby* standby = nullptr;
@@ -116,7 +116,8 @@ class StateIndex {
 
   // Returns the VMs and disks of cluster.desired[resource].instances[which].
   [[nodiscard]] Copies copies(std::size_t resource, std::size_t which) const;
-  // Looks them up by name, which is slower but works for surplus instances.
+  // Returns the VMs and disks of an instance by its name, which is slower but works for surplus
+  // instances.
   [[nodiscard]] Copies copies(const Instance& surplus) const;
   // Returns the entries of undeclared instances, by name. VMs precede disks, and the oldest is
   // first, so that it is removed before the evidence that it was replaced.
@@ -129,7 +130,7 @@ class StateIndex {
   // Returns the command that blocks further ones for the instance, or nullptr. A command to a lost
   // host blocks only if it is a start whose VM may be running.
   [[nodiscard]] const InFlight* in_flight(const InstanceName& name) const;
-  // That command's action if it is of this kind, or nullptr.
+  // Returns the action of the instance's blocking command if it is of this kind, or nullptr.
   template <class Kind>
   [[nodiscard]] const Action* in_flight(const InstanceName& name) const {
     const InFlight* command = in_flight(name);
@@ -170,11 +171,11 @@ class StateIndex {
   std::unordered_map<std::string_view, std::vector<HostedReplica>> replicas_;
   std::unordered_map<std::string_view, std::vector<HostedStandby>> standbys_;
   std::unordered_map<std::string_view, const HostView*> stopped_with_;
-  // By instance. It is filled on first use, because most plans have no action.
+  // The resource of each instance. It is filled on first use, because most plans have no action.
   mutable std::unordered_map<std::string_view, const ResourceName*> resources_;
   // The hosts of release records that do not answer, by instance.
   std::unordered_map<std::string_view, const HostView*> silent_releases_;
-  // By address. It is filled on first use.
+  // The release records by IP or MAC address. It is filled on first use.
   mutable std::unordered_map<std::string_view, const ReleaseRecord*> released_addresses_;
   // Hosts without a report that are neither lost nor stopped.
   std::vector<const HostView*> unreported_;

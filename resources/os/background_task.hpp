@@ -25,7 +25,7 @@ class BackgroundTask {
     control_.cancel("it was canceled");
     outcome_.wait();
   }
-  // None while it runs.
+  // Returns the task's result, or none while it runs.
   [[nodiscard]] std::optional<Outcome> outcome() const {
     if (outcome_.wait_for(Duration::zero()) != std::future_status::ready) return std::nullopt;
     return outcome_.get();

@@ -14,8 +14,8 @@ struct Confinement {
     // It sees /usr and the files below, and no network or other process. It ends with its caller.
     parser,
     single_thread_parser,  // It also has no threads or children, and at most 2 GiB.
-    // Like `parser`, but it has the network and can read every file. It is for a program that must
-    // find its own input.
+    // Like `parser`, but the program has the network and can read every file. It is for a program
+    // that must find its own input.
     reader,
     // Like `parser`, but it outlives its caller, and can use its files whoever owns them.
     server,

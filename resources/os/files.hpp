@@ -27,16 +27,16 @@ void make_private_directory(const std::string& path);
 // Creates the directory and its parents. Its mode is 0711: QEMU may run as a user of its own, which
 // must reach the files that libvirt gives it, but not list them.
 void make_qemu_directory(const std::string& path);
-// Sets that mode. It writes nothing if the mode is right, because a write may hang.
+// Sets the mode 0711. It writes nothing if the mode is right, because a write may hang.
 void set_qemu_directory_mode(const std::string& path);
 
 using Paths = std::vector<std::filesystem::path>;
 // Returns the entries in no particular order. A missing directory has none.
 [[nodiscard]] Paths list_directory(const std::string& path);
-// Does not throw: it returns the entries that could be read.
+// Like list_directory(), but returns the readable entries instead of throwing.
 [[nodiscard]] Paths try_list_directory(const std::string& path, std::error_code* error = nullptr);
 
-// Does not throw: a file that cannot be read is empty.
+// Returns the content of a file, or an empty string if it cannot be read. It does not throw.
 [[nodiscard]] std::string file_text(const std::string& path);
 
 // Replaces the file atomically and durably, by way of PATH.new. Its mode is 0600 from the start.

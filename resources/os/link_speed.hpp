@@ -11,10 +11,11 @@ namespace cierzo {
 // of the slowest working port below it, because a connection uses one port, and it may be any.
 [[nodiscard]] std::uint64_t read_link_speed(const std::string& directory);
 
-// The same for the interface that has this IP address or DNS name, or else that leads to it.
+// Returns the speed of the interface that has this IP address or DNS name, or else has the route to
+// it.
 [[nodiscard]] std::uint64_t read_link_speed_to(const std::string& host);
 
-// Returns the name of that interface, or an empty string.
+// Returns the name of the interface that read_link_speed_to() measures, or an empty string.
 [[nodiscard]] std::string find_interface_to(const std::string& host);
 
 }  // namespace cierzo

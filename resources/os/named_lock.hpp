@@ -52,7 +52,7 @@ class [[nodiscard]] NamedLock {
     std::condition_variable released;
     std::set<std::string> held;
   };
-  // It is never destroyed, because a thread that hangs may hold a lock at the exit.
+  // The table is never destroyed, because a thread that hangs may hold a lock at the exit.
   static Table& table() {
     static auto* const all = new Table;
     return *all;

@@ -38,7 +38,8 @@ struct ProgramOptions {
 void run_checked(const std::vector<std::string>& words, Duration limit, const std::string& failure,
                  const std::string& input = {});
 
-// The same with ProgramOptions::limits_stall, for a program that takes longer on a larger disk.
+// Like run_checked(), with ProgramOptions::limits_stall, for a program that takes longer on a
+// larger disk.
 void run_disk_tool(const std::vector<std::string>& words, Duration limit,
                    const std::string& failure, const std::string& input = {});
 
@@ -50,8 +51,8 @@ void run_disk_tool(const std::vector<std::string>& words, Duration limit,
                                            const std::function<void(std::string_view)>& consume,
                                            const std::string& input = {});
 
-// The same for a program whose output does not matter. Throws Refused if it fails or the task is
-// canceled, or if `directory` is given and require_free_space() fails for it.
+// Like stream_program(), for a program whose output does not matter. Throws Refused if it fails or
+// the task is canceled, or if `directory` is given and require_free_space() fails for it.
 void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
                 const std::string& directory = {});
 

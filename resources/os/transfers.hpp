@@ -16,10 +16,10 @@
 namespace cierzo {
 
 inline constexpr std::uint64_t unlimited_rate = 1ULL << 40;
-// The most that a transfer takes until both of its hosts have given it a rate.
+// The rate limit of a new transfer, until both of its hosts have assigned it a rate.
 inline constexpr std::uint64_t starting_rate = 20 << 20;
 
-// Without a host and an address, the other end is outside the cluster.
+// The other end of a transfer. If `host` and `address` are both unset, it is outside the cluster.
 struct TransferRoute {
   HostId host{};          // The receiver, on the link of `migration.link`.
   std::string address{};  // Or one of its addresses in the membership, without the port.
@@ -36,7 +36,7 @@ struct Transfer {
   std::uint64_t use = unlimited_rate;    // The measured rate. Main loop only.
 };
 
-// Spaces the pieces of a stream. One thread uses it.
+// Limits the rate of a stream by delaying its chunks. One thread uses it.
 class Pacer {
  public:
   // Returns when the next piece may go. A stream may make up for `credit` of lost time.
@@ -48,7 +48,7 @@ class Pacer {
 
 class Transfers {
  public:
-  // The transfer counts for as long as the pointer is kept.
+  // Registers a transfer. It has a share of the bandwidth for as long as the pointer is kept.
   [[nodiscard]] std::shared_ptr<Transfer> open(TransferRoute route);
   [[nodiscard]] std::vector<std::shared_ptr<Transfer>> list() const;
   // Makes open() call `opened`, which must not block, and begin with no more than `rate_max`.

@@ -54,7 +54,7 @@ class DiskCapture {
   // Returns the clusters that may differ from the capture with the mark ChangeTracking::since.
   // Precondition: the disk is not `untracked`.
   [[nodiscard]] virtual LayerMap find_changes(const CapturedDisk& disk) = 0;
-  // Precondition: one of these two was called for the disk.
+  // Reads captured data. Precondition: find_data() or find_changes() was called for the disk.
   virtual void read(const CapturedDisk& disk, std::uint64_t offset, std::span<char> buffer) = 0;
 
   std::vector<CapturedDisk> disks;

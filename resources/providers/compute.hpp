@@ -61,11 +61,11 @@ struct HostPoll {
   // The instances that Migration::expect() prepared for, and whose VM is not here and never ran
   // here. Their disks may be incomplete, so `disks` omits them. remove_disk() deletes them.
   std::vector<InstanceName> unarrived;
-  // The worker reports this with the members that it produces itself. The capacity lacks the free
-  // figures, which the worker derives from the next two.
+  // The driver's part of the host's report. The worker adds the other members, and derives the free
+  // capacity from `memory_used_kib` and `cpus_used`.
   HostInventory host;
-  // These count every VM, also foreign ones, and leave no more than is really free. They can exceed
-  // the totals.
+  // The memory and CPUs that all VMs use, including foreign ones. The total minus this is never
+  // more than is really free. They can exceed the totals.
   std::uint64_t memory_used_kib = 0;
   int cpus_used = 0;
   std::set<std::string> bridges_missing;    // Bridges of configured networks that do not exist.
@@ -178,7 +178,7 @@ class ComputeDriver {
                                             const Incarnation& incarnation, bool booted) = 0;
   // Stores VmMetadata::last_reset. Succeeds when the VM is gone.
   [[nodiscard]] virtual Outcome note_reset(const InstanceName& name, const ResetVm& reset) = 0;
-  // After a failure, the VM's metadata shows the changes that have been made.
+  // Grows a running VM. After a failure, the VM's metadata shows the changes that have been made.
   [[nodiscard]] virtual Outcome resize(const InstanceName& name, const ResizeVm& sizes) = 0;
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.

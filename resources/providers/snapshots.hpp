@@ -53,12 +53,13 @@ class SnapshotDriver {
                                  const std::string& id, bool running,
                                  const std::function<void()>& await_instant) = 0;
 
-  // Returns the targets that it has written, which lack the volumes that this host does not have.
+  // Writes the disks to `order.targets`, and returns the written files. It skips the volumes that
+  // this host does not have.
   [[nodiscard]] virtual VolumePaths export_disks(const ExportOrder& order,
                                                  TaskControl& control) = 0;
 
   [[nodiscard]] virtual Outcome remove(const InstanceName& name, const DeleteSnapshot& work) = 0;
-  // Takes minutes for a large disk in the Ceph pool.
+  // Reverts the disk to a snapshot, which takes minutes for a large disk in the Ceph pool.
   [[nodiscard]] virtual Outcome roll_back(const InstanceName& name, const RollBackDisk& work) = 0;
 
   // Returns those of the poll's disks and replicas that have snapshots and can be read.

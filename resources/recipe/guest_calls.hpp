@@ -26,7 +26,7 @@ class GuestCalls {
       : directory_(std::move(directory)) {}
 
   [[nodiscard]] GuestCall begin() const;
-  // The file is replaced atomically by the last call.
+  // Returns the calls that write a file in the guest. The last one replaces the file atomically.
   [[nodiscard]] std::vector<GuestCall> write(const RecipeFile& file) const;
   // Starts a script in the background, because it can outlast any request. It runs only once.
   [[nodiscard]] std::vector<GuestCall> start(std::size_t step, const std::string& script) const;

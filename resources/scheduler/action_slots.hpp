@@ -12,8 +12,8 @@ namespace cierzo {
 enum class SlotKind { unlimited, shutdown, kill, resume, promotion, other };
 [[nodiscard]] SlotKind slot_kind(const ActionSpec& work);
 
-// The actions of one resource may all hang, so this many of the slots that it fills remain open to
-// other resources.
+// The number of slots that other resources can still use when one resource has filled a host's
+// limit, because its actions may all hang.
 inline constexpr int spare_slots = 2;
 
 class ActionSlots {

@@ -24,26 +24,31 @@ struct FreeCapacity {
   std::uint64_t memory_free_kib = 0;
   int cpus_free = 0;
   ActionSlots slots{};
-  // The part of the free capacity that waiting instances protect from their dependents.
+  // The part of the free capacity that is reserved for waiting instances, so that their dependent
+  // roles cannot take it.
   std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;
   std::uint64_t memory_returning_kib = 0;                   // See HostCapacity.
   std::map<std::string, std::uint64_t> disk_taken_bytes{};  // By storage class.
-  // What is held back for promotions. It is already subtracted from the free capacity, but the host
-  // had only `memory_held_kib` of the memory.
+  // The failover capacity that is reserved for the VMs whose replicas are on this host. It is
+  // already subtracted from the free capacity. `memory_held_kib` is the memory that was really
+  // subtracted, which is less than `held` if the host had too little.
   Footprint held{};
   std::uint64_t memory_held_kib = 0;
-  // The part of the free memory that standbys without a replica use. Only new VMs must leave it.
+  // The part of the free memory that standbys without a replica occupy. Only new VMs are kept from
+  // using it.
   std::uint64_t memory_for_standbys_kib = 0;
 
-  // It is meaningless if the size of the class is unknown.
+  // Returns the free space of a storage class. The result is meaningless if the size of the class
+  // is unknown.
   [[nodiscard]] std::uint64_t disk_free_bytes(const std::string& storage_class) const;
-  // `overhead_kib` is further memory that a returning VM may ignore.
+  // These subtract and return the capacity of a VM. `overhead_kib` is further memory, which does
+  // not count against a VM that restarts on this host.
   void take(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib = 0);
   void give_back(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib = 0);
-  // Replaces `held`, and returns its former value.
+  // Sets the failover capacity to reserve (`held`), and returns its former value.
   Footprint hold(Footprint wanted);
-  // Returns a copy that holds back only this much.
+  // Returns a copy that reserves only `wanted` as failover capacity.
   [[nodiscard]] FreeCapacity holding(Footprint wanted) const;
 };
 
@@ -62,7 +67,8 @@ class CapacityLedger {
   CapacityLedger(const ClusterState& cluster, const StateIndex& index);
 
   [[nodiscard]] FreeCapacity* of(HostId id);
-  // The host must be one of the cluster's.
+  // Returns the host's reserve for the promotion of its replicas. The host must be one of the
+  // cluster's.
   [[nodiscard]] const PromotionReserve& reserve(HostId id) const {
     return reserves_[by_id_.at(id.value)];
   }
@@ -92,11 +98,11 @@ class CapacityLedger {
   void reserve_for_promotion(HostId id, const Instance& instance, const HostView* primary);
   // Recomputes all reserves. A simulation calls it after it has changed the state of hosts.
   void update_reserves();
-  // The hosts that need that reservation: those of its replicas, except the destination of
-  // `command` if that is a live migration.
+  // Returns the hosts that need reserve_for_promotion() for the instance: those of its replicas,
+  // except the destination of `command` if that is a live migration.
   [[nodiscard]] std::vector<HostId> replica_hosts(const Instance& instance,
                                                   const InFlight* command) const;
-  // Sets the memory of a standby aside, unless its replica has done that.
+  // Reserves the memory of a standby, unless the reservation for its replica already covers it.
   void reserve_for_standby(HostId id, const VmSpec& spec);
   // Protects capacity from the instance's dependents, until clear_protected_capacity() is called.
   void protect_from_dependents(HostId id, const Instance& instance);
@@ -201,7 +207,7 @@ struct Placement {
 // is none. They include KVM, its CPU model and its machine type.
 [[nodiscard]] Reason requirement_problem(const HostView& host, const Instance& instance);
 
-// The same for one of them.
+// Returns why the host does not meet this one requirement; empty if it does.
 [[nodiscard]] Reason requirement_problem(const HostView& host, const Instance& instance,
                                          const Requirement& requirement);
 
@@ -213,11 +219,11 @@ struct Placement {
 // Returns the instance's images that hosts copy to each other. An unmanaged disk is the image
 // itself, and an administrator provides an absolute path on each host.
 [[nodiscard]] std::vector<std::string> copied_images(const Instance& instance);
-// Returns the first of those that the host lacks. Returns "" if it has all, or if it also lacks an
-// image that is not copied.
+// Returns the first of copied_images() that the host lacks. Returns "" if it has all, or if it also
+// lacks an image that is not copied.
 [[nodiscard]] std::string next_image_to_copy(const HostView& host, const Instance& instance);
 
-// Returns the open hosts of the pool that have not yet reported on the instance's image.
+// Returns the eligible hosts of the pool that have not yet reported on the instance's image.
 [[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
                                                const CapacityLedger& ledger);
 

@@ -28,10 +28,11 @@ struct ReplicaRequest {
   std::set<HostId> taken{};       // They have a replica already.
   // The hosts with a copy that the replica may use up. They are preferred, and need less space.
   std::set<HostId> reusable{};
-  // The disk has too few current copies, so such a host is eligible even if it is drained, or
+  // The disk has too few current copies, so a `reusable` host is eligible even if it is drained, or
   // has no capacity for the VM now.
   bool is_urgent = false;
-  // A degraded host is eligible only then. It comes last, unless it is one of these.
+  // A degraded host is eligible only with `is_urgent`. It is then the last choice, unless it is
+  // listed here.
   std::set<HostId> tolerated{};
   std::set<std::string> zones{};  // Those of the replicas that stay.
   // The healthy hosts are preferred in the cyclic order of their IDs, beginning after this one.

@@ -1,7 +1,7 @@
 // Capacity that a plan sets aside for instances that cannot start yet. There are three kinds:
 //
-//   home         the capacity that an instance needs to restart on the host where it was
-//   destination  the capacity that an evacuated instance needs once it has been stopped
+//   restart      the capacity that an instance needs to restart on the host where it was
+//   evacuation   the capacity that an evacuated instance needs once it has been stopped
 //   claim        the capacity that a waiting instance protects from its dependent roles, and from
 //                resources of a lower priority
 //
@@ -30,7 +30,7 @@ class Reservations {
   struct Claim {
     HostId on;
     const Instance* instance = nullptr;
-    bool returns = false;       // The host is the instance's home.
+    bool returns = false;       // The instance last ran on that host.
     bool is_displaced = false;  // See PlacementRequest.
   };
 
@@ -40,7 +40,8 @@ class Reservations {
   [[nodiscard]] CapacityLedger& ledger() { return ledger_; }
   [[nodiscard]] const CapacityLedger& ledger() const { return ledger_; }
 
-  // Ends the effect that the previous resource's claims had on its own roles.
+  // Call it before placing each resource. The previous resource's claims then no longer restrict
+  // dependent roles.
   void begin_resource();
   // Accounts for a start that the plan has emitted.
   void note_start(HostId on, const Instance& instance);
@@ -60,9 +61,10 @@ class Reservations {
   void reserve_destination(HostId on, const Instance& instance);
   void release_destination(const Instance& instance);
 
-  // With `holds_dependents`, the roles that start after the instance must fit beside the claim.
+  // Claims capacity for a waiting instance. With `holds_dependents`, the roles that start after it
+  // cannot use that capacity.
   void claim(const Claim& claim, bool holds_dependents);
-  // Returns the first claimant that the instance starts after, or nullptr.
+  // Returns the first start dependency of the instance that has claimed capacity, or nullptr.
   [[nodiscard]] const Instance* claimant_before(const Type& type, const Instance& instance) const;
   // Removes and returns the claims of the current priority.
   [[nodiscard]] std::vector<Claim> take_claims() { return std::exchange(claims_, {}); }

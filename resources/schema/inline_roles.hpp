@@ -13,7 +13,7 @@
 namespace cierzo {
 
 struct InlineRoles {
-  // After errors it still has the role names, so that parsing can continue.
+  // The derived type. After errors it still has the role names, so that parsing can continue.
   Type type;
   manifests::Declaration declaration;              // Without the fields that define the roles.
   std::vector<manifests::Diagnostic> diagnostics;  // With positions in the manifest.

@@ -24,7 +24,8 @@ struct DiskClaimant {
 // What the hosts must report on for a set of resources.
 struct HostQuestions {
   std::set<std::string> disks{};  // The sources of external disks. Only they get a marker file.
-  // Those sources and, if there are any, the base images that they must not be.
+  // The paths whose storage each host must identify: `disks`, and also the base images if there is
+  // an external disk. That reveals an external disk that is a base image under another name.
   std::set<std::string> sources{};
   std::set<Requirement> requirements{};
   [[nodiscard]] bool empty() const { return sources.empty() && requirements.empty(); }

@@ -20,13 +20,16 @@ bool note_findings(ScrubRecord& record, const ResyncFindings& found, const std::
 [[nodiscard]] std::string advise_on_findings(const InstanceName& name, const SavedResync& resync,
                                              const std::string& primary);
 
-// Returns 0 unless the disk may have wrong data. Replicas up to that generation may have the right.
+// Returns the last generation whose replicas may predate suspected damage to the disk, or 0 if no
+// damage is suspected.
 [[nodiscard]] std::uint64_t generation_before_damage(const ClusterState& cluster,
                                                      const InstanceName& name);
 
-// Returns the warning for any copy that is made of the disk; empty if nothing is known against it.
+// Returns the warning to show when a disk with suspected damage is copied; empty if no damage is
+// suspected.
 [[nodiscard]] std::string damage_warning(const ClusterState& cluster, const InstanceName& name);
-// The same for an action. It is empty unless the action copies the disk, or changes to a replica.
+// Returns that damage warning for an action. It is empty unless the action copies the disk, or
+// changes to a replica.
 [[nodiscard]] std::string damage_warning(const ClusterState& cluster, const InstanceName& name,
                                          const ActionSpec& work);
 

@@ -66,8 +66,9 @@ struct StartPlan {
   Root root = Root::keep;
   std::string earlier{};  // The ID of the retained set for `bring_back`.
   bool fresh = false;     // RootDisk::fresh, for `create`.
-  // These are retained by themselves, for `removed_volume_reason`. A volume that stayed would hide
-  // newer files on the root disk once it is declared again.
+  // The volumes that are no longer declared. They are retained without the root disk, for
+  // `removed_volume_reason`. A volume that stayed would hide newer files on the root disk once it
+  // is declared again.
   std::set<std::string> removed_volumes{};
   // Last, the driver creates the missing volumes and grows all disks to their declared sizes.
 };

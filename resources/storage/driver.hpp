@@ -101,9 +101,10 @@ class HostStorage {
   // `mark` may the call create a marker file. It hangs as long as the storage does.
   [[nodiscard]] virtual std::string identify(const std::string& source, bool mark) = 0;
 
-  // The next two concern the Ceph pool. This one does not block.
+  // Sets the identity under which this host uses the Ceph pool. It does not block.
   virtual void set_owner(const StorageOwner& /*owner*/) {}
-  // Fences the instance's VMs, and retains or deletes its disk. Succeeds when there is none.
+  // Fences the instance's VMs, and retains or deletes its disk in the Ceph pool. Succeeds when
+  // there is none.
   [[nodiscard]] virtual Outcome remove_pooled(const InstanceName& /*name*/,
                                               const RemoveDisk& /*removal*/,
                                               const RetentionReason& /*reason*/) {
@@ -122,7 +123,7 @@ class StorageDriver : public HostStorage {
 
   // Resolves the name of an image in a manifest. Refuses with `not_found` when there is none.
   [[nodiscard]] virtual Image find_image(const std::string& name) const = 0;
-  // The same for the image that the instance is about to be started on.
+  // Like find_image(), for the image that the instance is about to be started on.
   [[nodiscard]] virtual Image image_to_start(const Instance& instance) const {
     return find_image(instance.image);
   }
@@ -190,8 +191,9 @@ class StorageDriver : public HostStorage {
   // its path. The size is zero when this driver has no such disk.
   [[nodiscard]] virtual std::uint64_t copied_size(const InstanceName& name) const = 0;
   [[nodiscard]] virtual std::string copied_path(const InstanceName& name) const = 0;
-  // The destination: expect() records durably that a VM is arriving, and creates an empty disk if
-  // the disk is copied. That disk counts as missing until arrived() gives it the source's id.
+  // For the destination of a live migration: expect() records durably that a VM is arriving, and
+  // creates an empty disk if the disk is copied. That disk counts as missing until arrived() gives
+  // it the source's id.
   virtual void expect(const Instance& instance, const Image& image, std::uint64_t bytes) = 0;
   [[nodiscard]] virtual bool is_expected(const InstanceName& name) const = 0;
   [[nodiscard]] virtual std::vector<InstanceName> expected() const = 0;

@@ -48,8 +48,8 @@ void degrade(const ClusterState& cluster, const StateIndex& index, DiskRecord& r
 // until then. `next` is to become DiskRecord::incarnation. (rule 25.15: saved blocks)
 void degrade_for_start(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                        const Incarnation& next);
-// Takes that note from all copies but those with `kept`, because the disk has changed unrecorded.
-// Without `kept`, it was changed on purpose, so no copy is audited at all.
+// Clears FormerCopy::current_after of all copies unless it equals `kept`, because the disk has had
+// untracked writes. Without `kept`, the disk was changed on purpose, so no copy is audited at all.
 void outdate_former_copies(ReplicationRecord& record, const Incarnation& kept = {});
 
 // Notes that the VM is attached to the replica that was syncing. (rule 25.1: in sync after attach)
@@ -70,14 +70,15 @@ void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskR
 // (rule 25.13: migration onto a replica)
 void hand_over(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                HostId host);
-// Returns Resume::replicas from then until a VM has run. It is empty for any other record or host.
+// Returns Resume::replicas from hand_over() until a VM has run. It is empty for any other record or
+// host.
 [[nodiscard]] std::set<std::uint64_t> replicas_handed_over(const DiskRecord& record, HostId host);
 
 // The generation of a replica that is in sync, or that was in sync before a start whose VM has
 // not run. It is 0 if there is none. (rule 25.8: failing primary)
 [[nodiscard]] std::uint64_t generation_with_all_writes(const ClusterState& cluster,
                                                        const DiskRecord& record);
-// Such a replica whose host answers, or nullptr.
+// Returns a replica that has all acknowledged writes and whose host answers, or nullptr.
 [[nodiscard]] const HostedReplica* find_replica_with_all_writes(const ClusterState& cluster,
                                                                 const StateIndex& index,
                                                                 const DiskRecord& record);

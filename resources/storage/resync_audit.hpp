@@ -54,11 +54,11 @@ struct ResyncAudit {
            const std::string& other);
   // Keeps at most so many blocks, the suspect ones first.
   void limit(std::size_t count);
-  // The result has no ID if there is nothing to report.
+  // Summarizes the audit. The result has no ID if there is nothing to report.
   [[nodiscard]] ResyncFindings findings(std::uint64_t id) const;
 };
 
-// In pages of 4 KiB.
+// The result of restore_saved_blocks(), in pages of 4 KiB.
 struct RestoredPages {
   std::uint64_t restored = 0;   // They have the saved data now.
   std::uint64_t rewritten = 0;  // The guest has changed them since, so they are left alone.

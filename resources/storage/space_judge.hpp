@@ -20,12 +20,13 @@ namespace cierzo {
 class SpaceJudge {
  public:
   void take(const SpaceReading& reading, Time now);
-  // Gives a user that has outgrown its space a new allowance. It has no effect on any other.
+  // Gives a disk or a replica that has outgrown its space a new allowance. It has no effect on any
+  // other.
   void release(const SpaceUser& user);
 
   [[nodiscard]] bool has_outgrown(const SpaceUser& user) const;
   [[nodiscard]] bool is_full_for(const SpaceUser& user) const;
-  // The caller adds the name of the class.
+  // Returns the current shortage, if any. The caller fills in the name of the storage class.
   [[nodiscard]] const std::optional<SpaceShortage>& shortage() const { return shortage_; }
   // Returns what is left of the margin; none while it is untouched.
   [[nodiscard]] std::optional<std::uint64_t> margin_left() const { return margin_left_; }

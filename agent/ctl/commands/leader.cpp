@@ -18,8 +18,9 @@ int run_leader_handover(Context& context, const std::string& host) {
   print_warnings(context, done.warnings());
   const std::string target = done.changes().empty() ? "" : done.changes(0).name();
   std::string current;
-  // The voters wait only one leader lease for the successor, which one slow sync can use up. A
-  // degraded successor, of which the answer warns, gives the leadership away on purpose.
+  // The request is repeated once if another host wins, because one slow disk write can make the
+  // target miss the election. It is not repeated after a warning: the target is then degraded, and
+  // would give up the leadership again.
   bool may_repeat = done.warnings().empty();
   request.set_host(target);
   Waiting waiting(context, hand_over_timeout);

@@ -14,7 +14,8 @@
 
 namespace cierzo {
 
-// No longer path is read. With every byte escaped, it still fits the 8 KiB of a line of guestfish.
+// The longest path that is read from a guest's disk. Even with every byte escaped, it fits into the
+// 8 KiB of a guestfish command line.
 inline constexpr std::size_t guest_path_bytes_max = 2000;
 
 // A partition, a logical volume, or a disk without a partition table.
@@ -68,7 +69,7 @@ class GuestFileSystem {
   virtual void list(const std::vector<GuestEntry>& directories, const Visitor& visitor) = 0;
   // Sets the times that list() has left out.
   virtual void read_times(std::vector<GuestEntry>& /*entries*/) {}
-  // Passes on exactly as many bytes as each entry says.
+  // Streams the contents of the files to the sink, exactly GuestEntry::bytes for each.
   virtual void read(const std::vector<GuestEntry>& files, const GuestFileSink& sink) = 0;
 };
 

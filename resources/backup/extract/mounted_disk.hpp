@@ -14,7 +14,7 @@
 
 namespace cierzo {
 
-// Whoever can write to the repository has chosen all of this.
+// A disk in a backup. These values are untrusted, because they come from the repository.
 struct LayeredDisk {
   std::string tag;  // One that its snapshot has.
   std::string snapshot;

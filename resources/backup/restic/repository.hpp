@@ -72,7 +72,8 @@ class Restic {
   // the new snapshots may lack data: it then repairs the index if it can, and fails with `damaged`.
   void with_pack_check(const std::function<void()>& store);
 
-  // These three fail if a checksum is wrong. The first is for small files.
+  // These three read a file of a snapshot, and fail if a checksum is wrong. The first is for small
+  // files.
   [[nodiscard]] std::string read(const std::string& snapshot, const std::string& path);
   void read(const std::string& snapshot, const std::string& path, const Consumer& consume);
   // Writes a new, sparse file with mode 0600, and returns its size. It keeps the reserve of
@@ -82,7 +83,7 @@ class Restic {
   // Starts to mount the snapshots with this tag at `directory`, where each is ids/SHORT-ID/. The
   // mount is in a new mount namespace, and ends with the returned program or with this thread.
   [[nodiscard]] std::unique_ptr<Child> mount(const std::string& tag, const std::string& directory);
-  // Throws if that program has reported a problem of the repository.
+  // Throws if the restic process from mount() has reported a problem of the repository.
   void check_mount(const Child& restic) const;
 
   // Removes the snapshots, and then the data that no snapshot needs.

@@ -13,7 +13,8 @@ namespace cierzo {
 [[nodiscard]] std::string versioned_machine_type(const std::string& machine,
                                                  const Instance& instance);
 
-// A type that the host lacks and that cannot be mapped stays, so that libvirt's error names it.
+// Sets the domain's machine type. If the host has neither that type nor a substitute, the type
+// stays, so that libvirt's error names it.
 void set_machine_type(pugi::xml_node domain, const Instance& instance, const MachineTypes& types);
 
 // Gives the domain its CPU model, and keeps its topology. The domain's type must be final.
@@ -24,11 +25,12 @@ void set_cpu_model(pugi::xml_node domain, const Instance& instance);
 
 // Returns the features of a CPU model, or none if they are unknown.
 using ModelFeatures = std::function<NameList(const std::string& model)>;
-// The argument and the result of the virConnectBaselineCPU() that finds them.
+// These build the argument and parse the result of the virConnectBaselineCPU() call that lists a
+// model's features.
 [[nodiscard]] std::string plain_model_xml(const std::string& model);
 [[nodiscard]] NameList read_required_features(const std::string& cpu_xml);
 
-// Sets the members that describe CPUs.
+// Fills in the CPU members of `platform` from libvirt's domain capabilities.
 void read_host_cpu(const std::string& domain_capabilities, const ModelFeatures& features_of,
                    HostPlatform& platform);
 

@@ -6,7 +6,7 @@ namespace cierzo {
 
 inline constexpr int vmware_targets_max = 7;  // Guests take the ID 7 for the controller's own.
 
-// Gives each such disk the address and the WWN that it needs and lacks.
+// Gives each disk on such a controller a SCSI address and a WWN, if it needs them and has none.
 void complete_vmware_disks(pugi::xml_node devices);
 
 }  // namespace cierzo

@@ -17,7 +17,8 @@ struct AddressingOptions {
 
 struct ImportedInterfaces {
   std::string error{}, hint{};  // With an error, the rest is void.
-  // Those of the manifest, in the original's order. All others stay on their bridges.
+  // The interfaces that the manifest will list, in the original VM's order. All others stay on
+  // their bridges.
   std::vector<Interface> declared{};
   bool is_readdressed = false;  // The guest agent is to set another address than the guest has.
   std::vector<std::string> warnings{};

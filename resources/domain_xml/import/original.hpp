@@ -15,7 +15,7 @@ struct OriginalDisk {
   std::string format{};
   std::string path{};            // Empty for a volume, until the caller has looked it up.
   std::string pool{}, volume{};  // Only for a volume of a storage pool.
-  // The files below it, if the XML names them. An empty path ends the chain.
+  // The disk's backing files, if the XML names them. An empty path ends the chain.
   std::vector<BackingFile> backing{};
 };
 

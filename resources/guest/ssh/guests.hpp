@@ -53,7 +53,7 @@ class SshGuests {
                                   const GuestCommand& command);
   [[nodiscard]] GuestProgress progress(const InstanceName& name, const GuestHandle& handle);
   void set_clock(const InstanceName& name, const std::string& uuid);
-  // Reports no result.
+  // Asks the guest to power off, and does not report whether it does.
   void request_power_off(const InstanceName& name, const std::string& uuid);
 
  private:

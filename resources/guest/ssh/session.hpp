@@ -63,7 +63,7 @@ struct SshKey {
   std::string private_key;  // In the format of ssh-keygen.
   std::string public_key;   // "ssh-ed25519 AAAA..."
 };
-// Throws Refused.
+// These generate a key pair, and derive a public key from a private one. They throw Refused.
 [[nodiscard]] SshKey make_ssh_key();
 [[nodiscard]] std::string public_ssh_key(const std::string& private_key);
 

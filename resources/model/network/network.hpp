@@ -47,7 +47,7 @@ struct NetworkConfig {
   bool of_cluster = false;  // It is set for the whole cluster, and not by each host.
   bool operator==(const NetworkConfig&) const = default;
 
-  // Identifies it in NetworkState::cidr.
+  // Returns the key under which hosts report this network (NetworkState::cidr).
   [[nodiscard]] const std::string& key() const { return cidr.empty() ? name : cidr; }
 };
 

@@ -32,7 +32,7 @@ using ClusterNetworks = std::optional<std::vector<NetworkConfig>>;
 // Returns the networks of the cluster, and those that only the host's `file` has.
 [[nodiscard]] std::vector<NetworkConfig> listed_networks(const ClusterNetworks& cluster,
                                                          const std::vector<NetworkConfig>& file);
-// The same with the host's own bridges. These networks are in force there.
+// Like listed_networks(), but with the host's own bridges. The host uses these networks.
 [[nodiscard]] std::vector<NetworkConfig> networks_in_force(const ClusterNetworks& cluster,
                                                            const std::vector<NetworkConfig>& file);
 

@@ -93,9 +93,9 @@ struct RetainedDisk {
   // `retained_at`, and `expires_at` moves when the clock is set (RetentionTimers).
   std::int64_t retained_at = 0, expires_at = 0;
   std::string reason;
-  // It made way for an existing disk, usually through `disk restore`. That command never chooses
-  // such a disk by itself, because a retry would undo the restore. The RBD disks of a deleted
-  // resource are marked too.
+  // The disk was retained because another existing disk took its place, usually through `disk
+  // restore`. That command never chooses such a disk by itself, because a retry would undo the
+  // restore. The RBD disks of a deleted resource are marked too.
   bool switched = false;
   bool pooled = false;  // It is in the Ceph pool, and every host with Ceph lists it.
   // It is a local root disk without its volumes, or the reverse. A restore needs the rest beside

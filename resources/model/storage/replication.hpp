@@ -91,7 +91,8 @@ struct RecordedReplica {
 // on its host may use it up. (rule 25.11: dirty bitmaps)
 struct FormerCopy {
   HostId host;
-  // That of the replica, or of the replica that has taken over from the disk.
+  // The generation of the replica. For a former primary's disk, that of the replica that has
+  // replaced it.
   std::uint64_t generation = 0;
   bool is_disk = false;       // It is the disk of a former primary.
   std::uint64_t dropped = 0;  // ReplicationRecord::generation after it ceased to be current.
@@ -208,7 +209,7 @@ struct PrimaryState {
   [[nodiscard]] bool has_link(ReplicaLink::State state) const {
     return std::ranges::count(links, state, &ReplicaLink::state) > 0;
   }
-  // True when the graph of its disks is not about to change.
+  // True when all replica links are attached, so that QEMU's block graph is not about to change.
   [[nodiscard]] bool is_settled() const {
     return !unknown && std::ranges::all_of(links, [](const ReplicaLink& one) {
       return one.state == ReplicaLink::State::attached;
@@ -291,7 +292,7 @@ struct Replicate {
   std::uint16_t port = 0;
   Secret key{};
   bool with_image = false;  // The hosts' images may differ, so their content is copied too.
-  // For `promote`. The disk counts as last used by it, which makes it the newest.
+  // For `promote`. It is recorded as the disk's last user, which makes this disk the newest.
   Incarnation incarnation{};
   bool hurries = false;  // For `promote`. A large replica in use gets only a short check.
   bool spare = false;    // For `retain`. Becomes RetainedDisk::spare.

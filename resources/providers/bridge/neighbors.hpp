@@ -25,8 +25,8 @@ struct Neighbor {
 using NeighborRequests = std::map<Neighbor, std::vector<std::uint32_t>>;
 using NeighborReplies = std::map<Neighbor, std::set<std::uint64_t>>;  // The MACs that replied.
 
-// Returns senders that nobody has, for a guest that would take a probe of its address for a
-// conflict. Guests differ in which they accept. `cidr` may be empty.
+// Returns unused sender addresses for ARP requests. Some guests mistake a probe from 0.0.0.0 for an
+// address conflict, and they differ in which senders they accept. `cidr` may be empty.
 [[nodiscard]] std::vector<std::uint32_t> unused_senders(const std::string& cidr);
 
 class NeighborProbe {

@@ -13,7 +13,8 @@ namespace cierzo::bridge {
 
 class BridgeProbe final : public NetworkProbe {
  public:
-  // With a `state_directory`, it also misses an uplink that an earlier run of the agent has seen.
+  // With a `state_directory`, the probe also notices that an uplink has disappeared since an
+  // earlier run of the agent.
   explicit BridgeProbe(HostNetworks networks, std::string state_directory = {})
       : networks_(std::move(networks)), state_directory_(std::move(state_directory)) {}
 

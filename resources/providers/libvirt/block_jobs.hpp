@@ -37,7 +37,8 @@ class BlockJobs {
   // `cause` completes "the backup was canceled because of ...".
   void release_disks(const InstanceName& name, const std::string& cause);
 
-  // The same for the part of a scrub that pauses the VM. It can run beside a backup.
+  // These register and cancel the part of a scrub that pauses the VM. A scrub can run beside a
+  // backup.
   void register_scrub(const InstanceName& name, TaskControl& control);
   void unregister_scrub(const InstanceName& name);
   void cancel_scrub(const InstanceName& name, const std::string& cause);  // It does not wait.

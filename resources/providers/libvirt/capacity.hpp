@@ -16,7 +16,7 @@ class LibvirtReplication;
 
 class HostMemory {
  public:
-  // `invented` is true for libvirt's test driver, whose host is not this one.
+  // `invented` is true for libvirt's test driver, which reports a simulated host.
   HostMemory(Capacity capacity, bool invented) : capacity_(capacity), invented_(invented) {}
   // `rows` must list every domain of the host. `caches_kib` is from disk_caches_kib().
   void fill(HostPoll& poll, const Link& link, const Connection& connection,

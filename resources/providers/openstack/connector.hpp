@@ -27,7 +27,7 @@ struct Connector {
   std::function<Instant()> now = [] { return std::chrono::steady_clock::now(); };
   std::mutex mutex;                     // Guards the maps. It is never held during a request.
   std::map<std::string, Login> logins;  // By the name of the cloud.
-  // The same for rejected passwords, with the time of the next attempt.
+  // The clouds whose password was rejected, by name, with the time of the next login attempt.
   std::map<std::string, std::pair<Cloud, Instant>> rejections{};
 };
 

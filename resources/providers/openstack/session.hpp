@@ -49,14 +49,14 @@ class Session {
   // Returns the body of a success. The request is repeated only if its token was rejected.
   Json request(const Service& service, const std::string& method, const std::string& path,
                const Json& body = {});
-  // The same, but returns nothing if the object does not exist.
+  // Like request(), but returns nothing if the object does not exist.
   std::optional<Json> request_if_found(const Service& service, const std::string& method,
                                        const std::string& path);
   // Returns the array `key` of all pages. `path` must have a query.
   [[nodiscard]] Json::array_t list(const Service& service, const std::string& path,
                                    const std::string& key);
 
-  // Makes the cloud's words one short line without secrets or control characters.
+  // Shortens a message from the cloud to one line without secrets or control characters.
   [[nodiscard]] std::string quote(std::string text) const;
 
  private:

@@ -10,7 +10,7 @@
 
 namespace cierzo {
 
-// Returns none after reporting errors.
+// Parses a role's `overflow`. The result is empty after errors, which go to `report`.
 [[nodiscard]] std::vector<Overflow> read_overflow(const manifests::Value& value,
                                                   const FieldReport& report);
 

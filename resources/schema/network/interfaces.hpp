@@ -41,7 +41,8 @@ void check_interfaces(const ResourceContext& context);
 
 // True if the slots differ only in their addresses, so that one value of `interfaces` has them all.
 [[nodiscard]] bool have_alike_interfaces(const std::vector<Slot>& slots);
-// Returns that value. The slots must be alike, and must not have the short form.
+// Returns one value of `interfaces` for all the slots. They must satisfy have_alike_interfaces(),
+// and must not have the short form.
 [[nodiscard]] manifests::Value interfaces_value(const std::vector<Slot>& slots);
 
 }  // namespace cierzo

@@ -11,8 +11,8 @@ namespace cierzo {
 // lab, or have different kinds of interfaces.
 [[nodiscard]] manifests::Value list_interfaces(std::vector<Slot> slots);
 
-// Puts that value, which must not be undef, into the mapping of the role. Each element gets a mark
-// by which close_interface_list() recognizes it after any change.
+// Puts the value of list_interfaces(), which must not be undef, into the mapping of the role. Each
+// element gets a mark by which close_interface_list() recognizes it after any change.
 void open_interface_list(manifests::Value& role, const std::vector<Slot>& slots);
 
 // Removes the marks, and returns to the short form if the role had it and it still suffices.

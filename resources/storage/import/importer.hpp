@@ -62,7 +62,7 @@ class ImageImporter {
   // published checksum. Refuses a damaged image, and one that names other files: converting it
   // would copy files of this host into the image.
   [[nodiscard]] HashedFile to_qcow2(HashedFile source) const;
-  // The same without the conversion.
+  // Unpacks and checks an untrusted file like to_qcow2(), but does not convert it.
   [[nodiscard]] CheckedDisk unpack(HashedFile source) const;
 
   // Decompresses an ISO image, and refuses any other file.

@@ -21,7 +21,7 @@ class OvaArchive {
   // Unpacks the disk in the file that the descriptor names, or in its chunks, and
   // compares its checksum.
   [[nodiscard]] CheckedDisk unpack(const std::string& file, const ImageImporter& importer) const;
-  // The same for a CD. Returns none if the archive lacks the file, or it is no ISO image.
+  // Like unpack(), for a CD. Returns none if the archive lacks the file, or it is no ISO image.
   [[nodiscard]] std::optional<HashedFile> unpack_iso(const std::string& file,
                                                      const ImageImporter& importer) const;
 

@@ -17,8 +17,8 @@ namespace cierzo {
 // Returns false if it could not finish within `limit`, and has only searched the tables briefly.
 [[nodiscard]] bool check_structure(const VolumePaths& files, Duration limit);
 
-// The limit for files that were in order a moment ago, while a VM waits or has a single copy. It is
-// `usual`, unless the files are so large that the time suffices only to open them.
+// Returns the time limit for checking files that were intact a moment ago, while a VM waits or has
+// no replica. It is `usual`, unless the files are so large that opening them would use it up.
 [[nodiscard]] Duration hurried_check_limit(const VolumePaths& files, Duration usual);
 
 // Summarizes a qcow2 file without its backing file. It reads at most 512 MiB of data.
@@ -33,7 +33,8 @@ enum class ClusterUse { none, shared, own };
 // stamp_disk(), or is behind StartVm::replica. It changes nothing but damaged bitmaps.
 void check_disk(const Disks& disks, const StartVm& start);
 
-// Spares the next check_disk() the structure of a promoted replica, which has just been checked.
+// Makes the next check_disk() skip the structure check, because the promoted replica has just
+// passed it.
 void note_checked(const Disks& disks, const InstanceName& name);
 
 // Writes a new stamp into each file of the disk, so that an older copy of a file can be recognized.
@@ -47,7 +48,7 @@ void restamp_disk(const Disks& disks, const InstanceName& name);
 void seal_disk(const Disks& disks, const InstanceName& name);
 // True if the disk is sealed, and a file has been written to or replaced since.
 [[nodiscard]] bool has_changed_since_stop(const Disks& disks, const InstanceName& name);
-// True if that was so at the last stamp_disk().
+// True if has_changed_since_stop() was true at the last stamp_disk().
 [[nodiscard]] bool was_changed_at_rest(const Disks& disks, const InstanceName& name);
 
 // Calls `change`, which changes the files on purpose and keeps their bitmaps correct. The disk

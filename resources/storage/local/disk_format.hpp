@@ -36,7 +36,8 @@ void record_format(const std::string& path, const std::string& format);
 // Returns the JSON options with which QEMU opens exactly these files, whatever their headers name.
 // The top file is first, and each gets a cache for its size. Without a file, the result is "null".
 [[nodiscard]] std::string chain_options(std::span<const BackingFile> chain);
-// The same as a file name for QEMU's tools. `option` is a further JSON member for the top file.
+// Returns chain_options() as a file name for QEMU's tools. `option` is a further JSON member for
+// the top file.
 [[nodiscard]] std::string chain_name(const std::vector<BackingFile>& chain,
                                      const std::string& option = {});
 // Names a qcow2 file for a tool that needs only its metadata. Its image may be missing.

@@ -18,7 +18,8 @@ class DiskMover {
                Duration limit = std::chrono::minutes(1)) const;
   // Deletes what the instance's moves have left in the available classes.
   void clear(const InstanceName& name) const;
-  // The same for all moves in one class that cannot be continued. Precondition: none is running.
+  // Deletes the remains of all moves in one storage class that cannot be continued. Precondition:
+  // no move is running.
   void clear_unfinished(const std::string& directory) const;
   // Returns how much of the instance's disk has been copied, from 0 to 100.
   [[nodiscard]] int percent(const InstanceName& name) const;

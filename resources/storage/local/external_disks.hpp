@@ -21,7 +21,7 @@ namespace cierzo {
 // this call, before it can block libvirtd.
 void require_usable_external_disks(const Instance& instance, const Image& image);
 
-// False also if the file does not exist or is inaccessible.
+// True if the file is on NFSv4. False if it is missing or inaccessible.
 [[nodiscard]] bool is_on_nfs4(const std::string& path);
 
 }  // namespace cierzo

@@ -56,7 +56,8 @@ class Disks {
   // Maps the name of each volume that the instance has here to its file,
   // DISKS/INSTANCE.volumes/VOLUME.qcow2.
   [[nodiscard]] std::map<std::string, std::string> volumes(const InstanceName& name) const;
-  // The same with the overlay, which has the empty name. `attached` limits the volumes.
+  // Like volumes(), but includes the overlay, which has the empty name. `attached` limits the
+  // volumes.
   [[nodiscard]] VolumePaths files(const InstanceName& name,
                                   const Volumes* attached = nullptr) const;
   // The file with the stamp that the disk's files must have (disk_check.hpp). It is removed when
@@ -86,8 +87,8 @@ class Disks {
   // instance already has a regular disk here.
   void expect(const Instance& instance, const Image& image,
               std::optional<std::uint64_t> bytes) const;
-  // Gives the VM that is expected without a copied disk these files, as hard links. Removing its
-  // disk then leaves them as they are.
+  // Hard-links these files as the disk of an incoming migration that copies no disk. Removing that
+  // disk leaves the original files unchanged.
   void link_expected(const Instance& instance, VolumePaths files, DiskOwner owner) const;
   [[nodiscard]] bool is_expected(const InstanceName& name) const;
   // Records durably that the migration is complete. The disk gets its ID from the source, also in

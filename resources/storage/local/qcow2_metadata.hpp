@@ -35,8 +35,9 @@ inline constexpr const char* backup_bitmap_prefix = "cierzo-backup-";
 void add_bitmap(const std::string& path, const std::string& name);
 // Removes all bitmaps, even damaged ones. It costs one read if there is none.
 void remove_bitmaps(const std::string& path);
-// Removes those that a crash has left of the backups, because QEMU cannot resize a disk with one.
-// If a damaged bitmap keeps QEMU from opening the file, all are given up. Other errors are ignored.
+// Removes the backup bitmaps that a crash has left invalid, because QEMU cannot resize a disk with
+// one. If a damaged bitmap keeps QEMU from opening the file, all are given up. Other errors are
+// ignored.
 void remove_invalid_backup_bitmaps(const std::string& path);
 // Makes QEMU ignore all bitmaps, which leaks their clusters, and changes nothing else. Returns
 // false if there were none.
@@ -54,7 +55,7 @@ void apply_snapshot(const std::string& path, const std::string& name);
 // the file system, which is quick only if can_return_space() says so.
 void delete_snapshot(const std::string& path, const std::string& name, bool returns_space = false);
 
-// Of the file beside a root disk that belongs to the bitmaps of its replicas.
+// The suffix of the file beside a root disk that stores the flush counts of its replicas.
 inline constexpr const char* flush_counts_suffix = ".flushes";
 inline constexpr const char* snapshot_change_suffix = ".changing";
 

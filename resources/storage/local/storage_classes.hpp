@@ -25,7 +25,7 @@ namespace cierzo {
 // Returns why the class must be neither written to nor listed, and what to do; usually empty.
 [[nodiscard]] std::string class_problem(const ClassDirectories& directories,
                                         const std::string& storage_class);
-// The same for a directory of `storage.classes` that an agent may not have set up yet.
+// Like class_problem(), for a directory of `storage.classes` that an agent may not have set up yet.
 [[nodiscard]] std::string configured_class_problem(const std::string& name,
                                                    const std::string& directory);
 // Returns zeros if the file system cannot be measured.
@@ -60,8 +60,8 @@ class StorageClasses {
   // Refuses if it is unavailable.
   void choose(const InstanceName& name, const std::string& storage_class) const;
 
-  // The notes in the state directory stand for the disks of an unavailable class. A host with only
-  // the default class keeps none.
+  // True if the state directory has a note for each disk, from which the disks of an unavailable
+  // class are listed. A host with only the default class keeps none.
   [[nodiscard]] bool keeps_notes() const { return keeps_notes_; }
   [[nodiscard]] std::map<InstanceName, DiskUse> notes() const;
   [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;

@@ -64,7 +64,7 @@ class NbdClient {
 
   [[nodiscard]] std::uint64_t size() const;
   void read(std::uint64_t offset, std::span<char> buffer);  // At most 32 MiB.
-  // The same, but returns false if the server's storage fails the read. The client stays usable.
+  // Like read(), but returns false if the server's storage fails the read. The client stays usable.
   [[nodiscard]] bool try_read(std::uint64_t offset, std::span<char> buffer);
   void write(std::uint64_t offset, std::span<const char> data);  // At most 32 MiB.
   void write_zeroes(const Extents& ranges);

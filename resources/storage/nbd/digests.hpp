@@ -25,12 +25,12 @@ void clear_digests(const std::string& path, std::uint64_t disk_bytes);
 void hash_disks(const std::map<std::string, std::string>& files, std::uint64_t rate,
                 TaskControl& control);
 
-// The same for a scrub. A block that cannot be read gets a random digest, and `pace` is called with
-// the size of each read.
+// Like hash_disks(), for a scrub. A block that cannot be read gets a random digest, and `pace` is
+// called with the size of each read.
 void hash_readable_blocks(const std::map<std::string, std::string>& files,
                           const std::function<void(std::uint64_t)>& pace, TaskControl& control);
 
-// Gives these blocks a digest that no data has.
+// Gives these blocks an invalid digest, so that a comparison reports them as different.
 void spoil_digests(const std::string& path, const Extents& blocks);
 
 // Returns the blocks whose digests differ between an exported digest file and a local one.

@@ -114,7 +114,8 @@ struct Author {
 [[nodiscard]] std::string next_key(const Index& index, const std::string& entry,
                                    const Author& author);
 
-// Returns a key with the number 0, which yields to the other versions of the same command.
+// Returns a key with the version number 0, so that any other version from the same command takes
+// precedence.
 [[nodiscard]] std::string fallback_key(const std::string& entry, const Author& author);
 
 // True when a later command of the author's cluster has written a version of the disks.

@@ -72,7 +72,8 @@ class RbdStorage : public StorageDriver {
  private:
   friend class RbdSnapshots;
 
-  // The disks that a VM is about to open, and the clients that cannot be that VM's.
+  // The disks that a VM is about to open, and the Ceph clients that existed before it and so belong
+  // to other VMs.
   struct Prepared {
     ImageSet disks;
     std::set<std::string> opened;  // Image names.

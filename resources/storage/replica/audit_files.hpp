@@ -14,7 +14,7 @@ struct AuditFiles {
   InstanceName instance;
   std::string disk_id;  // The audits of a disk of another lineage are ignored.
 
-  // None if the file is missing or damaged.
+  // Reads the audit with this ID. Returns none if its file is missing or damaged.
   [[nodiscard]] std::optional<ResyncAudit> load(std::uint64_t id) const;
   // Replaces the file durably, and deletes the least useful of too many. On a file system that is
   // nearly full, it keeps only a few blocks. Throws Refused.

@@ -23,7 +23,8 @@ struct DeferredBitmap {
 
 class DeferredBitmaps {
  public:
-  // A small file gets its bitmap at once, which may throw Refused.
+  // Defers the empty bitmap of a large file. A small file gets its bitmap at once, which may throw
+  // Refused.
   void add(const InstanceName& name, const std::string& path, std::uint64_t generation);
   // Forgets the instance's bitmaps, and returns those whose files have not changed since add().
   // Call it before a start stamps the files.

@@ -25,7 +25,8 @@ struct EarlierCopy {
 [[nodiscard]] bool has_layout(const EarlierCopy& copy, const DiskLayout& layout,
                               const Image& image);
 
-// True when nothing is known against a closed replica, so that the bitmap of its base covers it.
+// True when a closed replica shows no sign of damage, so that the dirty bitmap of its base covers
+// all its differences.
 [[nodiscard]] bool is_intact(const ReplicaDirectory& replica);
 
 // Moves the instance's disk into the empty directory of a replica, and lists the blocks that its

@@ -86,7 +86,8 @@ class FrozenServers {
 [[nodiscard]] std::string nbd_server_problem();
 
 [[nodiscard]] bool is_nbd_server_running(const std::string& directory);
-// False also if a signal has ended the server in order, as at the shutdown of its host.
+// True if the server has died without an orderly exit. An orderly exit after a signal, as at the
+// host's shutdown, is no crash.
 [[nodiscard]] bool has_nbd_server_crashed(const std::string& directory);
 [[nodiscard]] std::string nbd_server_key(const std::string& directory);
 

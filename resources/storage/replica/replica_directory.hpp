@@ -53,7 +53,8 @@ struct ReplicaDirectory {
   void note_progress() const;
   // Notes the identity() of the files after their server has ended, unless that has been done.
   void note_closed(bool in_order) const;
-  // Forgets both notes, because the files are about to change.
+  // Discards the records of note_progress() and note_closed(), because the files are about to
+  // change.
   void reopen() const;
   // True if the server has ended in order, and not by a crash.
   [[nodiscard]] bool was_closed_in_order() const;

@@ -71,7 +71,8 @@ class ReplicaStore {
   // Resume::replicas. Precondition: that VM has not been resumed.
   void hand_over(const InstanceName& name, const std::set<std::uint64_t>& replicas);
 
-  // Refuses a name that would lead out of the directory of the replicas.
+  // Returns the directory of a replica. Refuses a name that would lead out of the directory of the
+  // replicas.
   [[nodiscard]] ReplicaDirectory directory_of(const InstanceName& name,
                                               std::uint64_t generation) const;
 
@@ -108,14 +109,14 @@ class ReplicaStore {
   NbdServers servers_;
   mutable FrozenServers frozen_;
   mutable std::mutex mutex_;  // For the members below.
-  // By directory, with the identity of the files that they describe. They are not stored, because a
-  // file can be damaged while the agent is not running.
+  // The results of inspect() by directory, with the identity of the files that they describe. They
+  // are not stored, because a file can be damaged while the agent is not running.
   std::map<std::string, std::pair<std::string, DiskSamples>> samples_;
   std::map<std::string, Preparation> digests_;        // By directory, with the ID of the audit.
   std::map<InstanceName, Preparation> preparations_;  // It is last, because its threads use others.
 };
 
-// Adds the served replicas in the reading's directory to it.
+// Adds the space use of the served replicas in `reading.directory` to the reading.
 void measure_replicas(SpaceReading& reading);
 
 // Returns the space that the files occupy, rounded up so that reports seldom change.

@@ -14,7 +14,8 @@ struct UndoLog {
   [[nodiscard]] bool exists() const;
   // Makes the empty files. It must precede the start of the server, which sees no later log.
   void create() const;
-  // Makes the server fill them. Precondition: no client has written yet.
+  // Makes the replica's server log the blocks that it overwrites. Precondition: no client has
+  // written yet.
   void begin() const;
   // Writes the blocks back. It can be repeated. Precondition: the servers have ended.
   void apply() const;

@@ -24,7 +24,8 @@ enum class BitmapState { missing, inconsistent, disabled, split, recording };
 void export_bitmap(virDomainPtr domain, const BackupTarget& target, const std::string& bitmap,
                    const std::string& copy);
 
-// QEMU stores a bitmap when it ends, and a fenced VM must not write to a disk that others reach.
+// True if the backup bitmaps of this kind of disk are persistent. On shared storage they are not,
+// because QEMU writes them at its exit, when the VM may be fenced.
 [[nodiscard]] inline bool keeps_backup_bitmaps(Disk kind) {
   return !storage_traits(kind).survives_host_loss;
 }
@@ -71,8 +72,9 @@ class DepartingBitmaps {
   std::vector<Copy> copies_;
 };
 
-// Begins to record, and refuses unless `is_unwritten` says that this QEMU has not written to a
-// disk. The result gives the bitmaps that mark. It does not throw, and can wait until the VM runs.
+// Starts dirty bitmaps on the disks of a migrated VM. Refuses unless `is_unwritten` says that this
+// QEMU has not written to them. The returned function gives the bitmaps the backup mark `mark`; it
+// does not throw, and can be called after the VM runs.
 [[nodiscard]] std::function<void()> track_arrived_disks(virDomainPtr domain,
                                                         const BackupTargets& targets,
                                                         const std::string& mark, bool persistent,

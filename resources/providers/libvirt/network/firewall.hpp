@@ -33,7 +33,7 @@ class Firewall {
   void admit(const InstanceName& instance, const Vm& vm);
   void admit_replica(std::uint16_t port, const std::string& peer);
 
-  // These do not block, and take effect with the next call that does.
+  // These do not block. The change takes effect with the next call that loads the rules.
   void set_hosts(ProtectedHosts cluster);
   void set_leases(Leases leases);
   // `ports` are those of the servers in a listing that was made after `listed_after`.
@@ -49,7 +49,7 @@ class Firewall {
   // Loads the rules for the VMs that exist, if they or the kernel's tables have changed. It drops
   // the rules of other VMs once they are too old to belong to a start in progress.
   [[nodiscard]] State maintain(const Vms& running);
-  // The same for the VMs that are known, when they cannot be listed.
+  // Like maintain(), with the last known VMs. Use it while the VMs cannot be listed.
   void restore();
 
  private:

@@ -34,10 +34,10 @@ class Ports {
   // Loads the packet filter of a VM before its devices exist. Throws Refused if the VM cannot be
   // kept in its VLAN or its seat.
   void admit(const DomainInput& input);
-  // Loads it again for a VM whose metadata has changed.
+  // Reloads the packet filter of a VM whose metadata has changed.
   void readmit(const VmMetadata& vm);
-  // Call it before the VM's CPUs run. `known` is Resume::leases. An interface that cannot be tagged
-  // stays down, and maintain() reports it and tries again.
+  // Connects the VM's ports. Call it before the VM's CPUs run. `known` is Resume::leases. An
+  // interface that cannot be tagged stays down, and maintain() reports it and tries again.
   void connect(const VmMetadata& vm, const Leases& known = {});
 
   // Repairs the ports of the listed VMs, and adds the state of the packet filter to the poll.

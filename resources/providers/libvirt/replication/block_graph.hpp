@@ -71,8 +71,9 @@ class BlockGraph {
 
   // Breaks the connections of these links, so that no later call waits for their replicas.
   void yank(const std::set<std::uint64_t>& generations);
-  // Removes whatever the other calls have added for them. The catch-up of another replica goes
-  // on at `rate`. Precondition: the VM is paused if needs_pause_to_detach() says so.
+  // Removes whatever the other calls have added for the links of these generations. The catch-up of
+  // another replica goes on at `rate`. Precondition: the VM is paused if needs_pause_to_detach()
+  // says so.
   void detach(const std::set<std::uint64_t>& generations, std::uint64_t rate);
   [[nodiscard]] bool needs_pause_to_detach() const;
 

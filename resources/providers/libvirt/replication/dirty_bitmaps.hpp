@@ -39,16 +39,19 @@ void track_writes_since_start(BlockNodes& nodes);
 // backup job runs, because marking blocks needs QEMU's only NBD server.
 void begin_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation, std::uint64_t base,
                   const Extents& blocks, const TaskControl& control);
-// The same for a replica that is equal to the disk. Precondition: the disk's device is parked.
+// Like begin_bitmap(), for a replica that is equal to the disk. Precondition: the disk's device is
+// parked.
 void begin_empty_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation);
 
-// The same for a new VM that has not run on these files yet. It ignores failures.
+// Adds the deferred empty bitmaps to a new VM that has not run on these files yet. It ignores
+// failures.
 void begin_deferred_bitmaps(virDomainPtr domain, const std::vector<DeferredBitmap>& bitmaps);
 
 // Removes the bitmap of that generation, those that are not valid, and the oldest of too many.
 void remove_bitmap(BlockNodes& nodes, std::uint64_t generation);
 
-// QEMU resizes no file that has such a bitmap. All others grow with their disk.
+// Removes the bitmaps that a crash has left inconsistent, because QEMU cannot resize a file that
+// has one.
 void remove_inconsistent_bitmaps(BlockNodes& nodes);
 
 // Clears the bits of all writes so far. `secure` runs after those writes have ended. It must make

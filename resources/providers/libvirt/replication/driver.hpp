@@ -36,7 +36,8 @@ class LibvirtReplication : public Replication {
 
   [[nodiscard]] const Disks& disks() const { return disks_; }
   [[nodiscard]] ReplicaStore& replicas() { return replicas_; }
-  // Has a directory for each ReplicaConnection of the instance, named after its generation.
+  // Returns the directory that has a subdirectory for each ReplicaConnection of the instance, named
+  // after its generation.
   [[nodiscard]] std::string links_directory(const InstanceName& name) const;
   [[nodiscard]] VolumePaths paths_of(const VmMetadata& vm) const;
   [[nodiscard]] AuditFiles audits_of(const InstanceName& name) const;
@@ -64,8 +65,9 @@ class LibvirtReplication : public Replication {
   // Adds the replicas and the sizes of the disks to a poll. While it waits for a storage class, it
   // holds no lock that another class needs. Throws Refused.
   [[nodiscard]] PolledFiles read_files(HostPoll& poll);
-  // Then adds the links to the poll, which began at that time, and fails those that are broken or
-  // have stalled. It uses neither the hypervisor nor a storage class.
+  // Call it after read_files(). It adds the replica links to the poll, which started at `began`,
+  // and fails those that are broken or have stalled. It uses neither the hypervisor nor a storage
+  // class.
   void fill(HostPoll& poll, const PolledFiles& files, Clock::time_point began);
 
  private:

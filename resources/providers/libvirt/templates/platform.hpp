@@ -13,7 +13,8 @@ namespace cierzo::libvirt {
 // Returns what is known without libvirt. `setting` is the configuration's `virtualization`.
 [[nodiscard]] HostPlatform detect_platform(const std::string& setting);
 
-// Completes that, and may wait for a probe of QEMU. After an error it returns `detected`.
+// Adds what libvirt knows to the result of detect_platform(), and may wait for a probe of QEMU.
+// After an error it returns `detected`.
 [[nodiscard]] HostPlatform probe_platform(const Connection& connection,
                                           const HostPlatform& detected);
 

@@ -48,7 +48,8 @@ class QemuProbe {
   std::chrono::steady_clock::time_point retry_at_ = std::chrono::steady_clock::time_point::max();
   std::future<HostPlatform> running_;
   std::atomic<bool> has_killed_ = false;  // Since the last refresh.
-  // The poll cannot do this work, because its own calls to libvirt may wait for the probe.
+  // Kills hung probes. The poll cannot do that, because its own calls to libvirt may wait for the
+  // probe.
   std::jthread watchdog_;
 };
 
