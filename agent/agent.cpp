@@ -339,7 +339,7 @@ void Agent::use_networks() {
 }
 
 void Agent::use_shared_state() {
-  deps_.drivers.compute.protect_hosts(protected_hosts(node_.members(), shared_));
+  deps_.drivers.compute.set_protected_host_addresses(protected_hosts(node_.members(), shared_));
   worker_.set_host_count(node_.members().all().size());
   if (deps_.tokens != nullptr) deps_.tokens->replace(shared_.tokens);
   notifier_.set_targets(shared_.notify_targets);
@@ -401,7 +401,7 @@ void Agent::handle(const election::LeadershipReady& fact) {
 void Agent::handle(const election::LeaderLeaseEnded&) {
   if (leadership_.leader() != nullptr) telemetry_.demoted();
   leadership_.end_term();
-  leader_events_.forget_events();
+  leader_events_.drop_suppressed_events();
 }
 
 void Agent::handle(const election::CatalogCommitted&) {
@@ -497,7 +497,7 @@ void Agent::host_changed(HostId host, HostState state, const std::string& text) 
   if (state == HostState::lost) {
     leader_events_.add("host-lost", name, message);
   } else if (!repeated) {
-    if (state == HostState::unreachable) leader_events_.note_gap(name);
+    if (state == HostState::unreachable) leader_events_.note_host_unreachable(name);
     leader_events_.add("host", name, message);
   }
   if (Leader* leader = leadership_.leader()) leader->host_changed(host, state);

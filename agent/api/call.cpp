@@ -66,7 +66,7 @@ void run_guarded(const Route* route, const Answer& answer, const std::function<v
 bool Call::awaits_catalog() const {
   const Leader* leader = cluster.active_leader();
   return mutates() &&
-         (catalog.is_writing() || (leader != nullptr && leader->is_planning_starved()));
+         (catalog.is_writing() || (leader != nullptr && leader->are_writes_blocking_plans()));
 }
 
 void Call::reply(const google::protobuf::Message& view) const {

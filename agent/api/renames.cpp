@@ -139,7 +139,7 @@ std::vector<Rename> admit_renames(Declarations& request, Desired& desired, Clust
   }
   if (!renames.empty()) {
     cluster.desired = desired.list();
-    attribute_to_present_names(cluster);
+    replace_former_names(cluster);
   }
   std::vector<Rename> past = past_renames(cluster.desired);
   for (const Rename& rename : renames) past.push_back({rename.to, rename.to, rename.roles});
@@ -149,7 +149,8 @@ std::vector<Rename> admit_renames(Declarations& request, Desired& desired, Clust
           std::ranges::count(request.resources, rename.from, &Resource::name) > 0) {
         continue;
       }
-      for (const std::string& change : follow_rename(declared, rename, cluster.desired)) {
+      for (const std::string& change :
+           update_affinity_after_rename(declared, rename, cluster.desired)) {
         warnings.push_back(declared.type + "." + declared.name.value + "." + change +
                            "; update the manifest");
       }
@@ -179,7 +180,8 @@ std::vector<election::CatalogChange> rename_in_catalog(const election::Catalog& 
   std::vector<election::CatalogChange> changes;
   rewrite_records<Resource>(
       catalog, resource_key({}),
-      [&](Resource& other) { return !follow_rename(other, rename, stored).empty(); }, changes);
+      [&](Resource& other) { return !update_affinity_after_rename(other, rename, stored).empty(); },
+      changes);
   move_outputs(catalog, rename, changes);
   if (rename.from == rename.to) return changes;
   changes.push_back({resource_key(rename.from), std::nullopt});

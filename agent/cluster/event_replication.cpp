@@ -36,7 +36,7 @@ EventReplication::EventReplication(Executor& executor, EventLog& events, HostId 
 }
 
 void EventReplication::await_next_event() {
-  events_.on_next([this] { executor_.after(batch_window, [this] { flush(); }); });
+  events_.call_on_next_event([this] { executor_.after(batch_window, [this] { flush(); }); });
 }
 
 bool EventReplication::is_other_voter(HostId host) const {

@@ -58,7 +58,7 @@ Expansion expand_stored(ExpansionInput input, const StoredTypes& types,
                                     : QuarantineRecord{QuarantineLevel::outline, failure};
   if (made.quarantine &&
       (made.quarantine->level != QuarantineLevel::expanded || resource->ensure == Ensure::absent)) {
-    made.desired = make_outline(resource, type, made.input.outputs, records);
+    made.desired = make_quarantine_outline(resource, type, made.input.outputs, records);
   } else {
     const WorkScope scope(WorkKind::expansion, resource->name.value);
     made.desired = make_desired(resource, type, made.input.outputs);

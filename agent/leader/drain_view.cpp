@@ -49,7 +49,7 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
     return row;
   }
   const DesiredResource* desired = find_declaring_resource(cluster, seen.name);
-  const bool stopped = desired && cluster.ensure_of(*desired, seen.name) == Ensure::stopped;
+  const bool stopped = desired && cluster.desired_state_of(*desired, seen.name) == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
     row.set_state(api::Evacuation::disk_only);
     row.set_reason(describe_stop(*desired) + ", so its disk stays on this host");
@@ -81,7 +81,7 @@ void add_copy_forecast(const ClusterState& cluster, const Plan& plan, HostId hos
     if (leaving && leaving->host != host) leaving = nullptr;
     if (!view.for_reboot() || (leaving && leaving->replaces_copy)) {
       const DesiredResource* desired = find_declaring_resource(cluster, disk.instance);
-      if (desired && cluster.ensure_of(*desired, disk.instance) == Ensure::running)
+      if (desired && cluster.desired_state_of(*desired, disk.instance) == Ensure::running)
         view.add_full_copy(disk.instance.value);
     } else if (holders.size() == 1 || (holders.empty() && leaving)) {
       view.add_single_copy(disk.instance.value);
@@ -210,7 +210,7 @@ class DrainedDisks {
   // The state of the result is `unknown` if the disk does not concern the drain.
   [[nodiscard]] api::EvacuationRow describe(const DiskRedundancy& disk) const {
     const DesiredResource& desired = *find_declaring_resource(cluster_, disk.instance);
-    const bool stopped = cluster_.ensure_of(desired, disk.instance) == Ensure::stopped;
+    const bool stopped = cluster_.desired_state_of(desired, disk.instance) == Ensure::stopped;
     if (disk.state == ReplicationState::promoting && disk.replica == host_.id) {
       return make_row(api::Evacuation::in_progress, "its replica is being promoted on this host");
     }

@@ -352,7 +352,7 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.host_faults = find_disk_faults(cluster.hosts);
   dispatcher_.observe(cluster);
   for (const auto& [controller, mode] : controllers_) controller->observe(cluster);
-  attribute_to_present_names(cluster);
+  replace_former_names(cluster);
 }
 
 MassFailure Leader::mass_failure() const {

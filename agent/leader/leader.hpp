@@ -83,7 +83,7 @@ class Leader {
   void converge_soon();
   // True while writes keep the plans from taking effect. API requests must then wait. It is false
   // at intervals, because the requests may not be the cause. (rule 30: outdated plans)
-  [[nodiscard]] bool is_planning_starved() const { return setbacks_ % 8 >= 3; }
+  [[nodiscard]] bool are_writes_blocking_plans() const { return setbacks_ % 8 >= 3; }
   // Returns an incarnation for a VM that no command starts. (rule 16: resume and incarnations)
   [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }
   // Returns what the next call of next_incarnation() will return.

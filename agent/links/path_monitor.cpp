@@ -56,8 +56,8 @@ void PathMonitor::probe() {
   // A comparison needs a path that does not end at the suspect.
   if (own == nullptr || members.all().size() < 3) return histories_.clear();
   const auto links = own->more_addresses.empty() ? std::vector<PeerLinks>() : network_.peer_links();
-  const bool has_doubt =
-      std::ranges::any_of(histories_, [](const auto& path) { return path.second.is_doubtful(); });
+  const bool has_doubt = std::ranges::any_of(
+      histories_, [](const auto& path) { return path.second.has_recent_probe_loss(); });
   std::erase_if(histories_, [&](const auto& path) {
     return !members.is_member(path.first) || !probe_each_other(members, self_, path.first);
   });
@@ -67,7 +67,7 @@ void PathMonitor::probe() {
     if (const auto round = network_.collect_probes(peer.id)) history.record(*round);
     if (const auto quality = history.quality()) own_[peer.id] = *quality;
     // The paths to the voters are the reference, so they need as many samples.
-    const bool is_thorough = history.is_doubtful() || (has_doubt && peer.voter);
+    const bool is_thorough = history.has_recent_probe_loss() || (has_doubt && peer.voter);
     const PeerLinks* state = find_by(links, &PeerLinks::host, peer.id);
     network_.send_probes(peer.id, state ? choose_link(state->up, link_) : 0,
                          is_thorough ? thorough_probes : routine_probes);

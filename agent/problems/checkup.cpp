@@ -415,7 +415,8 @@ void check_space(const Checkup& checkup, const Findings& found) {
                 describe_shortage(shortage));
     }
     for (const doctor::FileSystem& one : host.facts.file_systems()) {
-      if (one.free_bytes() >= std::min(low_space_bytes, tight_space(one.total_bytes()))) continue;
+      if (one.free_bytes() >= std::min(low_space_bytes, low_headroom_threshold(one.total_bytes())))
+        continue;
       found.add(one.free_bytes() < no_space_bytes ? Severity::error : Severity::warning,
                 {host.row.name()},
                 one.directory() + " has only " + print_disk_space(one.free_bytes()) + " free",

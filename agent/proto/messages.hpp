@@ -151,7 +151,8 @@ struct TunnelTicket {
   std::uint16_t port = 0;  // The target's TCP port.
   Secret key{};            // It is valid for this migration only.
 };
-// The response to ExpectVm. `there` comes from Migration::expect() and goes to migrate().
+// The response to ExpectVm. `there` comes from Migration::prepare_incoming_migration() and goes to
+// migrate().
 struct VmExpected {
   Stamp id;
   InstanceName instance;

@@ -52,7 +52,7 @@ std::string puppet_type_name(const std::string& type) {
 
 std::string describe_attribute(const AttributeType& attribute) {
   std::string text = attribute.summary.empty() ? "" : attribute.summary + "; ";
-  text += expected_of(attribute);
+  text += describe_valid_values(attribute);
   if (attribute.generate) text += ", generated if it is omitted";
   if (attribute.required) text += ", required";
   if (!attribute.secret && !attribute.fallback.value_or("").empty()) {

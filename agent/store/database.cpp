@@ -110,7 +110,7 @@ UniqueFd lock_state(const std::string& directory) {
     throw StoreError("cannot set the permissions of " + directory + ": " + errno_text());
   }
   const std::string path = directory + "/lock";
-  draw_on_reserve(path, SpaceNeed::recovery);
+  release_reserved_space(path, SpaceNeed::recovery);
   UniqueFd lock(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
   if (!lock) throw StoreError("cannot open " + path + ": " + errno_text());
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
@@ -133,7 +133,7 @@ UniqueFd lock_state(const std::string& directory) {
 void extend_write_ahead_log(const std::string& database) {
   constexpr off_t bytes = 2 << 20;
   const UniqueFd log(::open((database + "-wal").c_str(), O_WRONLY | O_CLOEXEC));
-  draw_on_reserve(database, SpaceNeed::recovery);
+  release_reserved_space(database, SpaceNeed::recovery);
   if (log)
     (void)::fallocate(log.get(), FALLOC_FL_KEEP_SIZE, ::lseek(log.get(), 0, SEEK_END), bytes);
 }

@@ -54,7 +54,7 @@ void add_backups(Exposition& out, const Leader& leader) {
       });
   by_resource("backup_unprotected_roles", "Stateful roles that no backup policy covers.",
               [&](History, Policy, Declared desired) {
-                return positive(std::ssize(unprotected_roles(desired)));
+                return positive(std::ssize(roles_without_scheduled_backup(desired)));
               });
 }
 
@@ -184,7 +184,7 @@ void TelemetryCollector::host_lost(const std::string& name) {
 }
 
 void TelemetryCollector::action_issued(const Action& action) {
-  registry_.issued(action, action_name(action.work));
+  registry_.count_issued_action(action, action_name(action.work));
   const auto* start = std::get_if<StartVm>(&action.work);
   if (start == nullptr || !start->replaces) return;
   const std::string host = node_.members().name(action.on);
@@ -211,7 +211,7 @@ void TelemetryCollector::backup_failed(const std::string& resource, const std::s
 }
 
 void TelemetryCollector::status_computed(std::vector<ResourceStatus> status) {
-  registry_.seen(executor_.now(), std::move(status));
+  registry_.record_resource_status(executor_.now(), std::move(status));
 }
 
 }  // namespace cierzo

@@ -47,7 +47,7 @@ std::string numeric_address(const SocketAddress& address) {
 // Protects the agents' heartbeats, which may share the link.
 void yield_to_heartbeats(const UniqueFd& socket) {
   const int priority = TC_PRIO_BULK;
-  keep_queues_short(socket);
+  use_bbr_congestion_control(socket);
   ::setsockopt(socket.get(), SOL_SOCKET, SO_PRIORITY, &priority, sizeof priority);
 }
 

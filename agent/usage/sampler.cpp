@@ -98,9 +98,9 @@ void UsageSampler::store(std::int64_t time, Time began) {
   if (!storing_.expired()) return;
   const Time now = deps_.executor.now();
   const auto samples = std::make_shared<std::map<std::string, UsageValues>>();
-  samples->emplace(host_series, host_.meter.taken_since(began));
+  samples->emplace(host_series, host_.meter.values_measured_since(began));
   for (const auto& [name, vm] : vms_)
-    samples->emplace(vm_series(name), vm.meter.taken_since(began));
+    samples->emplace(vm_series(name), vm.meter.values_measured_since(began));
   storing_ = samples;
   const bool prunes = now >= prune_at_;
   if (prunes) prune_at_ = now + prune_every;

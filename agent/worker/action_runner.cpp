@@ -52,17 +52,17 @@ Outcome script_failure_outcome(const GuestProgress& progress, Duration limit) {
 void note_script(GuestMonitor& watch, const RunScript& run, bool ok) {
   switch (run.kind) {
     case ScriptKind::start:
-      watch.role_started(run.role, run.input.digest, ok);
+      watch.note_role_started(run.role, run.input.digest, ok);
       if (ok && run.text.find("CIERZO_OUTPUTS") != run.text.npos) watch.refresh_outputs();
       return;
     case ScriptKind::stop:
-      if (ok) watch.role_stopped(run.role, run.input.digest);
+      if (ok) watch.note_role_stopped(run.role, run.input.digest);
       return;
     case ScriptKind::drain:
-      return watch.role_drained(run.role, ok);
+      return watch.note_role_drained(run.role, ok);
     case ScriptKind::join:
     case ScriptKind::leave:
-      return watch.member_script_ended(run, ok);
+      return watch.note_member_script_result(run, ok);
   }
 }
 
@@ -325,7 +325,7 @@ void ActionRunner::press_power_button(const StopVm& stop, Time deadline) {
 // A guest that has begun to shut down keeps its whole grace period, however silent it is.
 bool ActionRunner::guest_hangs(const StopVm& stop) const {
   const Silence silence = context_.silence ? context_.silence() : Silence{};
-  const auto at = hangs_at(silence, {.hang = stop.hang_timeout});
+  const auto at = hang_deadline(silence, {.hang = stop.hang_timeout});
   return silence.phase == Silence::Phase::running && at && *at <= context_.executor->now();
 }
 
@@ -383,7 +383,7 @@ void ActionRunner::remove_disk(const RemoveDisk& remove) {
       strand(Pool::disk), "removing the disk", call_deadline,
       [compute = context_.compute, storage = context_.storage, name = action_.instance, remove,
        reason = action_.reason] {
-        if (remove.pooled) return storage->remove_pooled(name, remove, {reason});
+        if (remove.pooled) return storage->remove_ceph_disk(name, remove, {reason});
         return compute->remove_disk(name, remove.disposal, {reason, remove.switched});
       },
       finisher());
@@ -399,14 +399,14 @@ void ActionRunner::begin(const ResetVm& reset) {
   if (reset.hung && context_.silence().phase == Silence::Phase::none)
     return finish(Outcome{FailureKind::other, "its guest is no longer silent"});
   if (!reset.hung && reset.request.empty() && context_.judge != nullptr &&
-      context_.judge->deserves_reboot(action_.instance, context_.executor->now())) {
+      context_.judge->should_try_reboot_before_reset(action_.instance, context_.executor->now())) {
     return request_reboot(reset);
   }
   call_qemu(Pool::vm, "resetting the VM", call_deadline, reset.incarnation,
             on_vm(&ComputeDriver::reset, reset.incarnation),
             [self = shared_from_this(), reset](Outcome outcome) {
               if (const auto watch = self->context_.watch(); watch && outcome.ok())
-                watch->was_reset();
+                watch->note_vm_reset();
               // See Worker::unblock_reset(). The planner repeats it for a VM that lives on.
               if (outcome.kind == FailureKind::not_found && !reset.request.empty())
                 return self->finish({});
@@ -423,7 +423,7 @@ void ActionRunner::request_reboot(const ResetVm& reset) {
             on_vm(&ComputeDriver::reboot, reset.incarnation), after_success([this] {
               if (const auto watch = context_.watch()) {
                 context_.judge->note_reboot_request(action_.instance, context_.executor->now());
-                watch->was_asked_to_reboot();
+                watch->note_reboot_requested();
               }
               finish({});
             }));
@@ -516,7 +516,7 @@ void ActionRunner::begin(Configure configure) {
   for (const Interface& one : configure.interfaces) {
     for (const std::string& address : one.addresses) {
       if (configure.network == NetworkBy::agent && !network_of(context_.networks, address))
-        return finish({FailureKind::other, no_network(address)});
+        return finish({FailureKind::other, describe_missing_network(address)});
     }
   }
   const std::vector<GuestInterface> settings =
@@ -536,7 +536,7 @@ void ActionRunner::begin(Configure configure) {
              [self = shared_from_this(), watch, configure, limit](const GuestProgress& progress) {
                if (!progress.outcome.ok() || progress.exit_code != 0)
                  return self->configure_failed(configure, progress, limit);
-               watch->configured(configure.digest);
+               watch->note_guest_configured(configure.digest);
                self->finish({});
              });
 }
@@ -550,7 +550,7 @@ void ActionRunner::configure_failed(const Configure& configure, const GuestProgr
   const bool is_guest_at_fault =
       outcome.kind != FailureKind::not_found && outcome.kind != FailureKind::frozen;
   const auto watch = context_.watch();
-  if (!is_guest_at_fault || !watch || !watch->is_taking_over() || !context_.may_begin())
+  if (!is_guest_at_fault || !watch || !watch->is_standby_taking_over() || !context_.may_begin())
     return finish(std::move(outcome));
   kill_vm(configure.incarnation, [self = shared_from_this(), outcome](const Outcome& destroyed) {
     const char* result =

@@ -18,7 +18,7 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
   signs.is_excused = !local.watch || local.waits_for_storage(pool) ||
                      (leave != nullptr && leave->state == Leave::State::in_progress);
   if (local.watch) {
-    signs.agent_answers = local.watch->agent_answers() || local.watch->refuses();
+    signs.agent_answers = local.watch->agent_answers() || local.watch->refuses_commands();
     signs.agent_answered_at = local.watch->last_answer();
   }
   if (!signs.agent_answers && !signs.is_excused) {

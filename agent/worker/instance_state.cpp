@@ -139,7 +139,7 @@ void LocalInstance::note_vm_end(Time now) {
 // The steps of the restart policy count until every role has been healthy for a while.
 void LocalInstance::note_health() {
   if (!watch) return;
-  if (watch->all_settled()) {
+  if (watch->are_all_roles_stably_healthy()) {
     resets = 0;
     restarts.clear();
     return;
@@ -153,7 +153,8 @@ void LocalInstance::note_health() {
 }
 
 void LocalInstance::expire_hang_count(Time now) {
-  if (watch && watch->agent_answers() && now - watch->answers_since() >= settled_after(hangs.count))
+  if (watch && watch->agent_answers() &&
+      now - watch->answers_since() >= healthy_time_to_clear_restarts(hangs.count))
     hangs = Failure{};
 }
 

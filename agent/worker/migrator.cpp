@@ -282,7 +282,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
       executor_, action_strand(Pool::disk, name.value, wanted.like.instance.resource),
       expect_deadline, "creating the destination disk timed out",
       [driver = driver_, wanted, there] {
-        return driver->expect(wanted.like, wanted.disk_bytes, wanted.replica, *there);
+        return driver->prepare_incoming_migration(wanted.like, wanted.disk_bytes, wanted.replica,
+                                                  *there);
       },
       lifetime_.bind([this, from, id = wanted.id, name, there](const Outcome& outcome) {
         if (!outcome.ok()) return answer_source(from, {id, name, outcome.text, {}});

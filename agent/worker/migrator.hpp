@@ -2,7 +2,7 @@
 // loop only.
 //
 //   source:       MigrateVm -> begin_outgoing() -> ExpectVm
-//   destination:  Migration::expect(), MigrationTunnel::admit() -> VmExpected
+//   destination:  Migration::prepare_incoming_migration(), MigrationTunnel::admit() -> VmExpected
 //   source:       MigrationTunnel::open() -> Migration::migrate() -> poll the progress
 //
 // The VM arrives paused, and the leader decides from both hosts' reports which VM continues. Either

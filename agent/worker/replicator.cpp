@@ -60,7 +60,7 @@ void Replicator::track_progress(const PolledVm& vm) {
   const PrimaryState& primary = vm.primary;
   const InstanceName& name = vm.metadata.instance;
   if (driver_ == nullptr || vm.arrival != Arrival::no) return;
-  if (primary.has_link(State::attached)) shrink_bitmaps(name, vm.metadata.resource);
+  if (primary.has_link(State::attached)) clear_replicated_bits_of_disks(name, vm.metadata.resource);
   const bool changes = primary.unknown || primary.has_link(State::hashing) ||
                        primary.has_link(State::copying) || primary.has_link(State::copied);
   if (!changes || !refreshing_.insert(name).second) return;
@@ -76,11 +76,12 @@ void Replicator::track_progress(const PolledVm& vm) {
 }
 
 // It has a strand of its own, because it waits for the replicas' disks, and a `detach` must not.
-void Replicator::shrink_bitmaps(const InstanceName& name, const ResourceName& resource) {
+void Replicator::clear_replicated_bits_of_disks(const InstanceName& name,
+                                                const ResourceName& resource) {
   if (!shrinking_.insert(name).second) return;
   executor_.offload(
       {Pool::bitmap, "shrinking " + name.value, resource.value}, step_deadline,
-      [driver = driver_, name] { driver->shrink_bitmaps(name); },
+      [driver = driver_, name] { driver->clear_replicated_bits_of_disks(name); },
       lifetime_.bind([this, name](CallEnd) {
         executor_.after(shrink_interval, lifetime_.bind([this, name] { shrinking_.erase(name); }));
       }));

@@ -35,7 +35,7 @@ class Replicator {
   void call_driver(const InstanceName& name, const ResourceName& resource, const Replicate& step,
                    std::function<void(Outcome)> done);
 
-  void shrink_bitmaps(const InstanceName& name, const ResourceName& resource);
+  void clear_replicated_bits_of_disks(const InstanceName& name, const ResourceName& resource);
 
   Executor& executor_;
   Replication* const driver_;

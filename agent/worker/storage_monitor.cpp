@@ -185,7 +185,7 @@ void StorageMonitor::evict(const DiskInventory& disks, const std::string& storag
   std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
   const auto next = next_eviction(candidates, policy_, space, disks.wall_time);
   const std::string free =
-      "only " + format_bytes(space.free) + " are free" + in_class(storage_class);
+      "only " + format_bytes(space.free) + " are free" + storage_class_suffix(storage_class);
   if (!next) {
     const bool is_short = has_own && is_short_of_space(policy_, space);
     if (!std::exchange(shortage_reported_[storage_class], is_short) && is_short) {

@@ -262,7 +262,7 @@ void Worker::run_next_command(const InstanceName& name, std::deque<Queued>& queu
   LocalInstance& subject = in_cloud ? *in_cloud : found->second;
   const auto* run = std::get_if<RunScript>(&command.action.work);
   if (run != nullptr && run->kind == ScriptKind::start && subject.watch &&
-      subject.watch->role_failing(run->role)) {
+      subject.watch->is_role_failing(run->role)) {
     subject.restarted[run->role] = deps_.executor.now();
   }
   if (is_graceful_stop(command.action.work) && subject.watch && subject.watch->answers())
@@ -423,7 +423,7 @@ void Worker::handle_vm_event(const VmEvent& event) {
     // A guest that reboots again and again without ever answering is still in one boot.
     if (local->watch->readiness() >= Readiness::up || local->hang.agent_has_answered() ||
         local->hang.address_has_answered()) {
-      local->watch->was_reset(true);
+      local->watch->note_vm_reset(true);
       local->hang.note_boot(deps_.executor.now());
     }
   }
@@ -505,7 +505,8 @@ void Worker::poll() {
         const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();
         if (poll.outcome.ok() && register_with_guard(poll, guard)) guard.set_complete(mapping_id);
-        if (poll.outcome.ok()) poll.host.originals = drivers.compute.hold_originals(originals);
+        if (poll.outcome.ok())
+          poll.host.originals = drivers.compute.lock_originals_of_imported_vms(originals);
         if (poll.outcome.ok() && drivers.snapshots != nullptr)
           poll.host.snapshot_holders = drivers.snapshots->list(poll);
         if (drivers.space_watch != nullptr) poll.space = drivers.space_watch->measure_space();
@@ -761,7 +762,7 @@ bool Worker::awaits_volumes(const InstanceName& name) const {
   if (found == locals_.end()) return false;
   const Local& local = found->second;
   if (!local.vm || mounted_volumes(local.vm->metadata.volumes).empty() ||
-      local.configure.count > 0 || !local.watch || local.watch->is_configured()) {
+      local.configure.count > 0 || !local.watch || local.watch->has_network_and_volumes_set_up()) {
     return false;
   }
   const bool is_mounting = !local.queue.empty() && std::holds_alternative<Configure>(

@@ -43,7 +43,7 @@ std::optional<Borrowed> find_borrowed(const ClusterState& cluster, const Instanc
   if (!launch || launch->is_ending()) return std::nullopt;
   const DesiredResource* desired = cluster.find_desired(launch->resource);
   const Instance* instance = desired ? find_by(desired->instances, &Instance::name, name) : nullptr;
-  if (!instance || cluster.ensure_of(*desired, name) != Ensure::running) return std::nullopt;
+  if (!instance || cluster.desired_state_of(*desired, name) != Ensure::running) return std::nullopt;
   const Overflow* overflow = find_overflow(*desired->resource, *instance, launch->cloud);
   return Borrowed{static_cast<std::size_t>(desired - cluster.desired.data()),
                   desired,
@@ -172,7 +172,7 @@ class ReturnReviewer {
   [[nodiscard]] bool is_last_healthy(const Borrowed& one) const {
     for (std::size_t which = 0; which < one.desired->instances.size(); ++which) {
       const Instance& other = one.desired->instances[which];
-      if (&other == one.instance || position_in(other, one.launch->role) == 0) continue;
+      if (&other == one.instance || position_in_role(other, one.launch->role) == 0) continue;
       const Copies copies = index_.copies(one.resource, which);
       if (is_healthy(one, other, copies.current_vm()) &&
           !(copies.launch && copies.launch->interrupted))
@@ -189,8 +189,8 @@ class ReturnReviewer {
     const bool is_idle_worker = is_worker(one) && one.is_idle();
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& other = desired.instances[which];
-      if (position_in(other, one.launch->role) == 0 ||
-          cluster_.ensure_of(desired, other.name) != Ensure::running)
+      if (position_in_role(other, one.launch->role) == 0 ||
+          cluster_.desired_state_of(desired, other.name) != Ensure::running)
         continue;
       const Copies copies = index_.copies(one.resource, which);
       const Observed* vm = copies.current_vm();

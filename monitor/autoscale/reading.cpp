@@ -72,7 +72,8 @@ void read_warm_pool(const StateIndex& index, const DesiredResource& desired, con
                     RoleReading& reading) {
   for (const InstanceName& name : desired.warm) {
     const auto instance = desired.surplus.find(name);
-    if (instance == desired.surplus.end() || position_in(instance->second, role) == 0) continue;
+    if (instance == desired.surplus.end() || position_in_role(instance->second, role) == 0)
+      continue;
     const Observed* vm = index.copies(instance->second).current_vm();
     if (!vm || !reconciler::is_in_warm_pool(desired, *vm)) {
       reading.warm.push_back(name.value + (vm ? ": being replaced" : ": not started"));

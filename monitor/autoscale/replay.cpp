@@ -142,7 +142,7 @@ ReplayResult replay_jobs(const std::vector<TraceJob>& jobs, const ReplayOptions&
   return std::move(result);
 }
 
-double unavoidable_wait(const std::vector<TraceJob>& jobs, ReplayOptions options) {
+double mean_wait_at_max_instances(const std::vector<TraceJob>& jobs, ReplayOptions options) {
   options.initial = options.max;
   const auto always_on = [&](Time, const ScalingInput&) { return options.max; };
   return replay_jobs(jobs, options, always_on).mean_wait_seconds;

@@ -50,6 +50,7 @@ struct ReplayResult {
                                        const ReplayOptions& options, const Scaler& scaler);
 
 // Returns the mean wait of the jobs if `max` instances are always ready, in seconds.
-[[nodiscard]] double unavoidable_wait(const std::vector<TraceJob>& jobs, ReplayOptions options);
+[[nodiscard]] double mean_wait_at_max_instances(const std::vector<TraceJob>& jobs,
+                                                ReplayOptions options);
 
 }  // namespace cierzo

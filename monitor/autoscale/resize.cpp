@@ -38,7 +38,7 @@ int count_busy(const DesiredResource& desired, const RoleName& role, const Loads
   }
   int busy = 0, unknown = 0;  // An instance without a load may be busy too.
   for (const Instance& instance : desired.instances) {
-    if (position_in(instance, role) == 0) continue;
+    if (position_in_role(instance, role) == 0) continue;
     const auto load = known->second.find(instance.name);
     if (load == known->second.end()) ++unknown;
     if (load != known->second.end() && load->second > 0) ++busy;
@@ -56,7 +56,7 @@ void rank_unready_last(const ClusterState& cluster, std::size_t resource, const 
   const RoleType& type = *desired.type->role(role);
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& instance = desired.instances[which];
-    if (position_in(instance, role) == 0) continue;
+    if (position_in_role(instance, role) == 0) continue;
     const Observed* vm = index.copies(resource, which).current_vm();
     if (is_queue && (!vm || role_of(*vm, role).load != 0)) continue;
     const bool serves_now =
@@ -155,8 +155,9 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   return best;
 }
 
-std::vector<InstanceName> find_unlaunched(const ClusterState& cluster, const Resource& resource,
-                                          const RoleName& role) {
+std::vector<InstanceName> find_unlaunched_cloud_instances(const ClusterState& cluster,
+                                                          const Resource& resource,
+                                                          const RoleName& role) {
   std::vector<InstanceName> names;
   if (resource.in_cloud.empty()) return names;
   const CloudRanks launched = cloud_instances(cluster, resource.name);
@@ -181,7 +182,8 @@ std::optional<Resource> return_to_hosts(ClusterState cluster, const ResourceName
   const CapacityShortage before = capacity_shortage(cluster);
   std::optional<Resource> best;
   Resource tried = *desired->resource;
-  for (const InstanceName& name : find_unlaunched(cluster, *desired->resource, role)) {
+  for (const InstanceName& name :
+       find_unlaunched_cloud_instances(cluster, *desired->resource, role)) {
     tried.in_cloud.erase(name);
     if (!growth_obstacle(cluster, index, tried, before).empty()) break;
     best = tried;

@@ -23,12 +23,13 @@ struct Resized {
 
 // Returns the role's instances that autoscaling has sent to the cloud, and whose launch is missing
 // or ending.
-[[nodiscard]] std::vector<InstanceName> find_unlaunched(const ClusterState& cluster,
-                                                        const Resource& resource,
-                                                        const RoleName& role);
+[[nodiscard]] std::vector<InstanceName> find_unlaunched_cloud_instances(const ClusterState& cluster,
+                                                                        const Resource& resource,
+                                                                        const RoleName& role);
 
-// Lets the instances of find_unlaunched() use the hosts again, as far as a scale-out would. Returns
-// the resource to store, or none if nothing changes. It simulates host losses like resize_role().
+// Lets the instances of find_unlaunched_cloud_instances() use the hosts again, as far as a
+// scale-out would. Returns the resource to store, or none if nothing changes. It simulates host
+// losses like resize_role().
 [[nodiscard]] std::optional<Resource> return_to_hosts(ClusterState cluster,
                                                       const ResourceName& resource,
                                                       const RoleName& role);

@@ -18,7 +18,7 @@ int count_loaded_instances(const ClusterState& cluster, const StateIndex& index,
   const std::vector<Instance>& instances = cluster.desired[resource].instances;
   int loaded = 0;
   for (std::size_t which = 0; which < instances.size(); ++which) {
-    if (position_in(instances[which], role) == 0) continue;
+    if (position_in_role(instances[which], role) == 0) continue;
     const Observed* vm = index.copies(resource, which).current_vm();
     if (vm && role_of(*vm, role).load.value_or(0) > 0) ++loaded;
   }

@@ -80,7 +80,7 @@ void EventLog::push(Event event, bool note) {
   for (const auto& [id, call] : std::exchange(waiting_, {})) call();
 }
 
-std::uint64_t EventLog::on_next(std::function<void()> call) {
+std::uint64_t EventLog::call_on_next_event(std::function<void()> call) {
   waiting_[next_waiting_] = std::move(call);
   return next_waiting_++;
 }

@@ -61,7 +61,7 @@ class EventLog final : public EventSink {
   [[nodiscard]] std::vector<EventsKnown> known() const;
 
   // Calls `call` once, when the next event is added. forget() cancels that by the returned ID.
-  std::uint64_t on_next(std::function<void()> call);
+  std::uint64_t call_on_next_event(std::function<void()> call);
   void forget(std::uint64_t waiting) { waiting_.erase(waiting); }
 
  private:

@@ -41,7 +41,7 @@ void FlapFilter::add(const std::string& kind, const std::string& subject,
   next_.add(kind, subject, message);
 }
 
-void FlapFilter::note_gap(const std::string& host) {
+void FlapFilter::note_host_unreachable(const std::string& host) {
   Gaps& gaps = gaps_[host];
   gaps.last = clock_();
   if (++gaps.count == gaps_of_a_flapping_host)

@@ -22,11 +22,11 @@ class FlapFilter final : public EventSink {
   void add(const std::string& kind, const std::string& subject,
            const std::string& message) override;
   // Notes that the host has become unreachable.
-  void note_gap(const std::string& host);
+  void note_host_unreachable(const std::string& host);
   // Emits the events that are due. It must be called about every second.
   void tick();
   // Drops the events that are held back, because the next leader reports newer ones.
-  void forget_events() { topics_.clear(); }
+  void drop_suppressed_events() { topics_.clear(); }
 
  private:
   struct Gaps {

@@ -75,7 +75,7 @@ void Checks::forget(Time now, const std::set<RoleName>& kept) {
   }
 }
 
-void Checks::started(const RoleName& role, bool because_failing, Time now) {
+void Checks::note_service_start(const RoleName& role, bool because_failing, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end()) return;
   Monitored& monitored = found->second;
@@ -91,7 +91,7 @@ void Checks::forget_restarts(const RoleName& role) {
   if (Monitored* monitored = find_value(roles_, role)) monitored->restarts = 0;
 }
 
-std::vector<RoleCheck> Checks::take_due(const std::set<RoleName>& configured, Time now) {
+std::vector<RoleCheck> Checks::take_due_checks(const std::set<RoleName>& configured, Time now) {
   std::vector<RoleCheck> due;
   for (auto& [role, monitored] : roles_) {
     if (monitored.in_progress || monitored.next() > now || !configured.contains(role)) continue;
@@ -135,7 +135,7 @@ bool Checks::awaits_boot() const {
   });
 }
 
-void Checks::finished(const RoleName& role, const Result& result, Time now) {
+void Checks::record_check_result(const RoleName& role, const Result& result, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end() || !found->second.in_progress) return;
   Monitored& monitored = found->second;
@@ -202,7 +202,8 @@ void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {
   } else if (!failed) {
     monitored.health = Health::passing;
     monitored.error.clear();
-    if (now - *monitored.passing_since >= settled_after(monitored.restarts)) monitored.restarts = 0;
+    if (now - *monitored.passing_since >= healthy_time_to_clear_restarts(monitored.restarts))
+      monitored.restarts = 0;
   } else if (monitored.failures >= monitored.check.failures) {
     // The threshold also applies to a role that has never passed.
     monitored.health = Health::failing;
@@ -211,7 +212,7 @@ void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {
   }
 }
 
-void Checks::overtaken(const RoleName& role, Time now) {
+void Checks::discard_running_check(const RoleName& role, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end()) return;
   found->second.in_progress = false;
@@ -231,12 +232,12 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
   }
 }
 
-bool Checks::all_settled(Time now) const {
+bool Checks::are_all_roles_stably_healthy(Time now) const {
   return std::ranges::all_of(roles_, [now](const auto& entry) {
     const Monitored& monitored = entry.second;
     // A role that has failed less often than its threshold still counts as passing.
     return monitored.health == Health::passing && monitored.passing_since &&
-           now - *monitored.passing_since >= settled_after(monitored.restarts);
+           now - *monitored.passing_since >= healthy_time_to_clear_restarts(monitored.restarts);
   });
 }
 

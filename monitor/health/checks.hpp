@@ -22,8 +22,8 @@ inline constexpr Duration startup_grace = std::chrono::minutes(2);
 
 // The health checks of one instance. A role is failing after a threshold of consecutive failures,
 // and passing after one success. An unresponsive guest makes it unknown, not failing (rule 18:
-// unknown is not down). Its restart count is cleared once it has passed for settled_after()
-// (restart_policy.hpp).
+// unknown is not down). Its restart count is cleared once it has passed for
+// healthy_time_to_clear_restarts() (restart_policy.hpp).
 //
 // Dependent roles wait for the first success of a service that is starting. It therefore gets extra
 // checks between the regular ones, and their failures do not count.
@@ -44,19 +44,20 @@ class Checks {
   // Ends the grace period of the checks from the host at that time at the latest.
   void limit_boot_grace(Time until);
   // Notes that `start` has run. The role's health is unknown, and its check is due at once.
-  void started(const RoleName& role, bool because_failing, Time now);
+  void note_service_start(const RoleName& role, bool because_failing, Time now);
 
   // Clears the role's restart count for a retry. Its health does not change.
   void forget_restarts(const RoleName& role);
 
-  // Returns the checks that are due, and marks them as in progress until finished(). Only roles
-  // that are `configured` in this boot are checked, because a service that never started cannot
-  // fail.
-  [[nodiscard]] std::vector<RoleCheck> take_due(const std::set<RoleName>& configured, Time now);
+  // Returns the checks that are due, and marks them as in progress until record_check_result().
+  // Only roles that are `configured` in this boot are checked, because a service that never started
+  // cannot fail.
+  [[nodiscard]] std::vector<RoleCheck> take_due_checks(const std::set<RoleName>& configured,
+                                                       Time now);
   [[nodiscard]] std::optional<Time> next_due(const std::set<RoleName>& configured) const;
-  void finished(const RoleName& role, const Result& result, Time now);
+  void record_check_result(const RoleName& role, const Result& result, Time now);
   // Discards a check during which the guest was changed. It is due again at once.
-  void overtaken(const RoleName& role, Time now);
+  void discard_running_check(const RoleName& role, Time now);
 
   // The roles that have no `start`. They count as configured whenever their guest runs.
   [[nodiscard]] std::set<RoleName> roles_without_start() const;
@@ -70,7 +71,7 @@ class Checks {
   // Fills in the health, failures, restarts and error of the checked roles.
   void describe(std::map<RoleName, RoleObserved>& roles) const;
   // True when all roles have been healthy for long enough to clear their restart counts.
-  [[nodiscard]] bool all_settled(Time now) const;
+  [[nodiscard]] bool are_all_roles_stably_healthy(Time now) const;
 
  private:
   // The last results, the newest in the lowest bit: 1 is a failure.

@@ -28,7 +28,7 @@ bool are_most_degraded(const DegradedRecords& degraded, const DegradationEvidenc
 
 }  // namespace
 
-Duration quiet_period(const DegradedRecord& record) {
+Duration required_fault_free_time(const DegradedRecord& record) {
   return quiet_periods.after(record.relapses + 1);
 }
 
@@ -65,7 +65,8 @@ std::optional<DegradationChange> DegradationPolicy::decide(const DegradationEvid
     // a relapse the fault is known to last, so the copy may finish.
     const bool is_moving = record.relapses > 0 && record.moves != DegradedMoves::none &&
                            (seen.moving_replicas.contains(host) || seen.moving_vms.contains(host));
-    if (now >= times.fault + (is_moving ? quiet_period_max : quiet_period(record)) / divisor)
+    if (now >=
+        times.fault + (is_moving ? quiet_period_max : required_fault_free_time(record)) / divisor)
       return {{Kind::release, host, record}};
     DegradedRecord next = record;
     next.moves = next_moves(host, seen, now);
@@ -79,10 +80,10 @@ std::optional<DegradationChange> DegradationPolicy::decide(const DegradationEvid
   for (const auto& [host, record] : returned_) {
     if (now >= times_.at(host).stored + relapses_kept) return {{Kind::forget, host, record}};
   }
-  return mark_next(seen);
+  return find_newly_degraded_host(seen);
 }
 
-std::optional<DegradationChange> DegradationPolicy::mark_next(
+std::optional<DegradationChange> DegradationPolicy::find_newly_degraded_host(
     const DegradationEvidence& seen) const {
   std::map<HostFault::Kind, std::size_t> alike;
   for (const auto& [host, fault] : seen.faults) ++alike[fault.kind];

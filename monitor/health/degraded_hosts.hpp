@@ -10,7 +10,7 @@
 namespace cierzo {
 
 // Returns how long a host must show no fault before it is used again.
-[[nodiscard]] Duration quiet_period(const DegradedRecord& record);
+[[nodiscard]] Duration required_fault_free_time(const DegradedRecord& record);
 
 // What the leader's last plan knew.
 struct DegradationEvidence {
@@ -52,7 +52,8 @@ class DegradationPolicy {
     Time at{};
   };
 
-  [[nodiscard]] std::optional<DegradationChange> mark_next(const DegradationEvidence& seen) const;
+  [[nodiscard]] std::optional<DegradationChange> find_newly_degraded_host(
+      const DegradationEvidence& seen) const;
   [[nodiscard]] DegradedMoves next_moves(HostId host, const DegradationEvidence& seen,
                                          Time now) const;
 

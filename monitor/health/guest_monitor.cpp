@@ -100,29 +100,30 @@ void GuestMonitor::note_agent_connection(bool is_open) {
 
 void GuestMonitor::probe_now() {
   probe_due_ = executor_.now();
-  turn_after(0ms);
+  schedule_next_step(0ms);
 }
 
-void GuestMonitor::turn_after(Duration delay) {
+void GuestMonitor::schedule_next_step(Duration delay) {
   const unsigned number = ++turns_;
   executor_.after(delay, while_running([this, number] {
-                    if (turns_ == number) turn();
+                    if (turns_ == number) run_next_step();
                   }));
 }
 
 // Performs the next step of the cycle: ping, probe, health checks.
-void GuestMonitor::turn() {
+void GuestMonitor::run_next_step() {
   if (stopped_ || asking_) return;
   const Time now = executor_.now();
   if (!answers_) return ping();
   if (commands_ > 0) return;  // The last command to end schedules the next turn.
   if (probe_due_ <= now) return probe();
-  for (const RoleCheck& check : checks_.take_due(checked_roles(false), now)) run_check(check);
-  for (const RoleCheck& one : metrics_.take_due(configured_roles(), now)) run_metrics(one);
+  for (const RoleCheck& check : checks_.take_due_checks(checked_roles(false), now))
+    run_check(check);
+  for (const RoleCheck& one : metrics_.take_due_checks(configured_roles(), now)) run_metrics(one);
   Time next = probe_due_;
   next = std::min(next, checks_.next_due(checked_roles(false)).value_or(next));
   next = std::min(next, metrics_.next_due(configured_roles()).value_or(next));
-  turn_after(std::max<Duration>(next - now, 20ms));
+  schedule_next_step(std::max<Duration>(next - now, 20ms));
 }
 
 // A ping fails at once without a guest agent, but takes seconds if the guest hangs. A hanging guest
@@ -146,15 +147,15 @@ void GuestMonitor::ping() {
         is_frozen_ = outcome && outcome->kind == FailureKind::frozen;
         const std::string error = is_lasting || is_frozen_ ? outcome->text : "";
         if (std::exchange(error_, error) != error) changed_();
-        answered_without_shell(lacks_shell() && (answers || is_frozen_));
+        set_agent_answers_without_shell(lacks_shell() && (answers || is_frozen_));
         const bool may_probe =
             access_ != GuestAccess::none && (!lacks_shell() || now >= probe_due_);
-        if (answers) return may_probe ? probe() : turn_after(ping_every_slow);
-        if (is_lasting) return turn_after(ping_every_refused);
+        if (answers) return may_probe ? probe() : schedule_next_step(ping_every_slow);
+        if (is_lasting) return schedule_next_step(ping_every_refused);
         // Nothing waits for the agent of a guest that Cierzo does not enter, and most have none.
         const bool is_awaited = access_ != GuestAccess::none || last_answer_;
         const bool booting = is_awaited && now - answers_since_ < slow_ping_after;
-        turn_after(std::max(booting ? ping_every : ping_every_slow, 2 * took));
+        schedule_next_step(std::max(booting ? ping_every : ping_every_slow, 2 * took));
       }));
 }
 
@@ -168,13 +169,13 @@ void GuestMonitor::probe() {
                 while_running([this, asked, changes = changes_](const GuestProgress& progress) {
                   asking_ = false;
                   if (progress.outcome.ok()) last_answer_ = asked;
-                  take_probe(progress, changes);
+                  handle_probe_result(progress, changes);
                 }));
 }
 
-void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
+void GuestMonitor::handle_probe_result(const GuestProgress& progress, unsigned changes) {
   const Time now = executor_.now();
-  if (changes != changes_) return turn();
+  if (changes != changes_) return run_next_step();
   ProbeResult knowledge;
   if (progress.outcome.ok() && progress.finished) knowledge = read_probe(progress.last_lines);
   if (knowledge.boot.empty()) {
@@ -182,8 +183,8 @@ void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
     if (is_refused && knowledge_.boot.empty() && access_ == GuestAccess::qemu_agent)
       ++refused_probes_;
     probe_due_ = now + refused_probe_backoff.after(refused_probes_ - refused_probes_max + 1);
-    answered(false);
-    return turn_after(ping_every);
+    set_guest_answers(false);
+    return schedule_next_step(ping_every);
   }
   refused_probes_ = 0;
   answers_without_shell_ = had_agent_without_shell_ = false;
@@ -196,12 +197,12 @@ void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
   knowledge_ = std::move(knowledge);
   known_at_ = now;
   probe_due_ = now + (checks_.has_checks() ? probe_every_checked : probe_every);
-  answered(true);
+  set_guest_answers(true);
   if (!same) changed_();
-  turn();
+  run_next_step();
 }
 
-void GuestMonitor::answered(bool answers) {
+void GuestMonitor::set_guest_answers(bool answers) {
   if (answers == answers_) return;
   answers_ = answers;
   answers_since_ = executor_.now();
@@ -214,7 +215,7 @@ bool GuestMonitor::lacks_shell() const {
   return access_ == GuestAccess::none || refused_probes_ >= refused_probes_max;
 }
 
-void GuestMonitor::answered_without_shell(bool answers) {
+void GuestMonitor::set_agent_answers_without_shell(bool answers) {
   if (std::exchange(answers_without_shell_, answers) == answers) return;
   had_agent_without_shell_ = true;
   answers_since_ = executor_.now();
@@ -233,15 +234,16 @@ void GuestMonitor::run_check(const RoleCheck& check) {
                 while_running([this, role = check.role, changes = changes_,
                                sent = executor_.now()](const GuestProgress& progress) {
                   if (changes_ != changes) {
-                    checks_.overtaken(role, executor_.now());
+                    checks_.discard_running_check(role, executor_.now());
                   } else {
-                    take_check(role, progress, sent);
+                    handle_check_result(role, progress, sent);
                   }
-                  turn();
+                  run_next_step();
                 }));
 }
 
-void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progress, Time sent) {
+void GuestMonitor::handle_check_result(const RoleName& role, const GuestProgress& progress,
+                                       Time sent) {
   Checks::Result result;
   result.text = brief(progress.last_lines);
   if (!progress.outcome.ok() || !progress.finished) {
@@ -258,7 +260,7 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
     } else if (result.text.empty()) {
       result.text = "exit status " + std::to_string(progress.exit_code) + ", no output";
     }
-    if (has_timed_out(progress)) stalls_.excuse_timeout(result, sent);
+    if (has_timed_out(progress)) stalls_.excuse_timeout_if_host_stalled(result, sent);
   }
   finish_check(role, result);
 }
@@ -269,7 +271,7 @@ void GuestMonitor::send_host_checks() {
   if (checks_.roles_from_host().empty()) return;
   const Time now = executor_.now();
   const std::set<RoleName> roles = commands_ > 0 ? std::set<RoleName>{} : checked_roles(true);
-  const std::vector<RoleCheck> due = checks_.take_due(roles, now);
+  const std::vector<RoleCheck> due = checks_.take_due_checks(roles, now);
   const Duration delay = checks_.next_due(roles).value_or(now + host_turn_every) - now;
   executor_.after(std::clamp<Duration>(delay, 20ms, host_turn_every), while_running([this, number] {
                     if (host_turns_ == number) send_host_checks();
@@ -278,19 +280,20 @@ void GuestMonitor::send_host_checks() {
     const auto take = [this, check, changes = changes_, sets = check_sets_,
                        now](Checks::Result result) {
       if (sets != check_sets_) return;
-      if (changes != changes_) return checks_.overtaken(check.role, executor_.now());
-      if (executor_.now() - now >= check.timeout) stalls_.excuse_timeout(result, now);
-      take_host_check(check, result);
+      if (changes != changes_) return checks_.discard_running_check(check.role, executor_.now());
+      if (executor_.now() - now >= check.timeout)
+        stalls_.excuse_timeout_if_host_stalled(result, now);
+      handle_host_check_result(check, result);
       send_host_checks();
     };
     send_check_(name_, check, while_running(take));
   }
 }
 
-void GuestMonitor::take_host_check(const RoleCheck& check, Checks::Result result) {
+void GuestMonitor::handle_host_check_result(const RoleCheck& check, Checks::Result result) {
   using Kind = Checks::Result::Kind;
   if (result.kind == Kind::failed) {
-    if (const std::string why = excuse_by_agent(check); !why.empty())
+    if (const std::string why = explain_intended_downtime(check); !why.empty())
       result = {Kind::excused, result.text + ", but " + why};
     if (answers_) probe_now();  // The guest may be frozen or shutting down.
   }
@@ -302,7 +305,7 @@ void GuestMonitor::take_host_check(const RoleCheck& check, Checks::Result result
 
 // Returns why the guest agent suggests that a service is down on purpose, or an empty string. A
 // guest that hangs meanwhile is reset for its silence (hang_detector.hpp).
-std::string GuestMonitor::excuse_by_agent(const RoleCheck& check) const {
+std::string GuestMonitor::explain_intended_downtime(const RoleCheck& check) const {
   if (is_frozen_) return "the file systems of the guest are frozen";
   if (readiness() != Readiness::unresponsive || outlives_agent_) return {};
   const Duration limit = agent_has_ended_ ? check.timeouts.shutdown : agent_flush_limit;
@@ -316,26 +319,27 @@ void GuestMonitor::finish_check(const RoleName& role, const Checks::Result& resu
     std::map<RoleName, RoleObserved> roles;
     checks_.describe(roles);
     const RoleObserved& seen = roles[role];
-    return std::tuple(seen.health, seen.failures, seen.restarts, seen.unchecked, all_settled());
+    return std::tuple(seen.health, seen.failures, seen.restarts, seen.unchecked,
+                      are_all_roles_stably_healthy());
   };
   const auto before = reported();
-  checks_.finished(role, result, executor_.now());
+  checks_.record_check_result(role, result, executor_.now());
   if (reported() != before) changed_();
 }
 
 void GuestMonitor::run_metrics(const RoleCheck& metrics) {
   start_command(command_of(metrics, metrics_script(metrics), "-metrics"),
                 while_running([this, metrics](const GuestProgress& progress) {
-                  take_metrics(metrics, progress);
-                  turn();
+                  handle_metrics_result(metrics, progress);
+                  run_next_step();
                 }));
 }
 
 // A failed script makes all of its metrics unknown.
-void GuestMonitor::take_metrics(const RoleCheck& metrics, const GuestProgress& progress) {
+void GuestMonitor::handle_metrics_result(const RoleCheck& metrics, const GuestProgress& progress) {
   const RoleName& role = metrics.role;
   const Time now = executor_.now();
-  metrics_.finished(role, {Checks::Result::Kind::passed, {}}, now);
+  metrics_.record_check_result(role, {Checks::Result::Kind::passed, {}}, now);
   const bool ended = progress.outcome.ok() && progress.finished && progress.exit_code == 0;
   // A role that was drained or stopped meanwhile has no metrics.
   if (!ended || !configured_roles().contains(role)) {
@@ -374,7 +378,7 @@ void GuestMonitor::run(GuestCommand command, std::function<void(GuestProgress)> 
         if (const auto self = weak.lock()) {
           --self->commands_;
           ++self->changes_;
-          self->turn_after(0ms);
+          self->schedule_next_step(0ms);
         }
         done(std::move(progress));
       },
@@ -429,7 +433,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           if (!progress) return done(no_answer("the guest stopped responding"));
           const Time now = self->executor_.now();
           if (progress->finished) {
-            self->learn(asking.log, now - asking.started, asking.first);
+            self->adapt_first_poll_delay(asking.log, now - asking.started, asking.first);
             return done(std::move(*progress));
           }
           if (!progress->outcome.ok()) return done(std::move(*progress));
@@ -447,7 +451,8 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
 
 // Adapts the delay of the first poll. If the command had already ended, the next poll comes a
 // little earlier, so that the delay can also shrink.
-void GuestMonitor::learn(const std::string& log, Duration took, bool at_first_question) {
+void GuestMonitor::adapt_first_poll_delay(const std::string& log, Duration took,
+                                          bool at_first_question) {
   const Duration guess = at_first_question ? took * 9 / 10 : took;
   usual_[log] = std::clamp(guess, poll_first, poll_slowest);
 }
@@ -458,15 +463,15 @@ void GuestMonitor::set_checks(const SetHealthChecks& action) {
   if (booted_) checks_.limit_boot_grace(executor_.now() + booted_grace);
   ++check_sets_;
   send_host_checks();
-  turn_after(0ms);
+  schedule_next_step(0ms);
 }
 
-void GuestMonitor::configured(const std::string& network_digest) {
+void GuestMonitor::note_guest_configured(const std::string& network_digest) {
   knowledge_.network_digest = network_digest;
 }
 
-void GuestMonitor::role_started(const RoleName& role, const std::string& digest, bool ok) {
-  checks_.started(role, role_failing(role), executor_.now());
+void GuestMonitor::note_role_started(const RoleName& role, const std::string& digest, bool ok) {
+  checks_.note_service_start(role, is_role_failing(role), executor_.now());
   knowledge_.drained.erase(role);
   if (!ok) return;
   knowledge_.stopped.erase(role);
@@ -476,7 +481,7 @@ void GuestMonitor::role_started(const RoleName& role, const std::string& digest,
 
 void GuestMonitor::refresh_outputs() { probe_due_ = executor_.now(); }
 
-void GuestMonitor::role_drained(const RoleName& role, bool done) {
+void GuestMonitor::note_role_drained(const RoleName& role, bool done) {
   knowledge_.configured.erase(role);
   samples_.erase(role);
   const Duration up = knowledge_.up + (executor_.now() - known_at_);
@@ -485,7 +490,7 @@ void GuestMonitor::role_drained(const RoleName& role, bool done) {
   drained->second.done = done;
 }
 
-void GuestMonitor::member_script_ended(const RunScript& run, bool ok) {
+void GuestMonitor::note_member_script_result(const RunScript& run, bool ok) {
   auto& joined = knowledge_.joined;
   const bool joins = run.kind == ScriptKind::join;
   const auto known = std::ranges::find_if(joined, [&run](const Joined& one) {
@@ -505,26 +510,26 @@ void GuestMonitor::member_script_ended(const RunScript& run, bool ok) {
   }
 }
 
-void GuestMonitor::role_stopped(const RoleName& role, const std::string& digest) {
+void GuestMonitor::note_role_stopped(const RoleName& role, const std::string& digest) {
   knowledge_.configured.erase(role);
   samples_.erase(role);
   knowledge_.drained.erase(role);
   knowledge_.stopped[role] = digest;
 }
 
-void GuestMonitor::was_reset(bool by_itself) {
+void GuestMonitor::note_vm_reset(bool by_itself) {
   ++changes_;
   knowledge_ = ProbeResult{};
-  answered(false);
+  set_guest_answers(false);
   const bool is_same_boot = by_itself && !booted_;
   forget_results(is_same_boot ? checks_.roles_without_start() : std::set<RoleName>{});
   booted_ = answers_without_shell_ = had_agent_without_shell_ = agent_has_ended_ = false;
   refused_probes_ = 0;
   answers_since_ = executor_.now();  // Also if the guest was already unresponsive.
-  turn_after(ping_every);
+  schedule_next_step(ping_every);
 }
 
-void GuestMonitor::was_asked_to_reboot() {
+void GuestMonitor::note_reboot_requested() {
   if (!booted_) return;  // It has obeyed already.
   ++changes_;
   forget_results({});
@@ -536,7 +541,7 @@ Readiness GuestMonitor::readiness() const {
   // A guest agent starts before the services do, so a check that has yet to pass knows better.
   if (answers_without_shell_)
     return booted_ || !checks_.awaits_boot() ? Readiness::up : Readiness::booting;
-  if (is_configured() || had_agent_without_shell_) return Readiness::unresponsive;
+  if (has_network_and_volumes_set_up() || had_agent_without_shell_) return Readiness::unresponsive;
   return booted_ ? Readiness::up : Readiness::booting;
 }
 
@@ -545,11 +550,12 @@ bool GuestMonitor::is_booting() const {
          executor_.now() - answers_since_ < usual_boot_time;
 }
 
-bool GuestMonitor::all_settled() const {
-  return (answers_ || (booted_ && checks_.has_checks())) && checks_.all_settled(executor_.now());
+bool GuestMonitor::are_all_roles_stably_healthy() const {
+  return (answers_ || (booted_ && checks_.has_checks())) &&
+         checks_.are_all_roles_stably_healthy(executor_.now());
 }
 
-bool GuestMonitor::role_failing(const RoleName& role) const {
+bool GuestMonitor::is_role_failing(const RoleName& role) const {
   std::map<RoleName, RoleObserved> roles;
   checks_.describe(roles);
   return roles[role].health == Health::failing;

@@ -33,7 +33,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   GuestMonitor(Executor& executor, GuestChannel& channel, SendCheck send_check, Vm vm,
                std::function<void()> changed);
 
-  void start() { turn(); }
+  void start() { run_next_step(); }
   void stop() { stopped_ = true; }  // The VM is gone. Pending results are discarded.
 
   // Probes the guest at once, because its agent has connected or disconnected.
@@ -52,18 +52,18 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] HostStalls& stalls() { return stalls_; }  // The worker feeds them.
 
   // These record the effects of commands, so that no probe is needed.
-  void configured(const std::string& network_digest);
-  void role_started(const RoleName& role, const std::string& digest, bool ok);
-  void role_stopped(const RoleName& role, const std::string& digest);
+  void note_guest_configured(const std::string& network_digest);
+  void note_role_started(const RoleName& role, const std::string& digest, bool ok);
+  void note_role_stopped(const RoleName& role, const std::string& digest);
   void refresh_outputs();  // Probes at once for the outputs of a `start`.
-  void role_drained(const RoleName& role, bool done);
-  void member_script_ended(const RunScript& run, bool ok);  // For `join` and `leave`.
+  void note_role_drained(const RoleName& role, bool done);
+  void note_member_script_result(const RunScript& run, bool ok);  // For `join` and `leave`.
   // Notes that the guest is booting again. A guest that keeps rebooting `by_itself` gets no new
   // boot grace period.
-  void was_reset(bool by_itself = false);
+  void note_vm_reset(bool by_itself = false);
   // Clears the failed health checks. The new boot counts only from the moment when the guest
   // reboots.
-  void was_asked_to_reboot();
+  void note_reboot_requested();
   void forget_restarts(const RoleName& role) { checks_.forget_restarts(role); }
 
   [[nodiscard]] Readiness readiness() const;
@@ -76,41 +76,45 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   // Returns when agent_answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
   // True when the guest refuses commands, because it is frozen or rejects the login.
-  [[nodiscard]] bool refuses() const { return !error_.empty(); }
+  [[nodiscard]] bool refuses_commands() const { return !error_.empty(); }
   // Returns when the last request that the guest answered was sent.
   [[nodiscard]] std::optional<Time> last_answer() const { return last_answer_; }
   // True while the guest has not yet answered in this boot, for at most `usual_boot_time`.
   [[nodiscard]] bool is_booting() const;
   // True once the volumes and the network are set up in this boot of the guest.
-  [[nodiscard]] bool is_configured() const { return !knowledge_.network_digest.empty(); }
+  [[nodiscard]] bool has_network_and_volumes_set_up() const {
+    return !knowledge_.network_digest.empty();
+  }
   // True while a former standby has yet to set up its volumes and its network.
-  [[nodiscard]] bool is_taking_over() const { return knowledge_.was_standby && !is_configured(); }
-  [[nodiscard]] bool role_failing(const RoleName& role) const;
+  [[nodiscard]] bool is_standby_taking_over() const {
+    return knowledge_.was_standby && !has_network_and_volumes_set_up();
+  }
+  [[nodiscard]] bool is_role_failing(const RoleName& role) const;
   // Fills in what is known of the guest, its roles and their checks.
   void describe(Observed& observed) const;
-  [[nodiscard]] bool all_settled() const;
+  [[nodiscard]] bool are_all_roles_stably_healthy() const;
 
  private:
   // Wraps a callback so that it does nothing once the monitor is stopped or destroyed.
   template <class Call>
   auto while_running(Call call);
-  void turn();
-  void turn_after(Duration delay);
+  void run_next_step();
+  void schedule_next_step(Duration delay);
   void ping();
   void probe();
-  void take_probe(const GuestProgress& progress, unsigned changes);
-  void take_check(const RoleName& role, const GuestProgress& progress, Time sent);
+  void handle_probe_result(const GuestProgress& progress, unsigned changes);
+  void handle_check_result(const RoleName& role, const GuestProgress& progress, Time sent);
   void run_check(const RoleCheck& check);
   void run_metrics(const RoleCheck& metrics);
-  void take_metrics(const RoleCheck& metrics, const GuestProgress& progress);
+  void handle_metrics_result(const RoleCheck& metrics, const GuestProgress& progress);
   void forget_results(const std::set<RoleName>& kept);
   void send_host_checks();
-  void take_host_check(const RoleCheck& check, Checks::Result result);
-  [[nodiscard]] std::string excuse_by_agent(const RoleCheck& check) const;
+  void handle_host_check_result(const RoleCheck& check, Checks::Result result);
+  [[nodiscard]] std::string explain_intended_downtime(const RoleCheck& check) const;
   void finish_check(const RoleName& role, const Checks::Result& result);
   void probe_now();
   [[nodiscard]] bool lacks_shell() const;
-  void answered_without_shell(bool answers);
+  void set_agent_answers_without_shell(bool answers);
   // A running command and its polling schedule.
   struct Asking {
     GuestHandle handle;
@@ -125,8 +129,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void start_command(GuestCommand command, std::function<void(GuestProgress)> done,
                      bool is_action = false);
   void poll(Asking asking, std::function<void(GuestProgress)> done);
-  void learn(const std::string& log, Duration took, bool at_first_question);
-  void answered(bool answers);
+  void adapt_first_poll_delay(const std::string& log, Duration took, bool at_first_question);
+  void set_guest_answers(bool answers);
   [[nodiscard]] std::set<RoleName> configured_roles() const;
   [[nodiscard]] std::set<RoleName> checked_roles(bool from_host) const;
 

@@ -22,7 +22,7 @@ void HostStalls::note_cpu_waits(const CpuWaits& waits, Time now) {
   sampled_at_ = now;
 }
 
-void HostStalls::excuse_timeout(Checks::Result& result, Time sent) const {
+void HostStalls::excuse_timeout_if_host_stalled(Checks::Result& result, Time sent) const {
   const Time since = sent - stall_sample_lag;
   const bool is_disk = disk_stalled_at_ >= since;
   if (result.kind != Checks::Result::Kind::failed || (!is_disk && cpus_stalled_at_ < since)) return;

@@ -20,7 +20,7 @@ class HostStalls {
   void note_disk_stall(Time now) { disk_stalled_at_ = now; }
 
   // Excuses the failure of a check that has timed out, if the host has stalled since it was `sent`.
-  void excuse_timeout(Checks::Result& result, Time sent) const;
+  void excuse_timeout_if_host_stalled(Checks::Result& result, Time sent) const;
 
  private:
   CpuWaits waits_;

@@ -58,7 +58,7 @@ bool NetworkHealth::awaits_probe() const {
       vms_, [&](const auto& vm) { return vm.second.check_fails_since > last_arp_taken_; });
 }
 
-void NetworkHealth::take_turns_at_broadcasts(Time now) {
+void NetworkHealth::choose_broadcast_targets(Time now) {
   broadcast_credit_ += broadcasts_per_round;
   const auto last_turn = [](const auto& vm) { return vm.second.broadcast_at; };
   for (auto left = std::min(broadcast_credit_ / host_count_, vms_.size()); left > 0; --left)
@@ -72,7 +72,7 @@ std::optional<NetworkQuery> NetworkHealth::begin_probe(Time now) {
   const bool probes_all = !last_full_probe_ || now - *last_full_probe_ >= arp_interval;
   if (probes_all) {
     last_full_probe_ = now;
-    take_turns_at_broadcasts(now);
+    choose_broadcast_targets(now);
   }
   NetworkQuery query{probes_all};
   for (auto& [name, vm] : vms_) {

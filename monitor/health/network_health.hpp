@@ -73,7 +73,7 @@ class NetworkHealth {
     std::optional<Time> broadcast_at{};  // When it was last checked for an address conflict.
   };
 
-  void take_turns_at_broadcasts(Time now);
+  void choose_broadcast_targets(Time now);
 
   std::size_t host_count_ = 1;
   std::size_t broadcast_credit_ = 0;         // A broadcast costs host_count_.

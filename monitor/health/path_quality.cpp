@@ -126,7 +126,7 @@ std::optional<PathQuality> PathHistory::quality() const {
   if (now_ >= known_until_) return std::nullopt;
   PathQuality made{0, 0, static_cast<std::uint16_t>(outage_ends_.size()), blocked_rounds_,
                    blocked_bytes_};
-  if (!is_doubtful()) return made;
+  if (!has_recent_probe_loss()) return made;
   Loss sum;
   for (const Loss& loss : losses_) {
     sum = {sum.sent + loss.sent, sum.lost + loss.lost};
@@ -137,7 +137,9 @@ std::optional<PathQuality> PathHistory::quality() const {
   return made;
 }
 
-bool PathHistory::is_doubtful() const { return now_ < std::min(known_until_, doubtful_until_); }
+bool PathHistory::has_recent_probe_loss() const {
+  return now_ < std::min(known_until_, doubtful_until_);
+}
 
 bool are_most_paths_faulty(const PathQualities& paths) {
   std::size_t faulty = 0;

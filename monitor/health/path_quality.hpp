@@ -40,7 +40,7 @@ class PathHistory {
   // Returns nothing if no recent probe was answered: the peer is off, or a firewall is in the way.
   [[nodiscard]] std::optional<PathQuality> quality() const;
   // True if some recent probes were answered and others were not. More probes are then worthwhile.
-  [[nodiscard]] bool is_doubtful() const;
+  [[nodiscard]] bool has_recent_probe_loss() const;
 
  private:
   struct Loss {

@@ -14,7 +14,7 @@ constexpr Duration common_cause_window = std::chrono::minutes(1);
 constexpr Duration trial_after = std::chrono::minutes(2);
 constexpr Duration next_result_slack = std::chrono::seconds(5);
 // The failures of a guest count once its disk has been idle for this long. It may still be shutting
-// down, which deserves_reboot() allows for.
+// down, which should_try_reboot_before_reset() allows for.
 constexpr Duration idle_disk_after = std::chrono::seconds(30);
 constexpr Duration outage_slack = std::chrono::minutes(1);
 
@@ -22,7 +22,7 @@ constexpr Duration outage_slack = std::chrono::minutes(1);
 
 // A firewall on the host looks like a firewall in the guest, except that it silences all guests.
 // One reply from any other service shows that the host's path works.
-bool ReplyJudge::have_all_fallen_silent(const Witness& own) const {
+bool ReplyJudge::are_all_checks_on_network_unanswered(const Witness& own) const {
   if (!own.silent_since) return false;
   bool has_company = false;
   for (const auto& [key, other] : witnesses_) {
@@ -36,7 +36,7 @@ bool ReplyJudge::have_all_fallen_silent(const Witness& own) const {
 
 // Guests that do not even answer ARP may all hang. The failure of one of them counts in the end. If
 // its reset helps, its replies make the failures of the others count too.
-bool ReplyJudge::is_tried_first(const Witness& own, Time now) const {
+bool ReplyJudge::is_first_silent_guest_to_reset(const Witness& own, Time now) const {
   const auto first = std::ranges::find_if(witnesses_, [&](const auto& entry) {
     const Witness& one = entry.second;
     return one.network == own.network && !one.address_answers && one.silent_since &&
@@ -46,8 +46,9 @@ bool ReplyJudge::is_tried_first(const Witness& own, Time now) const {
          now >= *own.silent_since + trial_after;
 }
 
-void ReplyJudge::follow_outage(const RoleKey& key, const RoleCheck& check,
-                               std::optional<std::uint64_t> disk_requests, Time now) {
+void ReplyJudge::track_disk_activity_while_failing(const RoleKey& key, const RoleCheck& check,
+                                                   std::optional<std::uint64_t> disk_requests,
+                                                   Time now) {
   std::erase_if(outages_, [now](const auto& entry) { return entry.second.expires < now; });
   if (!disk_requests) return;
   Outage& outage = outages_.try_emplace(key, Outage{now, *disk_requests}).first->second;
@@ -65,7 +66,7 @@ bool ReplyJudge::may_be_shutting_down(const RoleKey& key, const RoleCheck& check
          now - outage->since < check.timeouts.shutdown;
 }
 
-bool ReplyJudge::deserves_reboot(const InstanceName& instance, Time now) const {
+bool ReplyJudge::should_try_reboot_before_reset(const InstanceName& instance, Time now) const {
   bool has_lived = false;
   for (const auto& [key, outage] : outages_) {
     if (key.first != instance || outage.expires < now) continue;
@@ -101,7 +102,7 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     return {Kind::passed, {}};
   }
   const bool begins_outage = !outages_.contains(key);
-  follow_outage(key, check, circumstances.disk_requests, now);
+  track_disk_activity_while_failing(key, check, circumstances.disk_requests, now);
   // A guest that refuses is alive, and may have written just before its service stopped.
   Outage* const outage = find_value(outages_, key);
   // One that hangs during a check has accepted the connection before the outage began.
@@ -142,7 +143,8 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     return excuse("the guest may be shutting down. While it uses its disk, it gets up to " +
                   format_duration(check.timeouts.shutdown) + " (shutdown_timeout)");
   }
-  if (is_silent && own != nullptr && have_all_fallen_silent(*own) && !is_tried_first(*own, now)) {
+  if (is_silent && own != nullptr && are_all_checks_on_network_unanswered(*own) &&
+      !is_first_silent_guest_to_reset(*own, now)) {
     return excuse(
         "no other guest in its network replies to its host either. Check the firewall and the "
         "bridge of that host");

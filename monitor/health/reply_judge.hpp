@@ -35,7 +35,7 @@ class ReplyJudge {
 
   // True when a guest without an agent has shown a sign of life since its check began to fail, and
   // has not been asked to reboot. It may be shutting down, and a reset could cost its data.
-  [[nodiscard]] bool deserves_reboot(const InstanceName& instance, Time now) const;
+  [[nodiscard]] bool should_try_reboot_before_reset(const InstanceName& instance, Time now) const;
   // Notes that the guest was asked to reboot. Its failed checks are ignored during its shutdown
   // timeout.
   void note_reboot_request(const InstanceName& instance, Time now);
@@ -58,12 +58,12 @@ class ReplyJudge {
     bool has_replied = false;
     std::optional<Time> reboot_requested{};
   };
-  void follow_outage(const RoleKey& key, const RoleCheck& check,
-                     std::optional<std::uint64_t> disk_requests, Time now);
+  void track_disk_activity_while_failing(const RoleKey& key, const RoleCheck& check,
+                                         std::optional<std::uint64_t> disk_requests, Time now);
   [[nodiscard]] bool may_be_shutting_down(const RoleKey& key, const RoleCheck& check,
                                           Time now) const;
-  [[nodiscard]] bool have_all_fallen_silent(const Witness& own) const;
-  [[nodiscard]] bool is_tried_first(const Witness& own, Time now) const;
+  [[nodiscard]] bool are_all_checks_on_network_unanswered(const Witness& own) const;
+  [[nodiscard]] bool is_first_silent_guest_to_reset(const Witness& own, Time now) const;
 
   std::map<RoleKey, Witness> witnesses_;
   std::map<RoleKey, Outage> outages_;

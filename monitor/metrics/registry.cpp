@@ -30,7 +30,7 @@ void Lowest::add(Time now, double value) {
   now_ = std::min(now_, value);
 }
 
-void MetricsRegistry::issued(const Action& action, const std::string& action_label) {
+void MetricsRegistry::count_issued_action(const Action& action, const std::string& action_label) {
   ++actions[action_label];
   const auto* start = std::get_if<StartVm>(&action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
@@ -45,7 +45,7 @@ void MetricsRegistry::begin_term() {
 }
 
 // Measures how long each resource takes to return to its desired state.
-void MetricsRegistry::seen(Time now, std::vector<ResourceStatus> status) {
+void MetricsRegistry::record_resource_status(Time now, std::vector<ResourceStatus> status) {
   std::set<ResourceName> names;
   for (const ResourceStatus& resource : status) {
     names.insert(resource.name);

@@ -50,8 +50,8 @@ class MetricsRegistry {
   std::uint64_t hosts_lost = 0;
   Histogram convergence{{1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000}};
 
-  void issued(const Action& action, const std::string& action_label);
-  void seen(Time now, std::vector<ResourceStatus> status);
+  void count_issued_action(const Action& action, const std::string& action_label);
+  void record_resource_status(Time now, std::vector<ResourceStatus> status);
   void begin_term();  // Discards the status of an earlier term.
 
   // Returns the status at the last plan. It is never null, and any thread may read it.

@@ -23,7 +23,7 @@ void FailoverDetector::inherit(const Failovers& failovers) {
   for (const auto& [instance, from] : failovers) inherited_.insert({instance});
 }
 
-void FailoverDetector::update_homes(const ClusterState& cluster) {
+void FailoverDetector::update_last_hosts(const ClusterState& cluster) {
   std::map<InstanceName, HostId> homes;
   std::set<InstanceName> wanted;
   for (const DesiredResource& desired : cluster.desired) {
@@ -31,7 +31,7 @@ void FailoverDetector::update_homes(const ClusterState& cluster) {
         cluster.snapshots ? find_value(cluster.snapshots->rollbacks, desired.resource->name)
                           : nullptr;
     for (const Instance& instance : desired.instances) {
-      if (cluster.ensure_of(desired, instance.name) != Ensure::running) continue;
+      if (cluster.desired_state_of(desired, instance.name) != Ensure::running) continue;
       if (rollback && rollback->covers(instance.name)) continue;
       wanted.insert(instance.name);
       const HostId* home = find_value(homes_, instance.name);
@@ -61,7 +61,7 @@ void FailoverDetector::update_homes(const ClusterState& cluster) {
 }
 
 Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) {
-  update_homes(cluster);
+  update_last_hosts(cluster);
   std::map<InstanceName, HostId> moves;  // With the destination, which is zero for a cloud.
   std::set<InstanceName> promoted;
   for (const Action& action : plan.actions) {

@@ -21,7 +21,7 @@ class FailoverDetector {
   void inherit(const Failovers& failovers);
 
  private:
-  void update_homes(const ClusterState& cluster);
+  void update_last_hosts(const ClusterState& cluster);
 
   // The host on which each instance last ran. Zero means that it has not run under this leader, so
   // it was on a host that has not reported, such as that of the last leader.

@@ -55,7 +55,7 @@ std::optional<Incident> incident_behind(const Action& action, const Observed& vm
   if (vm.presence != Presence::absent) return std::nullopt;
   if (vm.crashed) return crash_incident(action.instance, vm.incarnation, place);
   const auto* start = std::get_if<StartVm>(&action.work);
-  if (!start || !start->new_disk || !is_exhausted(vm)) return std::nullopt;
+  if (!start || !start->new_disk || !is_restart_policy_exhausted(vm)) return std::nullopt;
   return Incident{"replace/" + name, subject + " stays unhealthy and is replaced", id, true};
 }
 

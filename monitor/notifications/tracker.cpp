@@ -96,12 +96,12 @@ void Tracker::add_incident(const Incident& incident, Moment moment) {
 std::optional<Message> Tracker::observe(const Observation& observation, Duration after,
                                         Moment moment) {
   const Time now = moment.now;
-  note_presence(observation, moment);
+  track_present_problems(observation, moment);
   if (is_failing_over(observation)) busy_until_ = now + settle_time;
   // A host failure that has settled must not hold back the next problem, such as a hung disk.
   if (now >= busy_until_) hold_until_ = {};
-  note_ages(observation, after, now);
-  note_ends(after, moment);
+  update_problem_ages(observation, after, now);
+  detect_ended_problems(after, moment);
   observed_at_ = now;
   if (now < std::min(hold_until_, busy_until_)) return std::nullopt;
   if (now < next_message_ && failovers_.empty()) return std::nullopt;
@@ -124,7 +124,7 @@ bool Tracker::is_failing_over(const Observation& observation) const {
          });
 }
 
-void Tracker::note_presence(const Observation& observation, Moment moment) {
+void Tracker::track_present_problems(const Observation& observation, Moment moment) {
   const Time now = moment.now;
   for (auto& [key, track] : tracks_) track.is_present = false;
   for (const Problem& problem : observation.problems) {
@@ -154,7 +154,7 @@ void Tracker::note_presence(const Observation& observation, Moment moment) {
   }
 }
 
-void Tracker::note_ages(const Observation& observation, Duration after, Time now) {
+void Tracker::update_problem_ages(const Observation& observation, Duration after, Time now) {
   const bool is_settling = now < std::min(hold_until_, busy_until_);
   for (auto& [key, track] : tracks_) {
     const auto hides = [&name = key](const std::string& prefix) {
@@ -181,7 +181,7 @@ void Tracker::note_ages(const Observation& observation, Duration after, Time now
   }
 }
 
-void Tracker::note_ends(Duration after, Moment moment) {
+void Tracker::detect_ended_problems(Duration after, Moment moment) {
   const Time now = moment.now;
   std::erase_if(resolved_,
                 [&](const auto& entry) { return now >= entry.second.at + relapse_window; });

@@ -82,9 +82,9 @@ class Tracker {
     int relapses = 0;
   };
 
-  void note_presence(const Observation& observation, Moment moment);
-  void note_ages(const Observation& observation, Duration after, Time now);
-  void note_ends(Duration after, Moment moment);
+  void track_present_problems(const Observation& observation, Moment moment);
+  void update_problem_ages(const Observation& observation, Duration after, Time now);
+  void detect_ended_problems(Duration after, Moment moment);
   [[nodiscard]] bool is_failing_over(const Observation& observation) const;
   [[nodiscard]] Message compose(const Observation& observation, Time now) const;
   void set_phase(Track& track, Ledger::Phase phase);

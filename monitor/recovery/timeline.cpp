@@ -152,7 +152,7 @@ class RecoveryPredictor::Schedule {
     }
     pass(RecoveryPart::promotion);
     Duration turn = path.length() + outage.queued;
-    if (starts_by_booting(desired, instance)) path.keep_worst(dependencies);
+    if (starts_services_at_boot(desired, instance)) path.keep_worst(dependencies);
     if (boot && outage.to)
       turn = take_boot_slots(*outage.to, path.length(), boot->value_or(Duration{}));
     wait(RecoveryPart::queue, turn - path.length());
@@ -177,10 +177,10 @@ class RecoveryPredictor::Schedule {
 RecoveryPredictor::RecoveryPredictor(const ClusterState& cluster)
     : cluster_(cluster), index_(cluster) {
   std::size_t order = 0;
-  for (const std::size_t resource : by_priority(cluster.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(cluster.desired)) {
     const DesiredResource& desired = cluster.desired[resource];
     for (const Instance& instance : desired.instances) {
-      if (cluster.ensure_of(desired, instance.name) != Ensure::running) continue;
+      if (cluster.desired_state_of(desired, instance.name) != Ensure::running) continue;
       const Observed* vm = index_.may_run(instance.name);
       const auto fails = [](const auto& role) { return role.second.health == Health::failing; };
       const bool runs =

@@ -47,8 +47,8 @@ class RecoveryPredictor {
  public:
   explicit RecoveryPredictor(const ClusterState& cluster);
 
-  // Predicts the recovery of each running resource that loses a VM. `effects` is assume_lost() of
-  // these hosts, or a part of it.
+  // Predicts the recovery of each running resource that loses a VM. `effects` is
+  // simulate_host_loss() of these hosts, or a part of it.
   [[nodiscard]] std::map<ResourceName, RecoveryTimeline> predict(
       const std::set<HostId>& lost, const std::vector<LossEffect>& effects) const;
 

@@ -133,8 +133,8 @@ bool LossSimulation::has_choice(const Instance& instance) const {
   for (const HostView& host : cluster_.hosts) {
     if (host.state == HostState::lost) continue;
     any_left = true;
-    const bool allowed =
-        pool_rank(instance, host) && ledger_.affinity().against(instance, host.id).empty();
+    const bool allowed = pool_rank(instance, host) &&
+                         ledger_.affinity().describe_violated_rule(instance, host.id).empty();
     if (allowed) return true;
   }
   return !any_left && instance.pool.empty();
@@ -160,7 +160,8 @@ Placement LossSimulation::find(const Placed& placed, bool is_new) {
   request.is_displaced = !is_new;
   evaluations_ += cluster_.hosts.size();
   Placement placement = place(request, ledger_);
-  if (!placement.host && can_fetch_image(instance)) placement.host = place_copy(request, ledger_);
+  if (!placement.host && can_fetch_image(instance))
+    placement.host = choose_host_for_image_copy(request, ledger_);
   const auto per_host = [&](const RoleName& role) -> const OnHosts& {
     return siblings_[placed.resource][role];
   };
@@ -177,7 +178,7 @@ const Overflow* LossSimulation::put_in_cloud(const Placed& placed) {
   const std::vector<Overflow>& clouds = resource.role(*role).overflow;
   const auto take = [&](const Overflow& one) { return ++in_cloud_[&one] <= one.max; };
   const CloudLaunch* launch = find_launch(cluster_, placed.instance->name);
-  const Overflow* own = launch ? overflow_to(clouds, launch->cloud) : nullptr;
+  const Overflow* own = launch ? find_overflow_for_cloud(clouds, launch->cloud) : nullptr;
   if (own && take(*own)) return own;
   for (const Overflow& one : clouds) {
     if (take(one)) return &one;
@@ -195,7 +196,7 @@ void LossSimulation::add_replicated(const Placed& placed, HostId primary, bool i
     host = place_replica({&instance, index_.host(primary), instance.image}, ledger_).host;
     const auto has_capacity = [&](const FreeCapacity& other) {
       return other.host->id != primary && pool_rank(instance, *other.host) &&
-             cannot_take_with_image(
+             why_host_cannot_run_given_image(
                  capacity_for_replica(ledger_, other, instance, *index_.host(primary)), instance)
                  .empty();
     };
@@ -224,8 +225,9 @@ Reason LossSimulation::promote(const Instance& instance,
     host = index_.host(other->host);
   }
   FreeCapacity& capacity =
-      capacities.try_emplace(host->id, for_return(*ledger_.of(host->id))).first->second;
-  const Reason why = cannot_take(capacity, instance);
+      capacities.try_emplace(host->id, capacity_for_local_restart(*ledger_.of(host->id)))
+          .first->second;
+  const Reason why = why_host_cannot_run(capacity, instance);
   if (why.code == ReasonCode::insufficient_capacity || why.code == ReasonCode::requirement_unmet) {
     return {why.code, "its replica is on " + host->name + ", which " + why.text};
   }
@@ -238,7 +240,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   const DesiredResource& desired = cluster_.desired[resource];
   const std::size_t which = static_cast<std::size_t>(&instance - desired.instances.data());
   const Copies copies = index_.copies(resource, which);
-  if (cluster_.ensure_of(desired, instance.name) != Ensure::running) {
+  if (cluster_.desired_state_of(desired, instance.name) != Ensure::running) {
     for (const Observed* going : copies.live) ledger_.give_back(going->host, instance);
     return;
   }
@@ -270,7 +272,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
 
 bool LossSimulation::place_all_instances() {
   std::vector<Placed> missing;
-  for (const std::size_t i : by_priority(cluster_.desired)) {
+  for (const std::size_t i : resource_indexes_by_priority(cluster_.desired)) {
     for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
     for (const auto& [name, surplus] : cluster_.desired[i].surplus) {
       const Observed* going = index_.may_run(name);
@@ -367,7 +369,9 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
     // It can fail over to the cloud, up to the limit that the administrator has chosen.
     if (overflow_of(placed)) continue;
     // The result is unknown until all hosts have reported on the image.
-    if (!has_choice(*placed.instance) || !awaited(*placed.instance, ledger_).empty()) continue;
+    if (!has_choice(*placed.instance) ||
+        !hosts_yet_to_report_image(*placed.instance, ledger_).empty())
+      continue;
     if (needs_replica_host(*placed.instance)) {
       const Reason why = promote(*placed.instance, for_promotions);
       // Any two hosts may have both copies of a disk, and no capacity helps then.
@@ -449,10 +453,10 @@ void LossSimulation::fail_over_to_replica(const Placed& placed,
   } else {
     const HostView& host = *index_.host(survivor->host);
     replica_hosts_[placed.instance] = &host;
-    const FreeCapacity capacity = for_return(*ledger_.of(host.id));
-    Reason lacks = cannot_take(capacity, *placed.instance);
+    const FreeCapacity capacity = capacity_for_local_restart(*ledger_.of(host.id));
+    Reason lacks = why_host_cannot_run(capacity, *placed.instance);
     if (lacks.code == ReasonCode::image_missing && can_fetch_image(*placed.instance)) {
-      lacks = cannot_take_with_image(capacity, *placed.instance);
+      lacks = why_host_cannot_run_given_image(capacity, *placed.instance);
     }
     std::string why = lacks.text;
     if (why.empty()) why = ledger_.storage_problem(*placed.instance, host).text;
@@ -469,7 +473,7 @@ void LossSimulation::fail_over_to_replica(const Placed& placed,
 
 Locations LossSimulation::locate() {
   Locations all;
-  for (const std::size_t resource : by_priority(cluster_.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(cluster_.desired)) {
     if (cluster_.desired[resource].resource->ensure == Ensure::absent) continue;
     for (const Instance& instance : cluster_.desired[resource].instances) {
       const Placed placed{resource, &instance};
@@ -526,7 +530,7 @@ std::vector<LossEffect> LossSimulation::list_effects(const Locations& all,
       if (gone == record.replicas.end()) continue;
       effect.kind = LossEffect::Kind::degraded;
       effect.reason = "its replica is on " + index_.host_name(gone->host);
-    } else if (cluster_.ensure_of(cluster_.desired[placed.resource], instance.name) !=
+    } else if (cluster_.desired_state_of(cluster_.desired[placed.resource], instance.name) !=
                Ensure::running) {
       if (!has_local_data(instance) || find_surviving_replica(record)) continue;
       effect.kind = LossEffect::Kind::unavailable;
@@ -585,11 +589,11 @@ Reason LossSimulation::describe_shortage(const std::string& loss,
     cpus += instance.vcpus;
     const bool sent = can_fetch_image(instance);
     only_capacity = only_capacity && std::ranges::any_of(cluster_.hosts, [&](auto& host) {
-                      return pool_rank(instance, host) && could_ever_take(host, instance) &&
+                      return pool_rank(instance, host) && could_run_if_empty(host, instance) &&
                              (sent || host.images.contains(instance.image));
                     });
     // The hosts may have the capacity, but no access to Ceph.
-    if (uses_pool(instance) && reason.code != ReasonCode::insufficient_capacity) {
+    if (uses_ceph_pool(instance) && reason.code != ReasonCode::insufficient_capacity) {
       only_capacity = false;
     }
   }
@@ -605,7 +609,7 @@ Reason LossSimulation::describe_shortage(const std::string& loss,
 
 }  // namespace
 
-int losses_to_survive(const ClusterState& cluster) {
+int host_losses_to_survive(const ClusterState& cluster) {
   return cluster.failover_hosts.value_or(cluster.hosts.size() >= hosts_min ? 1 : 0);
 }
 
@@ -617,7 +621,7 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
       host.fencing_status = FencingStatus::proven;
     }
   }
-  const int number = losses_to_survive(cluster);
+  const int number = host_losses_to_survive(cluster);
   LossSimulation simulation(cluster);
   if (!simulation.place_all_instances()) {
     return {.unplaced = 1,
@@ -627,13 +631,13 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
   return simulation.shortage();
 }
 
-std::vector<LossEffect> assume_lost(ClusterState cluster, const std::set<HostId>& lost) {
+std::vector<LossEffect> simulate_host_loss(ClusterState cluster, const std::set<HostId>& lost) {
   LossSimulation simulation(cluster);
   return simulation.try_loss(simulation.locate(), lost);
 }
 
-bool assume_each_lost(ClusterState& cluster, const std::vector<std::set<HostId>>& losses,
-                      const LossVisitor& visit) {
+bool simulate_each_host_loss(ClusterState& cluster, const std::vector<std::set<HostId>>& losses,
+                             const LossVisitor& visit) {
   LossSimulation simulation(cluster);
   const Locations all = simulation.locate();
   return std::ranges::all_of(losses, [&](const std::set<HostId>& lost) {
@@ -645,7 +649,7 @@ bool assume_each_lost(ClusterState& cluster, const std::vector<std::set<HostId>>
 }
 
 Reason missing_failover_capacity(ClusterState cluster) {
-  const int number = losses_to_survive(cluster);
+  const int number = host_losses_to_survive(cluster);
   if (number <= 0 || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on) return {};
   for (HostView& host : cluster.hosts) {
     // A briefly unreachable host keeps its capacity. A host without a report prevents the check.

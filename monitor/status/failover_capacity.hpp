@@ -13,7 +13,7 @@
 namespace cierzo {
 
 // Returns how many hosts the check assumes to be lost at once. With 0 there is no check.
-[[nodiscard]] int losses_to_survive(const ClusterState& cluster);
+[[nodiscard]] int host_losses_to_survive(const ClusterState& cluster);
 
 // Describes the instances that would not fit after the loss of ClusterState::failover_hosts hosts,
 // or of one zone. The result is empty if all fit, if hosts have yet to report, or during a mass
@@ -56,15 +56,15 @@ struct LossEffect {
 // Simulates the simultaneous loss of these hosts, and returns the affected instances by name. It
 // assumes that quorum remains and that the hosts are fenced. Stopped resources count only if they
 // would lose data.
-[[nodiscard]] std::vector<LossEffect> assume_lost(ClusterState cluster,
-                                                  const std::set<HostId>& lost);
+[[nodiscard]] std::vector<LossEffect> simulate_host_loss(ClusterState cluster,
+                                                         const std::set<HostId>& lost);
 
 // Does the same for each loss in turn, without the `degraded` instances. It stops when `visit`
 // returns false or the work takes too long, and returns whether it has come to the end. A copy of
 // `cluster` would be expensive, so it marks the hosts there, and restores them before each visit.
 using LossVisitor = std::function<bool(const std::set<HostId>&, const std::vector<LossEffect>&)>;
-[[nodiscard]] bool assume_each_lost(ClusterState& cluster,
-                                    const std::vector<std::set<HostId>>& losses,
-                                    const LossVisitor& visit);
+[[nodiscard]] bool simulate_each_host_loss(ClusterState& cluster,
+                                           const std::vector<std::set<HostId>>& losses,
+                                           const LossVisitor& visit);
 
 }  // namespace cierzo

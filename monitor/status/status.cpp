@@ -97,7 +97,7 @@ class Reporter {
         row.serves = row.state == InstanceState::running && !is_unhealthy(row.health);
       } else if (!copies.unknown.empty()) {
         row.state = InstanceState::unknown;
-      } else if (cluster_.ensure_of(quarantined.desired, instance.name) != Ensure::running) {
+      } else if (cluster_.desired_state_of(quarantined.desired, instance.name) != Ensure::running) {
         row.state = InstanceState::stopped;
       }
     }
@@ -220,7 +220,7 @@ class Reporter {
     const Instance& instance = desired.instances[which];
     InstanceStatus status{instance.name, instance.roles, instance.address};
     status.seat = instance.seat;
-    const Ensure ensure = cluster_.ensure_of(desired, instance.name);
+    const Ensure ensure = cluster_.desired_state_of(desired, instance.name);
     const Observed* copy = copies.current_vm();
     status.interfaces = interface_status(instance, copy);
     // The recorded lease of a VM that does not run may be another system's by now.
@@ -255,7 +255,7 @@ class Reporter {
       status.state = InstanceState::stopping;
     }
     status.reason = reason_of(desired, which, copy, planned_for(status));
-    if (lock) status.reason = {ReasonCode::disk_conflict, describe_lock(*lock)};
+    if (lock) status.reason = {ReasonCode::disk_conflict, describe_disk_lock_wait(*lock)};
     if (copy && copy->run == RunState::running && ensure == Ensure::running) {
       add_network_fault(reconciler::describe_network_fault(cluster_, index_, instance, *copy),
                         status);
@@ -405,14 +405,15 @@ class Reporter {
     }
     const Instance& instance = desired.instances[which];
     const DesiredDigests& wanted = desired.wanted[which];
-    if (cluster_.ensure_of(desired, instance.name) != Ensure::running)
+    if (cluster_.desired_state_of(desired, instance.name) != Ensure::running)
       return InstanceState::stopping;
     if (is_taken_down(copy) && cluster_.find_request(instance.name, InstanceRequest::Kind::restart))
       return InstanceState::draining;
     if (!copy.takes_commands()) {
       if (find_booting_role(desired, instance, copy)) return InstanceState::booting;
       // Only a cloud instance's guest can show that its tunnel works.
-      if (!needs_guest(desired, instance) && copy.host != HostId{}) return InstanceState::running;
+      if (!needs_guest_commands(desired, instance) && copy.host != HostId{})
+        return InstanceState::running;
       return copy.readiness == Readiness::unresponsive ? InstanceState::unknown
                                                        : InstanceState::booting;
     }
@@ -421,7 +422,7 @@ class Reporter {
     bool started = copy.network_digest == wanted.network_digest;
     if (!started && copy.configure.count >= failures_before_failed) return InstanceState::failed;
     // A VM without scripts is ready whether or not its guest is configured.
-    if (!needs_guest(desired, instance)) return InstanceState::running;
+    if (!needs_guest_commands(desired, instance)) return InstanceState::running;
     for (std::size_t i = 0; i < instance.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(instance.roles[i]);
       if (is_started(role, copy, wanted.start_digests[i])) continue;
@@ -520,7 +521,8 @@ class Reporter {
           "its host is no longer in its pool; it moves when it is rebalanced or replaced");
     }
     if (copy->host == HostId{}) return reason;
-    if (const std::string why = affinity_.against(instance, copy->host); !why.empty()) {
+    if (const std::string why = affinity_.describe_violated_rule(instance, copy->host);
+        !why.empty()) {
       add(ReasonCode::affinity_violated,
           index_.host_name(copy->host) + " " + why + ". To fix it, run: agentctl rebalance");
     }

@@ -32,9 +32,9 @@ void UsageMeter::take(const UsageReading& reading, const UsageSize& size, Time n
   }
 }
 
-UsageValues UsageMeter::current(Time now) const { return taken_since(now - current_for); }
+UsageValues UsageMeter::current(Time now) const { return values_measured_since(now - current_for); }
 
-UsageValues UsageMeter::taken_since(Time since) const {
+UsageValues UsageMeter::values_measured_since(Time since) const {
   UsageValues values;
   for (std::size_t figure = 0; figure < Figure::count; ++figure) {
     const std::optional<Last>& last = last_[figure];

@@ -22,7 +22,7 @@ class UsageMeter {
   void take(const UsageReading& reading, const UsageSize& size, Time now);
 
   // Returns the figures that were taken at `since` or later.
-  [[nodiscard]] UsageValues taken_since(Time since) const;
+  [[nodiscard]] UsageValues values_measured_since(Time since) const;
   // Returns the figures that were measured in the last interval.
   [[nodiscard]] UsageValues current(Time now) const;
   // Returns a figure in the unit of UsageReading, unless more than one reading was missed.

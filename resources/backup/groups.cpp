@@ -13,7 +13,7 @@ namespace {
 // The recursion ends because types have no cycles.
 bool depends_on_cloud_image(const DesiredResource& desired, const RoleName& role) {
   const auto lacks_image = [&](const Instance* one) {
-    return !has_host_image(*desired.resource, *one);
+    return !has_non_cloud_image(*desired.resource, *one);
   };
   const auto depends = [&](const RoleName& other) {
     return depends_on_cloud_image(desired, other);
@@ -37,7 +37,7 @@ DesiredResource without_cloud_roles(const DesiredResource& desired) {
 
 }  // namespace
 
-bool has_host_image(const Resource& resource, const Instance& instance) {
+bool has_non_cloud_image(const Resource& resource, const Instance& instance) {
   const auto* overflow = find_overflow(resource, instance);
   return !overflow || !overflow->only || overflow->image != instance.image;
 }

@@ -9,7 +9,7 @@ namespace cierzo {
 
 // False if the instance runs only from a cloud provider's image. No backup contains such an image,
 // so a verification cannot boot it.
-[[nodiscard]] bool has_host_image(const Resource& resource, const Instance& instance);
+[[nodiscard]] bool has_non_cloud_image(const Resource& resource, const Instance& instance);
 
 // Returns a lab of one seat for each seat of a lab, and any other resource as one group. That group
 // lacks the roles without a host image, and their dependent roles unless those are backed up.

@@ -62,7 +62,7 @@ bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles) {
                              [&](const RoleName& role) { return roles.contains(role); });
 }
 
-std::set<RoleName> unprotected_roles(const DesiredResource& desired) {
+std::set<RoleName> roles_without_scheduled_backup(const DesiredResource& desired) {
   const auto& policy = desired.resource->backup;
   std::set<RoleName> roles;
   for (const Instance& instance : desired.instances) {

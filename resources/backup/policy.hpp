@@ -18,7 +18,7 @@ namespace cierzo {
 // True when a backup has the instance's disks.
 [[nodiscard]] bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles);
 // Returns the first role of each stateful instance that no scheduled backup covers.
-[[nodiscard]] std::set<RoleName> unprotected_roles(const DesiredResource& desired);
+[[nodiscard]] std::set<RoleName> roles_without_scheduled_backup(const DesiredResource& desired);
 
 // Returns the policy's times of day as minutes since Monday 00:00 in its time zone.
 [[nodiscard]] std::set<int> backup_minutes(const BackupPolicy& policy);

@@ -44,7 +44,7 @@ std::string change_addresses(Resource& resource, const Renaming& renaming) {
     const auto [entry, is_new] = changed.emplace(old.text(), old.text());
     if (is_new && next && is_renumbered) entry->second = print_ipv4((*next)++);
     const auto parsed = parse_address(entry->second);
-    if (!parsed || parsed->is_v6 != old.is_v6 || !unusable_address(*parsed).empty())
+    if (!parsed || parsed->is_v6 != old.is_v6 || !why_address_is_unusable(*parsed).empty())
       return "'" + entry->second + "' is not a usable " + (old.is_v6 ? "IPv6" : "IPv4") +
              " address";
     entry->second = parsed->text();
@@ -115,7 +115,7 @@ std::string copy_name_error(const std::string& name) {
   return "must consist of at most 40 letters, digits and hyphens, got '" + name + "'";
 }
 
-std::string describe_disconnection(const DesiredResource& copy) {
+std::string describe_link_down_warning(const DesiredResource& copy) {
   const Instance* first = find_by(copy.instances, &Instance::link_down, true);
   if (first == nullptr) return {};
   const std::string& name =
@@ -171,7 +171,7 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
   return {};
 }
 
-void name_after_target(Resource& source, const Resource& target, bool is_same_cluster) {
+void match_vm_names_to_target(Resource& source, const Resource& target, bool is_same_cluster) {
   std::map<InstanceName, Incarnation> since;
   std::map<std::string, InstanceName> by_key;
   for (const auto& [role, spec] : target.roles) {

@@ -23,12 +23,12 @@ struct Renaming {
 [[nodiscard]] std::string copy_name_error(const std::string& name);
 
 // Returns the warning for a copy that has a VM with `link: down`, or else an empty string.
-[[nodiscard]] std::string describe_disconnection(const DesiredResource& copy);
+[[nodiscard]] std::string describe_link_down_warning(const DesiredResource& copy);
 
 // Gives the VMs of a backup's declaration the names of those that are to get their disks. A VM that
 // still exists gets its own. If `target` was declared again, the addresses or seats decide, because
 // its names may have been given out in another order. The names decide last.
-void name_after_target(Resource& source, const Resource& target, bool is_same_cluster);
+void match_vm_names_to_target(Resource& source, const Resource& target, bool is_same_cluster);
 
 // Maps the name of each instance in a backup to its name after the two functions above.
 using RestoredNames = std::map<InstanceName, InstanceName>;

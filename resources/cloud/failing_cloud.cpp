@@ -29,14 +29,14 @@ bool awaits_only_its_cloud(const CloudState& state, const CloudLaunch& launch) {
 
 }  // namespace
 
-EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& launch) {
+EscapeStep next_step_off_failing_cloud(const ClusterState& cluster, const CloudLaunch& launch) {
   const DesiredResource* desired = cluster.find_desired(launch.resource);
   const auto is_alternative = [&](const Overflow& one) {
     return can_move_to(cluster.cloud, launch, one);
   };
   if (cluster.maintenance || !desired ||
       !find_by(desired->instances, &Instance::name, launch.instance) ||
-      cluster.ensure_of(*desired, launch.instance) != Ensure::running ||
+      cluster.desired_state_of(*desired, launch.instance) != Ensure::running ||
       std::ranges::none_of(desired->resource->role(launch.role).overflow, is_alternative)) {
     return EscapeStep::none;
   }
@@ -51,10 +51,10 @@ CloudLaunch as_abandoned(CloudLaunch launch, std::int64_t wall_seconds) {
   return launch;
 }
 
-bool can_set_aside(const ClusterState& cluster, const CloudLaunch& launch) {
+bool can_replace_undeleted_launch(const ClusterState& cluster, const CloudLaunch& launch) {
   const DesiredResource* desired = cluster.find_desired(launch.resource);
   return !cluster.maintenance && desired && !is_undeleted(launch) &&
-         cluster.ensure_of(*desired, launch.instance) == Ensure::running &&
+         cluster.desired_state_of(*desired, launch.instance) == Ensure::running &&
          awaits_only_its_cloud(cluster.cloud, launch);
 }
 

@@ -13,14 +13,16 @@ enum class EscapeStep { none, give_up, abandon };
 
 // Returns the next step for a launch of `cluster` whose cloud has been failing for some time. An
 // instance that may be serving stays, because it does not need the cloud's API.
-[[nodiscard]] EscapeStep next_escape_step(const ClusterState& cluster, const CloudLaunch& launch);
+[[nodiscard]] EscapeStep next_step_off_failing_cloud(const ClusterState& cluster,
+                                                     const CloudLaunch& launch);
 
 // Returns the record that replaces the launch. Its name is that of no instance, and its usage
 // counts from `wall_seconds` (since 1970), where that of the old record ends.
 [[nodiscard]] CloudLaunch as_abandoned(CloudLaunch launch, std::int64_t wall_seconds);
 
 // True when a launch of `cluster` whose deletion is overdue can make way for a replacement.
-[[nodiscard]] bool can_set_aside(const ClusterState& cluster, const CloudLaunch& launch);
+[[nodiscard]] bool can_replace_undeleted_launch(const ClusterState& cluster,
+                                                const CloudLaunch& launch);
 
 // Like as_abandoned(), for a launch whose deletion is overdue. A role can have `overflow.max` such
 // records besides its active launches.

@@ -54,7 +54,7 @@ std::string find_port_conflict(const CloudLaunch& launch, const CloudInstance* s
 // Takes the sighting of a wanted instance that was sent at most once and is not connected yet.
 LaunchUpdate take_build(const CloudLaunch& launch, const CloudInstance& seen,
                         std::int64_t wall_seconds) {
-  LaunchUpdate update = take_sighting(launch, seen, wall_seconds);
+  LaunchUpdate update = apply_reported_instance(launch, seen, wall_seconds);
   if (update.cause != Cause::halted) return update;
   return {update.launch, Cause::refused, seen.id + " did not start (" + seen.reason + ")"};
 }
@@ -129,7 +129,7 @@ CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const Clou
   return launch;
 }
 
-LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress) {
+LaunchCall next_cloud_call(const CloudLaunch& launch, const LaunchProgress& progress) {
   if (launch.phase == LaunchPhase::terminated) return LaunchCall::none;
   if (launch.id.empty()) {
     if (progress.may_exist && progress.mode == LaunchMode::at_most_once) return LaunchCall::none;
@@ -139,8 +139,8 @@ LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress
   return terminates ? LaunchCall::terminate : LaunchCall::none;
 }
 
-LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
-                               LaunchProgress& progress, std::int64_t wall_seconds) {
+LaunchUpdate apply_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
+                                LaunchProgress& progress, std::int64_t wall_seconds) {
   const auto end = [&](Cause cause) {
     // A listing may have found the instance while this call was in flight.
     if (!launch.id.empty()) return LaunchUpdate{launch};
@@ -151,7 +151,7 @@ LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& repl
       progress.may_exist = true;
       if (reply.instances.empty()) break;
       if (!launch.id.empty() && reply.instances.front().id != launch.id) break;
-      return take_sighting(launch, reply.instances.front(), wall_seconds);
+      return apply_reported_instance(launch, reply.instances.front(), wall_seconds);
     case CloudError::unknown:
       progress.may_exist = true;
       break;
@@ -168,8 +168,8 @@ LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& repl
   return {launch};
 }
 
-LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
-                           std::int64_t wall_seconds) {
+LaunchUpdate apply_reported_instance(const CloudLaunch& launch, const CloudInstance& seen,
+                                     std::int64_t wall_seconds) {
   CloudLaunch next = launch;
   if (next.id.empty()) {
     next.id = seen.id;
@@ -193,8 +193,8 @@ LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
   return end_launch(next, phase, Cause::halted, text, wall_seconds);
 }
 
-LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
-                          LaunchProgress& progress, Time began, std::int64_t wall_seconds) {
+LaunchUpdate apply_cloud_listing(const CloudLaunch& launch, const CloudReply& listing,
+                                 LaunchProgress& progress, Time began, std::int64_t wall_seconds) {
   const bool is_sent_once = progress.mode == LaunchMode::at_most_once;
   const auto& listed = listing.instances;
   const auto found =
@@ -212,14 +212,15 @@ LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
   }
   if (is_sent_once && !launch.is_ending()) {
     if (const std::string conflict = find_port_conflict(launch, seen, listing); !conflict.empty()) {
-      CloudLaunch ended = seen ? take_sighting(launch, *seen, wall_seconds).launch : launch;
+      CloudLaunch ended =
+          seen ? apply_reported_instance(launch, *seen, wall_seconds).launch : launch;
       ended.phase = LaunchPhase::terminating;
       const bool has_run = !launch.endpoint.empty() || (seen && seen->state == State::running);
       return {ended, has_run ? Cause::halted : Cause::refused, conflict};
     }
     if (seen && launch.endpoint.empty()) return take_build(launch, *seen, wall_seconds);
   }
-  if (seen) return take_sighting(launch, *seen, wall_seconds);
+  if (seen) return apply_reported_instance(launch, *seen, wall_seconds);
   if (!progress.unlisted_since) progress.unlisted_since = began;
   if (is_sent_once) {
     if (auto update = take_absence(launch, listing, progress, began, wall_seconds)) return *update;

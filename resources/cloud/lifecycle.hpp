@@ -64,7 +64,7 @@ enum class LaunchCall { none, launch, terminate };
 
 // Returns the call that the stored record needs. An idempotent launch that is no longer wanted is
 // repeated if its outcome is unknown, because only that yields the ID to terminate.
-[[nodiscard]] LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress);
+[[nodiscard]] LaunchCall next_cloud_call(const CloudLaunch& launch, const LaunchProgress& progress);
 
 // The new state of a launch, and the cause if it has ended although it was still wanted.
 struct LaunchUpdate {
@@ -75,14 +75,15 @@ struct LaunchUpdate {
 };
 
 // These update a launch from the cloud's reply. `wall_seconds` counts from 1970.
-[[nodiscard]] LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
-                                             LaunchProgress& progress, std::int64_t wall_seconds);
-[[nodiscard]] LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
-                                         std::int64_t wall_seconds);
+[[nodiscard]] LaunchUpdate apply_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
+                                              LaunchProgress& progress, std::int64_t wall_seconds);
+[[nodiscard]] LaunchUpdate apply_reported_instance(const CloudLaunch& launch,
+                                                   const CloudInstance& seen,
+                                                   std::int64_t wall_seconds);
 // `listing` is a complete listing of the launch's cloud, which was requested at `began`.
-[[nodiscard]] LaunchUpdate take_listing(const CloudLaunch& launch, const CloudReply& listing,
-                                        LaunchProgress& progress, Time began,
-                                        std::int64_t wall_seconds);
+[[nodiscard]] LaunchUpdate apply_cloud_listing(const CloudLaunch& launch, const CloudReply& listing,
+                                               LaunchProgress& progress, Time began,
+                                               std::int64_t wall_seconds);
 
 // Ends a launch whose instance has had no endpoint for the cloud's timeout, and at least for
 // cloud_timeout_default. An instance that never boots has no timer of its own.

@@ -143,7 +143,7 @@ std::string cloud_user_data(const GuestSettings& guest) {
   return text + "--" + boundary + "--\n";
 }
 
-std::size_t own_user_data_bytes(const CloudInit& own) {
+std::size_t manifest_user_data_bytes(const CloudInit& own) {
   const std::string& text = own.user_data.reveal();
   return (is_ascii(text) ? text : encode_base64(text)).size() + key_list(own.ssh_keys).size();
 }

@@ -36,6 +36,6 @@ struct GuestSettings {
 [[nodiscard]] std::string cloud_user_data(const GuestSettings& guest);
 
 // Returns the bytes that count against own_user_data_max.
-[[nodiscard]] std::size_t own_user_data_bytes(const CloudInit& own);
+[[nodiscard]] std::size_t manifest_user_data_bytes(const CloudInit& own);
 
 }  // namespace cierzo

@@ -60,7 +60,7 @@ void append_part(std::string& bytes, std::string_view part) {
   bytes += part;
 }
 
-std::string as_parts(const std::map<std::string, std::string>& entries) {
+std::string encode_length_prefixed(const std::map<std::string, std::string>& entries) {
   std::string bytes;
   for (const auto& [key, value] : entries) {
     append_part(bytes, key);

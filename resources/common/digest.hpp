@@ -31,6 +31,6 @@ class Sha256 {
 // Appends one part with its length prefix, for lists of variable length.
 void append_part(std::string& bytes, std::string_view part);
 // Concatenates all keys and values, each with a length prefix as in append_part().
-[[nodiscard]] std::string as_parts(const std::map<std::string, std::string>& entries);
+[[nodiscard]] std::string encode_length_prefixed(const std::map<std::string, std::string>& entries);
 
 }  // namespace cierzo

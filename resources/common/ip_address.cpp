@@ -57,8 +57,8 @@ std::optional<IpPrefix> parse_prefix(std::string_view text) {
                                                                             : std::nullopt;
 }
 
-std::string_view unusable_address(const IpPrefix& address) {
-  if (!address.is_v6) return unusable_address(parse_ipv4(address.text()).value_or(0));
+std::string_view why_address_is_unusable(const IpPrefix& address) {
+  if (!address.is_v6) return why_address_is_unusable(parse_ipv4(address.text()).value_or(0));
   if (address == parse_address("::1")) return "is a loopback address";
   const unsigned char first = address.bytes[0];
   if (first == 0xff) return "is a multicast address";

@@ -40,7 +40,7 @@ struct IpPrefix {
 }
 
 // Returns why no VM can have the address ("is a loopback address"), or an empty string.
-[[nodiscard]] std::string_view unusable_address(const IpPrefix& address);
+[[nodiscard]] std::string_view why_address_is_unusable(const IpPrefix& address);
 
 // Like parse_range(), and also expands "fd00::11", "fd00::11-fd00::1a" and "fd00::11-1a". The ends
 // of an IPv6 range may differ only in their last group.

@@ -53,7 +53,7 @@ std::string print_ipv4(std::uint32_t address) {
                      address & 0xffU);
 }
 
-std::string_view unusable_address(std::uint32_t address) {
+std::string_view why_address_is_unusable(std::uint32_t address) {
   const std::uint32_t first = address >> 24U;
   if (first == 0) return "is not a valid VM address, because it starts with 0";
   if (first == 127) return "is a loopback address";

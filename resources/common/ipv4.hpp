@@ -16,7 +16,7 @@ namespace cierzo {
 [[nodiscard]] std::string print_ipv4(std::uint32_t address);
 
 // Returns why no VM can have the address ("is a loopback address"), or an empty string.
-[[nodiscard]] std::string_view unusable_address(std::uint32_t address);
+[[nodiscard]] std::string_view why_address_is_unusable(std::uint32_t address);
 
 // Expands "10.0.0.11", "10.0.0.11-10.0.0.18" or "10.0.0.11-18", including both ends. Returns none
 // if the range is malformed, is reversed or has more than range_max addresses.

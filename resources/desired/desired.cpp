@@ -56,7 +56,7 @@ struct SeatScope {
 };
 
 SeatScope scope_of(const DesiredResource& lab, const Seat& seat) {
-  SeatScope scope{seat_view(*lab.resource, seat)};
+  SeatScope scope{lab_as_seen_by_seat(*lab.resource, seat)};
   for (const Instance& one : lab.instances) {
     if (one.seat == seat.user) scope.instances.push_back(one);
   }
@@ -151,7 +151,7 @@ std::string checks_digest(const Resource& resource, const Type& type, const Scri
   std::string bytes;
   for (std::size_t i = 0; i < instance.roles.size(); ++i) {
     const RoleType* role = type.role(instance.roles[i]);
-    const bool cpu = reports_cpu(resource, instance.roles[i]);
+    const bool cpu = needs_cpu_metric(resource, instance.roles[i]);
     if (!role || (!role->check && !role->metrics && !cpu)) continue;
     append_part(bytes, role->name.value);
     if (cpu) append_part(bytes, cpu_metric);
@@ -215,7 +215,7 @@ std::shared_ptr<const Type> without_disconnected_services(std::shared_ptr<const 
 
 }  // namespace
 
-bool reports_cpu(const Resource& resource, const RoleName& role) {
+bool needs_cpu_metric(const Resource& resource, const RoleName& role) {
   return std::ranges::any_of(resource.roles, [&](const auto& entry) {
     if (!entry.second.autoscale) return false;
     const AutoscalePolicy& policy = *entry.second.autoscale;
@@ -294,7 +294,7 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
   SetHealthChecks action{incarnation, {}, desired.wanted[which].checks_digest, {}};
   for (const RoleName& name : instance.roles) {
     const RoleType* role = desired.type->role(name);
-    const bool cpu = reports_cpu(*desired.resource, name);
+    const bool cpu = needs_cpu_metric(*desired.resource, name);
     if (!role || (!role->check && !role->metrics && !cpu)) continue;
     const ScriptInput input = script_input(desired, instance, name);
     const auto& scripts = desired.type->scripts;

@@ -36,13 +36,13 @@ namespace cierzo {
 
 // True when an autoscaling policy needs the CPU use of the role's VMs. A policy with a program
 // always gets it for its own role.
-[[nodiscard]] bool reports_cpu(const Resource& resource, const RoleName& role);
+[[nodiscard]] bool needs_cpu_metric(const Resource& resource, const RoleName& role);
 
 // Returns the instances of a role, ordered by position.
 [[nodiscard]] std::vector<const Instance*> members(const std::vector<Instance>& all,
                                                    const RoleName& role);
 // Returns the instance's position in the role, from 1, or 0 if it lacks the role.
-[[nodiscard]] int position_in(const Instance& instance, const RoleName& role);
+[[nodiscard]] int position_in_role(const Instance& instance, const RoleName& role);
 
 // These compute ScriptInput::digest without building the input: first the part that all instances
 // of a role share, then from that the digest of one instance. `scripts` has the type's
@@ -56,6 +56,7 @@ using ScriptDigests = std::map<std::string, std::string>;
 [[nodiscard]] std::string input_digest(const std::string& role_digest, const Instance& instance,
                                        const RoleName& role);
 // Describes the difference between two input digests: "the start script has changed".
-[[nodiscard]] std::string changed_inputs(const std::string& before, const std::string& now);
+[[nodiscard]] std::string describe_script_input_change(const std::string& before,
+                                                       const std::string& now);
 
 }  // namespace cierzo

@@ -70,20 +70,20 @@ std::string mac_of(const Resource& resource, const Slot& slot, const InstanceNam
   return address ? print_mac(qemu | (*address & 0xffffffU)) : derive_mac(name.value);
 }
 
-std::string host_part(const RoleName& role) {
+std::string role_as_hostname_part(const RoleName& role) {
   std::string text = role.value;
   std::replace(text.begin(), text.end(), '_', '-');
   return text;
 }
 
 InstanceName instance_name(const ResourceName& resource, const RoleName& role, int position) {
-  return {resource.value + "-" + host_part(role) + "-" + std::to_string(position)};
+  return {resource.value + "-" + role_as_hostname_part(role) + "-" + std::to_string(position)};
 }
 
 InstanceName instance_name(const ResourceName& resource, const RoleName& role, const Slot& slot) {
   if (!slot.vm.value.empty()) return slot.vm;
   if (slot.seat.empty()) return instance_name(resource, role, slot.position);
-  return {resource.value + "-" + host_part(role) + "-" + slot.seat};
+  return {resource.value + "-" + role_as_hostname_part(role) + "-" + slot.seat};
 }
 
 std::string vm_key(const ResourceName& resource, const RoleName& role, const Slot& slot) {

@@ -16,7 +16,7 @@ namespace cierzo {
 [[nodiscard]] std::string mac_of(const Resource& resource, const Slot& slot,
                                  const InstanceName& name, int index);
 // Returns a role's part of a host name, with hyphens in place of underscores.
-[[nodiscard]] std::string host_part(const RoleName& role);
+[[nodiscard]] std::string role_as_hostname_part(const RoleName& role);
 // Returns "RESOURCE-ROLE-POSITION".
 [[nodiscard]] InstanceName instance_name(const ResourceName& resource, const RoleName& role,
                                          int position);

@@ -7,7 +7,8 @@
 namespace cierzo {
 
 // True when the instance cannot serve before its guest runs commands.
-[[nodiscard]] inline bool needs_guest(const DesiredResource& desired, const Instance& instance) {
+[[nodiscard]] inline bool needs_guest_commands(const DesiredResource& desired,
+                                               const Instance& instance) {
   if (instance.link_down) return false;
   if (!mounted_volumes(instance.volumes).empty()) return true;  // The guest mounts them.
   return std::ranges::any_of(instance.roles, [&](const RoleName& name) {
@@ -31,10 +32,10 @@ namespace cierzo {
 }
 
 // True when the boot is what starts the instance's services, and so waits for its dependencies.
-[[nodiscard]] inline bool starts_by_booting(const DesiredResource& desired,
-                                            const Instance& instance) {
+[[nodiscard]] inline bool starts_services_at_boot(const DesiredResource& desired,
+                                                  const Instance& instance) {
   return (instance.access == GuestAccess::none || has_host_check(desired, instance)) &&
-         !needs_guest(desired, instance);
+         !needs_guest_commands(desired, instance);
 }
 
 }  // namespace cierzo

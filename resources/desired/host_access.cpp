@@ -112,7 +112,7 @@ bool update_grants(DesiredResource& desired, const OperatorAllowances& allowed) 
   return true;
 }
 
-bool is_only_import(const HostAccess& access) {
+bool has_only_import_accesses(const HostAccess& access) {
   return std::ranges::all_of(
       access, [](const auto& one) { return one.first.starts_with(import_key_prefix); });
 }

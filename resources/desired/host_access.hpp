@@ -35,7 +35,7 @@ using HostAccess = std::map<std::string, std::string>;
 
 // True if every access only names the image or the source of an imported VM. Such an access gives
 // no root privileges on a host.
-[[nodiscard]] bool is_only_import(const HostAccess& access);
+[[nodiscard]] bool has_only_import_accesses(const HostAccess& access);
 
 // Returns the accesses of `desired` that `stored` does not have. `stored` may be null.
 [[nodiscard]] HostAccess find_host_access(const DesiredResource& desired,

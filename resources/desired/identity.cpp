@@ -424,7 +424,8 @@ class IdentityAssignment {
     const RoleName& present = one.roles.front();
     for (const ResourceName& resource : resources) {
       for (const RoleName& role : {present, declared_.role(present).renamed_from}) {
-        const std::string prefix = resource.value + "-" + host_part(role) + "-" + one.seat;
+        const std::string prefix =
+            resource.value + "-" + role_as_hostname_part(role) + "-" + one.seat;
         if (!role.value.empty() && prefix != one.name.value) prefixes.insert(prefix);
       }
     }
@@ -479,7 +480,7 @@ bool is_vm_name(const InstanceName& name) {
          name.value.front() != '-' && name != gateway_name;
 }
 
-void number_by_names(std::vector<Slot>& slots) {
+void set_positions_from_name_suffixes(std::vector<Slot>& slots) {
   std::set<int> numbers;
   for (const Slot& slot : slots) numbers.insert(number_in(slot.vm));
   if (numbers.size() < slots.size() || numbers.contains(0)) return;

@@ -23,7 +23,7 @@ inline constexpr const char* expected_vm_name =
 
 // If the names of all slots end with different numbers, as "web-3" does, those become their
 // positions. The slots are then sorted by them.
-void number_by_names(std::vector<Slot>& slots);
+void set_positions_from_name_suffixes(std::vector<Slot>& slots);
 
 // Returns an error, with its role, for each address with two names and each name with two
 // addresses or two slots in a role.

@@ -13,7 +13,7 @@ namespace {
 
 bool is_canonical_address(const std::string& text) {
   const auto address = parse_address(text);
-  return address && address->text() == text && unusable_address(*address).empty();
+  return address && address->text() == text && why_address_is_unusable(*address).empty();
 }
 
 bool is_valid_interface(const Interface& one) {

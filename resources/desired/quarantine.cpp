@@ -73,9 +73,10 @@ VmSettings settings_without_texts(const std::vector<RoleName>& roles, const Reso
 
 }  // namespace
 
-DesiredResource make_outline(std::shared_ptr<const Resource> resource,
-                             std::shared_ptr<const Type> type, std::map<RoleKey, Outputs> outputs,
-                             const std::map<InstanceName, DiskRecord>& records) {
+DesiredResource make_quarantine_outline(std::shared_ptr<const Resource> resource,
+                                        std::shared_ptr<const Type> type,
+                                        std::map<RoleKey, Outputs> outputs,
+                                        const std::map<InstanceName, DiskRecord>& records) {
   DesiredResource outline;
   outline.is_outline = true;
   outline.resource = resource;

@@ -13,10 +13,9 @@ namespace cierzo {
 // depend on scripts or templates. Its instances have their names, addresses, sizes and disks, which
 // suffices to resume, stop or replace their VMs, but not to start one. `records` supply the
 // external disks. The outline of a deleted resource has no scripts.
-[[nodiscard]] DesiredResource make_outline(std::shared_ptr<const Resource> resource,
-                                           std::shared_ptr<const Type> type,
-                                           std::map<RoleKey, Outputs> outputs,
-                                           const std::map<InstanceName, DiskRecord>& records);
+[[nodiscard]] DesiredResource make_quarantine_outline(
+    std::shared_ptr<const Resource> resource, std::shared_ptr<const Type> type,
+    std::map<RoleKey, Outputs> outputs, const std::map<InstanceName, DiskRecord>& records);
 
 // Moves the entries of `cluster.desired` from index `first` up to but excluding `last` to
 // `cluster.quarantined`, without an error.

@@ -213,8 +213,8 @@ std::vector<std::string> find_scope_violations(const DesiredResource& desired,
   return violations;
 }
 
-std::set<std::string> list_read_files(const DesiredResource& desired,
-                                      const OperatorAllowances& allowed) {
+std::set<std::string> list_files_read_by_vms(const DesiredResource& desired,
+                                             const OperatorAllowances& allowed) {
   std::set<std::string> files;
   for (const Reference& one : references_of(desired, allowed)) {
     if (one.kind == Reference::read_file) files.insert(one.value);

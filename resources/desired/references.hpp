@@ -25,7 +25,7 @@ struct TokenScope {
 
 // Returns the files that the VMs read. Two names are known to be one file only after the hosts have
 // identified these.
-[[nodiscard]] std::set<std::string> list_read_files(const DesiredResource& desired,
-                                                    const OperatorAllowances& allowed);
+[[nodiscard]] std::set<std::string> list_files_read_by_vms(const DesiredResource& desired,
+                                                           const OperatorAllowances& allowed);
 
 }  // namespace cierzo

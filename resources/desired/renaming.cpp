@@ -103,8 +103,8 @@ std::vector<Rename> past_renames(const std::vector<DesiredResource>& stored) {
   return renames;
 }
 
-std::vector<std::string> follow_rename(Resource& resource, const Rename& rename,
-                                       const std::vector<DesiredResource>& stored) {
+std::vector<std::string> update_affinity_after_rename(Resource& resource, const Rename& rename,
+                                                      const std::vector<DesiredResource>& stored) {
   // An entry is ROLE, RESOURCE or RESOURCE.ROLE.
   const auto present = [&](const std::string& entry) {
     const std::size_t dot = entry.find('.');
@@ -131,7 +131,7 @@ std::vector<std::string> follow_rename(Resource& resource, const Rename& rename,
   return changes;
 }
 
-void attribute_to_present_names(ClusterState& cluster) {
+void replace_former_names(ClusterState& cluster) {
   std::map<InstanceName, const DesiredResource*> owners;
   for (const DesiredResource* declared : cluster.declared()) {
     const DesiredResource& desired = *declared;

@@ -35,11 +35,11 @@ struct Rename {
 
 // Makes the affinity rules of a resource refer to the new names. It leaves a reference alone if one
 // of `stored` has the old name now. Returns the changes, as "ROLE.anti_affinity: 'a' is now 'b'".
-std::vector<std::string> follow_rename(Resource& resource, const Rename& rename,
-                                       const std::vector<DesiredResource>& stored);
+std::vector<std::string> update_affinity_after_rename(Resource& resource, const Rename& rename,
+                                                      const std::vector<DesiredResource>& stored);
 
 // Hosts and cloud launches keep the names under which a VM or a replica was made. This puts the
 // present names into the cluster state.
-void attribute_to_present_names(ClusterState& cluster);
+void replace_former_names(ClusterState& cluster);
 
 }  // namespace cierzo

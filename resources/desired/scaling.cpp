@@ -137,7 +137,7 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
       auto& known = loads[role.name];
       for (std::size_t which = 0; which < desired.instances.size(); ++which) {
         const Instance& instance = desired.instances[which];
-        if (position_in(instance, role.name) == 0) continue;
+        if (position_in_role(instance, role.name) == 0) continue;
         const Copies copies = index.copies(i, which);
         const Observed* vm = copies.current_vm();
         if (!role.metrics) known[instance.name] = 0;
@@ -149,7 +149,7 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
       for (const auto& [name, surplus] : desired.surplus) {
         const Observed* vm = index.may_run(name);
         const bool stays = vm && vm->run != RunState::stopping && !index.in_flight<StopVm>(name);
-        if (stays && position_in(surplus, role.name) != 0) known.emplace(name, 0);
+        if (stays && position_in_role(surplus, role.name) != 0) known.emplace(name, 0);
       }
     }
   }
@@ -197,7 +197,8 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     const RoleSpec& old = before.role(role);
     // With other limits, the planner decides again what fits where.
     const bool stays_in_cloud =
-        spec.autoscale && old.overflows() && total_max(old.overflow) <= total_max(spec.overflow);
+        spec.autoscale && old.overflows() &&
+        max_cloud_instances(old.overflow) <= max_cloud_instances(spec.overflow);
     spec.scaled.reset();
     spec.spared.clear();
     for (const Slot& slot : spec.slots) {

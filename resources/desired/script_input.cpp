@@ -28,7 +28,7 @@ std::string variable(std::string_view name) {
 }
 
 // Returns a shortened digest. An input digest joins three of them with dots, so that
-// changed_inputs() can name the part that differs.
+// describe_script_input_change() can name the part that differs.
 constexpr std::size_t digest_part_length = 20;
 std::string part_of(std::string_view bytes) { return sha256(bytes).substr(0, digest_part_length); }
 
@@ -78,7 +78,7 @@ std::string json_text(const Resource& resource, const Type& type, const std::vec
           const auto reported = outputs.find({member->name, other.name});
           return fmt::format(
               R"({{"name": {}, "address": {}, "index": {}{}}})", json_string(member->name.value),
-              json_string(member->address), position_in(*member, other.name),
+              json_string(member->address), position_in_role(*member, other.name),
               reported == outputs.end() ? "" : ", \"outputs\": " + json_object(reported->second));
         });
     if (!list.empty()) roles.push_back(json_string(other.name.value) + ": [" + list + "]");
@@ -98,13 +98,13 @@ std::string json_text(const Resource& resource, const Type& type, const std::vec
 )";
   return fmt::format(layout, json_string(resource.name.value), json_string(type.name),
                      json_string(instance.name.value), json_string(role.value),
-                     position_in(instance, role), json_string(instance.address),
+                     position_in_role(instance, role), json_string(instance.address),
                      json_object(attributes_of(resource)), manifests::join(roles, ",\n    "));
 }
 
 }  // namespace
 
-int position_in(const Instance& instance, const RoleName& role) {
+int position_in_role(const Instance& instance, const RoleName& role) {
   const auto found = std::find(instance.roles.begin(), instance.roles.end(), role);
   if (found == instance.roles.end()) return 0;
   return instance.positions[static_cast<std::size_t>(found - instance.roles.begin())];
@@ -113,9 +113,10 @@ int position_in(const Instance& instance, const RoleName& role) {
 std::vector<const Instance*> members(const std::vector<Instance>& all, const RoleName& role) {
   std::vector<const Instance*> found;
   for (const Instance& instance : all) {
-    if (position_in(instance, role) > 0) found.push_back(&instance);
+    if (position_in_role(instance, role) > 0) found.push_back(&instance);
   }
-  std::ranges::stable_sort(found, {}, [&](const Instance* one) { return position_in(*one, role); });
+  std::ranges::stable_sort(found, {},
+                           [&](const Instance* one) { return position_in_role(*one, role); });
   return found;
 }
 
@@ -154,10 +155,11 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
     for (const Instance* member : members(all, read)) {
       append_part(bytes, member->name.value);
       append_part(bytes, member->address);
-      bytes += as_parts(value_or(outputs, {member->name, read}));
+      bytes += encode_length_prefixed(value_or(outputs, {member->name, read}));
     }
   }
-  return start + "." + part_of(as_parts(attributes_of(resource))) + "." + part_of(bytes);
+  return start + "." + part_of(encode_length_prefixed(attributes_of(resource))) + "." +
+         part_of(bytes);
 }
 
 std::string input_digest(const std::string& role_digest, const Instance& instance,
@@ -165,10 +167,10 @@ std::string input_digest(const std::string& role_digest, const Instance& instanc
   const std::size_t last = role_digest.rfind('.') + 1;
   return role_digest.substr(0, last) +
          part_of(sha256_of({role_digest.substr(last), instance.name.value, instance.address,
-                            role.value, std::to_string(position_in(instance, role))}));
+                            role.value, std::to_string(position_in_role(instance, role))}));
 }
 
-std::string changed_inputs(const std::string& before, const std::string& now) {
+std::string describe_script_input_change(const std::string& before, const std::string& now) {
   constexpr const char* what[] = {"the start script", "an attribute", "a subscribed role"};
   std::string changed;
   int parts = 0;
@@ -193,7 +195,7 @@ ScriptInput script_input(const Resource& resource, const Type& type,
   environment["CIERZO_TYPE"] = type.name;
   environment["CIERZO_NAME"] = instance.name.value;
   environment["CIERZO_ROLE"] = role.value;
-  environment["CIERZO_INDEX"] = std::to_string(position_in(instance, role));
+  environment["CIERZO_INDEX"] = std::to_string(position_in_role(instance, role));
   environment["CIERZO_ADDRESS"] = instance.address;
   for (const RoleType& other : type.roles) {
     std::string addresses, names;

@@ -25,7 +25,7 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
       under_new_names(make_desired(std::make_shared<const Resource>(stored),
                                    std::make_shared<const Type>(stored_type)),
                       find_rename(stored, declared, ignored));
-  choose_stateful(declared, type, before.resource.get());
+  apply_stateful_defaults(declared, type, before.resource.get());
   const ClusterState no_cluster{};
   IdentityScope scope(no_cluster);
   (void)assign_identities(declared, type, &before, scope, false);

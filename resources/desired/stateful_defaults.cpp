@@ -7,8 +7,8 @@
 
 namespace cierzo {
 
-std::vector<RoleName> choose_stateful(Resource& resource, const Type& type,
-                                      const Resource* stored) {
+std::vector<RoleName> apply_stateful_defaults(Resource& resource, const Type& type,
+                                              const Resource* stored) {
   const auto is_unset = [](const RoleSpec& role) { return !role.stateful.has_value(); };
   // The validation of a record clears Type::roles_in_manifest, so the file decides.
   if (!type.files.contains(roles_file) || !resource.any_role(is_unset)) return {};

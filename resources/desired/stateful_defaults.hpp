@@ -13,6 +13,7 @@ namespace cierzo {
 //
 // Returns the stateful roles of `stored` that would become disposable in this way. Only an explicit
 // `stateful: false` may give up their data.
-std::vector<RoleName> choose_stateful(Resource& resource, const Type& type, const Resource* stored);
+std::vector<RoleName> apply_stateful_defaults(Resource& resource, const Type& type,
+                                              const Resource* stored);
 
 }  // namespace cierzo

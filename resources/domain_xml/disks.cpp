@@ -59,7 +59,7 @@ bool is_writable_device(xml_node device) {
 }
 
 void add_devices(xml_node devices, std::vector<ExternalDisk>& disks) {
-  const xml_node own = own_disk(devices);
+  const xml_node own = find_boot_disk_element(devices);
   for (const xml_node device : devices.children()) {
     if (device == own || !is_writable_device(device)) continue;
     const std::string_view name = device.name();
@@ -123,7 +123,7 @@ std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
 }
 
 void use_direct_io(xml_node domain, Disk root_kind) {
-  const xml_node devices = domain.child("devices"), own = own_disk(devices);
+  const xml_node devices = domain.child("devices"), own = find_boot_disk_element(devices);
   for (const xml_node disk : devices.children("disk")) {
     if (disk == own && storage_traits(root_kind).managed) continue;
     // Another process opens the medium of a vhost-user disk, so libvirt refuses a cache mode.

@@ -91,7 +91,7 @@ void set_medium(xml_node disk, const std::string& path, const std::string& forma
 
 // Points the boot disk at the instance's disk. Other disks are unchanged.
 void set_disk(xml_node devices, const DomainInput& input) {
-  xml_node disk = own_disk(devices);
+  xml_node disk = find_boot_disk_element(devices);
   if (!disk) disk = devices.append_child("disk");
   set_medium(disk, input.disk_path, input.disk_format);
   if (input.is_block_device) convert_to_block_device(disk);
@@ -261,7 +261,7 @@ void add_volumes(xml_node devices, const DomainInput& input) {
 // Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no
 // other. IDE and SATA have no read-only disks, so it is a CD-ROM there.
 void set_seed(xml_node devices, const std::string& path) {
-  std::string bus = disk_bus(own_disk(devices));
+  std::string bus = disk_bus(find_boot_disk_element(devices));
   if (bus == "ide" && free_target(devices, bus).empty()) bus = "sata";
   const std::string target = next_target(devices, bus, "the cloud-init seed");
   const bool can_be_disk = bus == "virtio" || bus == "scsi";
@@ -273,7 +273,7 @@ void set_seed(xml_node devices, const std::string& path) {
 // installer boots once, and the installed system from then on.
 void add_cdroms(xml_node domain, const std::vector<std::string>& paths) {
   if (paths.empty()) return;
-  const xml_node devices = domain.child("devices"), root = own_disk(devices);
+  const xml_node devices = domain.child("devices"), root = find_boot_disk_element(devices);
   remove_all(domain.child("os"), "boot");  // libvirt refuses it beside the order of a device.
   unsigned last = 0;
   for (const xml_node device : devices.children())
@@ -511,17 +511,18 @@ std::string domain_xml(const DomainInput& input) {
   set_machine_type(domain, input.instance, input.machine_types);
   set_virtualization(domain, input.virtualization);
   set_cpu_model(domain, input.instance);
-  allow_growth(domain, input.instance);
-  use_one_socket(domain, input.instance);
+  allow_memory_and_cpu_hotplug(domain, input.instance);
+  use_one_cpu_socket(domain, input.instance);
   set_memory_padding(domain, input.instance.memory_kib, input.qemu_version);
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_firmware(domain, input.instance);
-  set_working_files(domain, input.nvram_path);
+  set_firmware_working_files(domain, input.nvram_path);
   adapt_to_windows(domain, input);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
   use_direct_io(domain, input.instance.disk);
-  if (input.instance.scsi_disks == ScsiDisks::all) move_to_scsi(devices, own_disk(devices));
+  if (input.instance.scsi_disks == ScsiDisks::all)
+    move_to_scsi(devices, find_boot_disk_element(devices));
   add_volumes(devices, input);
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   enable_discard(domain, input);
@@ -556,7 +557,7 @@ std::string find_attachment_error(const VmSettings& vm) {
   const xml_node devices = child(document.document_element(), "devices");
   try {
     set_disk(devices, input);
-    if (vm.scsi_disks == ScsiDisks::all) move_to_scsi(devices, own_disk(devices));
+    if (vm.scsi_disks == ScsiDisks::all) move_to_scsi(devices, find_boot_disk_element(devices));
     add_volumes(devices, input);
   } catch (const std::invalid_argument& error) {
     return error.what();

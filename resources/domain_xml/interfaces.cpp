@@ -88,7 +88,8 @@ xml_node find_primary(xml_node devices, const DomainInput& input) {
 
 xml_node add_interface(xml_node devices, const DomainInput& input) {
   // libvirt's own error would be about the MTU of ''.
-  if (input.attachments.empty()) throw std::invalid_argument(no_network(input.instance.address));
+  if (input.attachments.empty())
+    throw std::invalid_argument(describe_missing_network(input.instance.address));
   xml_node added = devices.append_child("interface");
   add_child(added, "model", {{"type", "virtio"}});
   add_child(added, "rom", {{"enabled", "no"}});  // No network boot.

@@ -69,7 +69,7 @@ std::string printed(xml_node node) {
   return text.str();
 }
 
-pugi::xml_node own_disk(pugi::xml_node devices) {
+pugi::xml_node find_boot_disk_element(pugi::xml_node devices) {
   pugi::xml_node own;
   unsigned first = ~0U;
   for (pugi::xml_node disk : devices.children("disk")) {

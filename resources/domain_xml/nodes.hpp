@@ -39,7 +39,7 @@ std::string printed(pugi::xml_node node);
 
 // The boot disk, which the instance's disk replaces: the first in the boot order or, without one,
 // the first that is no CD-ROM or floppy. A null node when there is none.
-pugi::xml_node own_disk(pugi::xml_node devices);
+pugi::xml_node find_boot_disk_element(pugi::xml_node devices);
 
 // Names every file below a disk and ends the chain, so that libvirt reads no header to find them.
 void set_backing_chain(pugi::xml_node disk, const std::vector<BackingFile>& chain);

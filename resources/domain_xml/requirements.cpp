@@ -61,7 +61,7 @@ class RequirementList {
       if (has_value(os, "firmware", "efi")) add_firmware(os, machine, architecture);
       if (architecture == "x86_64" || architecture.empty()) add_cpu(domain);
     }
-    const xml_node own = own_disk(devices);
+    const xml_node own = find_boot_disk_element(devices);
     const xml_node named = find_interface(devices, mac_);
     const xml_node first_choice = named ? named : devices.child("interface");
     // The manifest connects these, whatever the template says.
@@ -273,7 +273,8 @@ std::vector<Requirement> find_requirements(const Instance& instance) {
   return list.sorted();
 }
 
-bool first_interface_stays(const Requirement& first, const std::vector<NetworkConfig>& networks) {
+bool keeps_first_interface_source(const Requirement& first,
+                                  const std::vector<NetworkConfig>& networks) {
   const NetworkConfig* network = network_of(networks, first.address);
   return networks.empty() || (network && std::ranges::count(first.names, network->bridge) > 0);
 }

@@ -18,8 +18,8 @@ namespace cierzo {
 // True if a host leaves the template's first interface where it is, and so needs its source. That
 // is the case without configured networks, or if a later interface is on the bridge of the VM's
 // address.
-[[nodiscard]] bool first_interface_stays(const Requirement& first,
-                                         const std::vector<NetworkConfig>& networks);
+[[nodiscard]] bool keeps_first_interface_source(const Requirement& first,
+                                                const std::vector<NetworkConfig>& networks);
 
 // Converts the requirement of a CPU model to a <cpu> element.
 [[nodiscard]] std::string required_cpu_xml(const Requirement& model);

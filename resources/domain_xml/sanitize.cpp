@@ -153,7 +153,7 @@ void set_size(xml_node domain, const Instance& instance) {
 
 // A balloon or virtio-mem would leave it to the guest to stay below its size. Memory that has not
 // been plugged in does not exist, so no guest can use it.
-void allow_growth(xml_node domain, const Instance& instance) {
+void allow_memory_and_cpu_hotplug(xml_node domain, const Instance& instance) {
   constexpr int memory_slots = 32;  // Each increase takes one until the next start.
   const int most_vcpus = std::max(instance.vcpus, instance.vcpus_max);
   if (most_vcpus > instance.vcpus) {

@@ -18,7 +18,7 @@ void remove_original_settings(pugi::xml_node domain);
 void set_size(pugi::xml_node domain, const Instance& instance);
 
 // Prepares the VM for more memory and vCPUs, up to its maximum. The <cpu> must be final.
-void allow_growth(pugi::xml_node domain, const Instance& instance);
+void allow_memory_and_cpu_hotplug(pugi::xml_node domain, const Instance& instance);
 
 // Removes the features that need KVM. Without KVM, QEMU would not start with them.
 void remove_kvm_features(pugi::xml_node domain);

@@ -124,7 +124,7 @@ void add_dhcp_offer(DhcpSurvey& survey, const std::string& source, std::string_v
 
 // The server may read anything but the three harmless messages as a release, and give the address
 // to another system.
-void LeaseTracker::see_request(std::string_view frame) {
+void LeaseTracker::handle_dhcp_request(std::string_view frame) {
   const auto message = read_dhcp(frame);
   if (message && message->is(DhcpType::inform)) return;
   if (!message || !(message->is(DhcpType::discover) || message->is(DhcpType::request)))
@@ -135,7 +135,7 @@ void LeaseTracker::see_request(std::string_view frame) {
       id.size() == 7 && id[0] == 1 && print_mac(read_big_endian(id.substr(1))) != rules_.mac;
 }
 
-void LeaseTracker::see_reply(std::string_view frame, Time now) {
+void LeaseTracker::handle_dhcp_reply(std::string_view frame, Time now) {
   const auto message = read_dhcp(frame);
   if (!message || !message->is_reply || message->transaction != transaction_ ||
       std::ranges::count(rules_.servers, message->source) == 0) {
@@ -147,23 +147,25 @@ void LeaseTracker::see_reply(std::string_view frame, Time now) {
   const Lease lease{message->offered, static_cast<std::uint32_t>(read_big_endian(seconds))};
   if (poses_as_other_)
     return reject(lease.address, "was requested with the client ID of another system");
-  if (const std::string why = objection_to(lease.address); !why.empty())
+  if (const std::string why = why_address_is_refused(lease.address); !why.empty())
     return reject(lease.address, why);
   if (lease.address == state_.lease.address) return grant(lease, now);
   unchecked_ = lease;
 }
 
-std::string LeaseTracker::objection_to(const std::string& address) const {
+std::string LeaseTracker::why_address_is_refused(const std::string& address) const {
   const auto number = parse_ipv4(address);
   if (!number) return "is not an IPv4 address";
-  if (const std::string_view why = unusable_address(*number); !why.empty()) return std::string(why);
+  if (const std::string_view why = why_address_is_unusable(*number); !why.empty())
+    return std::string(why);
   if (address == rules_.gateway) return "is the gateway";
   if (std::ranges::count(rules_.servers, address) > 0) return "is that of a DHCP server";
   return rules_.cidr.empty() || in_network(address, rules_.cidr) ? "" : "is not in " + rules_.cidr;
 }
 
 void LeaseTracker::adopt(const Lease& lease, Time now) {
-  if (!state_.lease.address.empty() || unchecked_ || !objection_to(lease.address).empty()) return;
+  if (!state_.lease.address.empty() || unchecked_ || !why_address_is_refused(lease.address).empty())
+    return;
   grant(lease, now);
   unchecked_ = lease;
 }

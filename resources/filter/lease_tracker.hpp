@@ -40,8 +40,8 @@ class LeaseTracker {
 
   // These take whole Ethernet frames for the UDP ports 67 and 68 that have the interface's MAC
   // address in the client's field.
-  void see_request(std::string_view frame);
-  void see_reply(std::string_view frame, Time now);
+  void handle_dhcp_request(std::string_view frame);
+  void handle_dhcp_reply(std::string_view frame, Time now);
 
   // Takes over a lease that another host or an earlier run of the agent has seen, unless there is
   // one. It lasts for its whole duration from now, because a renewal may have been missed.
@@ -58,7 +58,7 @@ class LeaseTracker {
   [[nodiscard]] const ObservedInterface& state() const { return state_; }
 
  private:
-  [[nodiscard]] std::string objection_to(const std::string& address) const;
+  [[nodiscard]] std::string why_address_is_refused(const std::string& address) const;
   void grant(const Lease& lease, Time now);
   void reject(const std::string& address, const std::string& why);
 

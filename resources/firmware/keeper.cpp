@@ -317,7 +317,7 @@ void keep_in_background(const std::string& path, int ready) {
 
 }  // namespace
 
-void write_order(const std::string& path, const KeeperOrder& order) {
+void write_keeper_order(const std::string& path, const KeeperOrder& order) {
   std::ostringstream out;
   out << order_head(order.slot, order.has_changed) << ' ' << order.is_booting << ' ' << order.qemu
       << ' ' << order.swtpm << ' ' << order.qemu_started;
@@ -331,7 +331,7 @@ void write_order(const std::string& path, const KeeperOrder& order) {
   if (order.is_booting) write_whole_file(path + saved_suffix, record);
 }
 
-std::string find_unkept_vm(const std::string& order_path) {
+std::string find_vm_without_firmware_keeper(const std::string& order_path) {
   const UniqueFd file(::open(order_path.c_str(), O_RDONLY | O_CLOEXEC));
   struct flock lock = order_lock();
   if (!file || ::fcntl(file.get(), F_OFD_GETLK, &lock) != 0) refuse_errno(order_path);
@@ -360,7 +360,7 @@ std::optional<EndedVm> find_ended_vm(const std::string& order_path) {
   return ended;
 }
 
-void remove_order(const std::string& order_path) {
+void remove_keeper_order(const std::string& order_path) {
   for (const char* suffix : {failure_suffix, saving_suffix, saved_suffix, ""})
     remove_file(order_path + suffix);
 }

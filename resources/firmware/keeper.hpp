@@ -27,11 +27,11 @@ struct KeeperOrder {
 };
 
 // Writes the file from which a firmware keeper reads its settings. Throws Refused.
-void write_order(const std::string& path, const KeeperOrder& order);
+void write_keeper_order(const std::string& path, const KeeperOrder& order);
 
 // Returns the instance of that order if its VM runs without a keeper, and otherwise "". Throws
 // Refused.
-[[nodiscard]] std::string find_unkept_vm(const std::string& order_path);
+[[nodiscard]] std::string find_vm_without_firmware_keeper(const std::string& order_path);
 
 struct EndedVm {
   std::string instance{};
@@ -43,7 +43,7 @@ struct EndedVm {
 [[nodiscard]] std::optional<EndedVm> find_ended_vm(const std::string& order_path);
 
 // Removes the order of a VM that has ended, with the files beside it. Throws Refused.
-void remove_order(const std::string& order_path);
+void remove_keeper_order(const std::string& order_path);
 
 // A keeper that has failed to save for 30 s creates a file with this suffix beside its order. It
 // has the instance, a newline and the reason. The keeper removes it when it succeeds.

@@ -70,18 +70,18 @@ fi
 
 }  // namespace
 
-std::string hold_services_part() { return std::string(held_variables).append(hold_part); }
+std::string hold_services_snippet() { return std::string(held_variables).append(hold_part); }
 
-std::string await_roles_part(const std::set<RoleName>& roles) {
+std::string await_roles_snippet(const std::set<RoleName>& roles) {
   std::string text(held_variables);
   text += "[ -z \"$held_units\" ] || echo";
   for (const RoleName& role : roles) text += " " + shell_quote(role.value);
   return text.append(" >/run/cierzo/awaited-roles || exit 1\nstarted_role=\n").append(release_part);
 }
 
-std::string offer_services_part() { return std::string(held_variables).append(offer_part); }
+std::string allow_held_services_snippet() { return std::string(held_variables).append(offer_part); }
 
-std::string release_services_part() {
+std::string release_services_snippet() {
   return std::string("started_role=${fact##*/}\n").append(release_part);
 }
 

@@ -10,19 +10,20 @@
 
 namespace cierzo {
 
-// Holds the systemd units that expect_volumes_part() has stopped. The hold outlasts a reboot.
-[[nodiscard]] std::string hold_services_part();
+// Holds the systemd units that prepare_mount_points_snippet() has stopped. The hold outlasts a
+// reboot.
+[[nodiscard]] std::string hold_services_snippet();
 
 // Records the roles whose `start` the held services wait for. Without any, it starts the services.
 // The volumes must be mounted.
-[[nodiscard]] std::string await_roles_part(const std::set<RoleName>& roles);
+[[nodiscard]] std::string await_roles_snippet(const std::set<RoleName>& roles);
 
 // Returns shell code that lets a role's `start` script start the held services. It runs before that
 // script, with the role's state file in $fact.
-[[nodiscard]] std::string offer_services_part();
+[[nodiscard]] std::string allow_held_services_snippet();
 
 // Returns shell code to run after a successful `start`. It releases the held services once the last
 // role has started.
-[[nodiscard]] std::string release_services_part();
+[[nodiscard]] std::string release_services_snippet();
 
 }  // namespace cierzo

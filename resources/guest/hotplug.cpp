@@ -38,7 +38,7 @@ Hotplug hotplug_of(const VmMetadata& vm) {
           vm.spec.vcpus_max == 0 ? 0 : vm.spec.vcpus, vm.resizes};
 }
 
-std::string hotplug_part(const Hotplug& sizes) {
+std::string hotplug_snippet(const Hotplug& sizes) {
   std::string text(sizes.resizes > 0 ? rescan_part : std::string_view());
   if (sizes.memory_kib == 0 && sizes.vcpus == 0) return text;
   text += "memory_kib=" + std::to_string(sizes.memory_kib) +

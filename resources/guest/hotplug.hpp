@@ -19,7 +19,7 @@ struct Hotplug {
 [[nodiscard]] Hotplug hotplug_of(const VmMetadata& vm);
 
 // Returns the shell code for these sizes. It is empty for a VM that cannot have grown.
-[[nodiscard]] std::string hotplug_part(const Hotplug& sizes);
+[[nodiscard]] std::string hotplug_snippet(const Hotplug& sizes);
 
 // The guest stores the digest of its Configure with a mark of the VM's resizes. A resize thus makes
 // the reported digest differ from the wanted one, until the guest has been configured again.

@@ -125,7 +125,7 @@ constexpr std::string_view wake_dhcp_function = R"sh(wake_dhcp() {
 
 }  // namespace
 
-std::string wake_dhcp_part(const std::vector<GuestInterface>& interfaces, NetworkBy network) {
+std::string wake_dhcp_snippet(const std::vector<GuestInterface>& interfaces, NetworkBy network) {
   std::string calls;
   for (const GuestInterface& one : interfaces) {
     if (one.addressing != Addressing::fixed)
@@ -135,7 +135,7 @@ std::string wake_dhcp_part(const std::vector<GuestInterface>& interfaces, Networ
   return calls.empty() ? calls : std::string(wake_dhcp_function) + calls;
 }
 
-std::string set_addresses_part(const std::vector<GuestInterface>& interfaces) {
+std::string set_addresses_snippet(const std::vector<GuestInterface>& interfaces) {
   std::string calls = fmt::format("interfaces={}\n", interfaces.size());
   bool uses_dhcp = false;
   for (std::size_t i = 0; i < interfaces.size(); ++i) {
@@ -161,7 +161,7 @@ std::string set_addresses_part(const std::vector<GuestInterface>& interfaces) {
   return std::string(address_functions).append(uses_dhcp ? dhcp_functions : "") + calls;
 }
 
-std::string check_addresses_part(const std::vector<GuestInterface>& interfaces) {
+std::string check_addresses_snippet(const std::vector<GuestInterface>& interfaces) {
   std::string text = "for address in";
   for (const GuestInterface& one : interfaces) {
     for (const GuestAddress& its : one.addresses) text += " " + shell_quote(its.address);

@@ -13,13 +13,13 @@ namespace cierzo {
 // interface that the guest does not configure itself. It does not wait for a lease. It selects an
 // interface by its MAC address. If there is only one, it takes the first device without a MAC
 // address, and the only device with an unknown one.
-[[nodiscard]] std::string set_addresses_part(const std::vector<GuestInterface>& interfaces);
+[[nodiscard]] std::string set_addresses_snippet(const std::vector<GuestInterface>& interfaces);
 
 // Fails unless the guest has all static addresses, which cloud-init should have set.
-[[nodiscard]] std::string check_addresses_part(const std::vector<GuestInterface>& interfaces);
+[[nodiscard]] std::string check_addresses_snippet(const std::vector<GuestInterface>& interfaces);
 
 // Makes the guest's own DHCP clients ask for a lease at once if $taking_over is not empty.
-[[nodiscard]] std::string wake_dhcp_part(const std::vector<GuestInterface>& interfaces,
-                                         NetworkBy network);
+[[nodiscard]] std::string wake_dhcp_snippet(const std::vector<GuestInterface>& interfaces,
+                                            NetworkBy network);
 
 }  // namespace cierzo

@@ -247,7 +247,7 @@ std::optional<ClaimedAddresses> read_interface_addresses(std::string_view answer
     std::vector<std::string>& own = all[print_mac(*mac)];
     for (const Json& entry : *addresses) {
       const auto address = parse_address(text_of(entry, "ip-address"));
-      if (address && unusable_address(*address).empty() && own.size() < claimed_max)
+      if (address && why_address_is_unusable(*address).empty() && own.size() < claimed_max)
         own.push_back(address->text());
     }
   }

@@ -329,17 +329,17 @@ std::string configure_script(const Configure& configure,
   text += "resolv=" + shell_quote(resolv) + "\n";
   text += "digest=" + shell_quote(configure.digest) + "\n";
   if (configure.network == NetworkBy::cloud_init)
-    text.append(cloud_init_part).append(check_addresses_part(interfaces));
+    text.append(cloud_init_part).append(check_addresses_snippet(interfaces));
   if (!disks.volumes.empty()) {
     // The script of an earlier agent may still be copying files to a volume.
     text.append("lock=/run/cierzo/volumes.setup fact=\n").append(lock_part);
   }
-  text += hotplug_part(disks.hotplug);
-  text += mount_volumes_part(disks);
-  text += wake_dhcp_part(interfaces, configure.network);
+  text += hotplug_snippet(disks.hotplug);
+  text += mount_volumes_snippet(disks);
+  text += wake_dhcp_snippet(interfaces, configure.network);
   switch (configure.network) {
     case NetworkBy::agent:
-      text += set_addresses_part(interfaces);
+      text += set_addresses_snippet(interfaces);
       text.append(hosts_part).append(names_part);
       break;
     case NetworkBy::cloud_init:
@@ -348,14 +348,15 @@ std::string configure_script(const Configure& configure,
     case NetworkBy::image:
       break;
   }
-  return text.append(await_roles_part(configure.roles_with_start)).append(done_part);
+  return text.append(await_roles_snippet(configure.roles_with_start)).append(done_part);
 }
 
 std::string standby_script(const GuestDisks& disks) {
   std::string text = first_line("standby", "", "");
   text.append(prelude).append("lock=/run/cierzo/standby.setup fact=\n").append(lock_part);
-  text.append(takeover_part).append(standby_boot_part).append(expect_volumes_part(disks));
-  return text.append(hold_services_part()).append(standby_done_part);
+  text.append(takeover_part).append(standby_boot_part);
+  text += prepare_mount_points_snippet(disks);
+  return text.append(hold_services_snippet()).append(standby_done_part);
 }
 
 std::string role_script(const RunScript& run, const Volumes& volumes) {
@@ -368,7 +369,7 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
   text += "fact=" + shell_quote("/run/cierzo/roles/" + run.role.value) + "\n";
   text += "lock=" + shell_quote("/run/cierzo/" + run.role.value + ".lock") + "\n";
   text += "outputs_file=" + shell_quote("/run/cierzo/outputs/" + run.role.value) + "\n";
-  if (run.kind == ScriptKind::start) text += require_volumes_part(volumes);
+  if (run.kind == ScriptKind::start) text += require_volumes_snippet(volumes);
   text += lock_part;
   // Only root reads it: attributes may be secrets.
   text += "(umask 077; file=/run/cierzo/resource.json new=\n[ ! -e $file ] || new=.new\n";
@@ -379,11 +380,11 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
     text += "role=" + shell_quote(run.role.value) + " name=" + shell_quote(record) +
             " member=" + shell_quote(format_member(run.member)) + "\n";
   }
-  if (run.kind == ScriptKind::start) text.append(scope_part).append(offer_services_part());
+  if (run.kind == ScriptKind::start) text.append(scope_part).append(allow_held_services_snippet());
   text += around(run.kind).before;
   text += run_text(run.text, shell_quote("/run/cierzo/" + run.role.value + "." + kind));
   text += "status=$?\n[ $status = 0 ] || exit $status\n";
-  if (run.kind == ScriptKind::start) text += release_services_part();
+  if (run.kind == ScriptKind::start) text += release_services_snippet();
   text += around(run.kind).after;
   return text;
 }

@@ -245,14 +245,14 @@ GuestDisks guest_disks_of(const VmMetadata& vm) {
   return {vm.disk_bytes != 0, mounted_volumes(vm.volumes), hotplug_of(vm)};
 }
 
-std::string expect_volumes_part(const GuestDisks& disks) {
+std::string prepare_mount_points_snippet(const GuestDisks& disks) {
   std::string text = "fstab= PATH=$PATH:/usr/sbin:/sbin\n";
   text.append(locate_functions).append(mount_functions).append(expect_functions);
   if (disks.grows_root) text += grow_root_part;
   return text.append(for_each_volume("expect_volume", disks.volumes)).append(fstab_part);
 }
 
-std::string mount_volumes_part(const GuestDisks& disks) {
+std::string mount_volumes_snippet(const GuestDisks& disks) {
   std::string text = "fstab=\n";
   if (!disks.grows_root && disks.volumes.empty()) return text.append(fstab_part);
   text += "PATH=$PATH:/usr/sbin:/sbin\n";
@@ -262,7 +262,7 @@ std::string mount_volumes_part(const GuestDisks& disks) {
   return text.append(fstab_part).append(mounted_part);
 }
 
-std::string require_volumes_part(const Volumes& volumes) {
+std::string require_volumes_snippet(const Volumes& volumes) {
   if (volumes.empty()) return {};
   return std::string(locate_functions) + R"sh(require_volume() {
   locate "$@"

@@ -19,16 +19,16 @@ struct GuestDisks {
 
 [[nodiscard]] GuestDisks guest_disks_of(const VmMetadata& vm);
 
-// Does the part of mount_volumes_part() that a standby can do without the volumes, and keeps its
+// Does the part of mount_volumes_snippet() that a standby can do without the volumes, and keeps its
 // services from writing to the mount points. It is idempotent, but must not run twice at once.
-[[nodiscard]] std::string expect_volumes_part(const GuestDisks& disks);
+[[nodiscard]] std::string prepare_mount_points_snippet(const GuestDisks& disks);
 
 // Formats the volumes that are new, copies to them what their mount points contain, mounts all of
 // them, and grows the file systems. It is idempotent, but must not run twice at once. If
 // $taking_over is not empty, it waits for the volumes to appear.
-[[nodiscard]] std::string mount_volumes_part(const GuestDisks& disks);
+[[nodiscard]] std::string mount_volumes_snippet(const GuestDisks& disks);
 
 // Fails unless all the volumes are mounted.
-[[nodiscard]] std::string require_volumes_part(const Volumes& volumes);
+[[nodiscard]] std::string require_volumes_snippet(const Volumes& volumes);
 
 }  // namespace cierzo

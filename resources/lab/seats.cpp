@@ -60,7 +60,7 @@ std::string seat_password(const Resource& lab, const std::string& user) {
   return password;
 }
 
-Resource seat_view(const Resource& lab, const Seat& seat) {
+Resource lab_as_seen_by_seat(const Resource& lab, const Seat& seat) {
   Resource view;
   view.name = lab.name;
   view.type = lab.type;
@@ -135,7 +135,7 @@ std::string keep_seat_addresses(const Resource& before, Resource& lab) {
   return {};
 }
 
-std::string find_renaming(const Resource& before, const Resource& lab) {
+std::string describe_loss_of_all_seat_disks(const Resource& before, const Resource& lab) {
   if (!is_lab(before) || before.ensure == Ensure::absent || lab.ensure == Ensure::absent) return {};
   const auto missing_role = [](const Resource& of, const Resource& in) {
     for (const auto& [role, spec] : of.roles) {

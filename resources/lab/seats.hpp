@@ -25,7 +25,7 @@ namespace cierzo {
 
 // Returns the lab as the scripts of one seat may see it. Its only attributes are those of the
 // login: `user`, `password`, `ssh_key` and `sudo`.
-[[nodiscard]] Resource seat_view(const Resource& lab, const Seat& seat);
+[[nodiscard]] Resource lab_as_seen_by_seat(const Resource& lab, const Seat& seat);
 
 // Returns the addresses of `ips`, in order. It is empty for a resource that is no lab.
 [[nodiscard]] std::vector<std::string> lab_addresses(const Resource& lab);
@@ -41,6 +41,7 @@ namespace cierzo {
 
 // Describes a change that would discard the disks of all seats at once, such as a renamed role or a
 // switch from `seats` to `roster`. The result is empty for any other change.
-[[nodiscard]] std::string find_renaming(const Resource& before, const Resource& lab);
+[[nodiscard]] std::string describe_loss_of_all_seat_disks(const Resource& before,
+                                                          const Resource& lab);
 
 }  // namespace cierzo

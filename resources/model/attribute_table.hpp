@@ -50,7 +50,7 @@ struct BuiltInAttribute {
   ShownAs shown_as = ShownAs::value;
   std::string_view if_empty{};  // Stands for the empty text in `plan` and in the VmSpec.
   // If set, this is the attribute's name in the VmSpec. A change restarts the VM, unless
-  // grown_spec() covers it.
+  // spec_after_live_resize() covers it.
   std::string_view restart_key{};
 
   [[nodiscard]] bool is_vm_attribute() const { return vm.print != nullptr; }

@@ -53,7 +53,7 @@ inline constexpr int vcpus_per_cpu = 8;
 
 // Returns the memory to reserve for the kernel, libvirtd and the agent: 512 MiB or 3 %,
 // whichever is more. A host with less than 2 GiB reserves 25 %, so that it can still run VMs.
-[[nodiscard]] constexpr std::uint64_t memory_kept_by_default(std::uint64_t physical_kib) {
+[[nodiscard]] constexpr std::uint64_t default_host_memory_reserve_kib(std::uint64_t physical_kib) {
   constexpr std::uint64_t usual = 512 * 1024;
   return std::max(std::min(usual, physical_kib / 4), physical_kib * 3 / 100);
 }
@@ -66,8 +66,9 @@ struct Share {
   std::uint64_t vm_overhead_kib = 0, replica_overhead_kib = 0;
 };
 
-[[nodiscard]] constexpr Share share_of_vms(const Capacity& capacity, std::uint64_t physical_kib,
-                                           int physical_cpus) {
+[[nodiscard]] constexpr Share capacity_offered_to_vms(const Capacity& capacity,
+                                                      std::uint64_t physical_kib,
+                                                      int physical_cpus) {
   Share share;
   share.cpus =
       capacity.cpus.value_or(std::max(physical_cpus - capacity.reserved_cpus, 0) * vcpus_per_cpu);
@@ -76,7 +77,7 @@ struct Share {
     return share;
   }
   const std::uint64_t kept =
-      capacity.reserved_memory_kib.value_or(memory_kept_by_default(physical_kib));
+      capacity.reserved_memory_kib.value_or(default_host_memory_reserve_kib(physical_kib));
   share.memory_reserved_kib = std::min(kept, physical_kib);
   share.memory_kib = physical_kib - share.memory_reserved_kib;
   share.vm_overhead_kib = 64 * 1024;

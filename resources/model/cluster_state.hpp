@@ -68,7 +68,8 @@ struct DesiredResource {
   std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
   // The surplus instances that the warm pools keep booted and paused, the next one first.
   std::vector<InstanceName> warm{};
-  bool is_outline = false;  // It comes from make_outline(), and so no VM can start from it.
+  bool is_outline =
+      false;  // It comes from make_quarantine_outline(), and so no VM can start from it.
 
   [[nodiscard]] std::vector<const Instance*> instances_and_surplus() const {
     std::vector<const Instance*> all;
@@ -191,7 +192,7 @@ struct ClusterState {
   // Outages are planned, and are no fault of a host. (rule 34: long leases)
   bool network_maintenance = false;
   Time now{};               // The leader's monotonic clock. Every Time in this struct is on it.
-  int disabled_clause = 0;  // For tests only: see ignores_clause().
+  int disabled_clause = 0;  // For tests only: see is_clause_disabled_for_test().
   CloudState cloud{};
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
   // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.
@@ -228,7 +229,8 @@ struct ClusterState {
   }
 
   // Returns the desired state of one instance of the resource.
-  [[nodiscard]] Ensure ensure_of(const DesiredResource& resource, const InstanceName& name) const {
+  [[nodiscard]] Ensure desired_state_of(const DesiredResource& resource,
+                                        const InstanceName& name) const {
     const Ensure ensure = resource.resource->ensure;
     return ensure == Ensure::running && stopped.contains(name) ? Ensure::stopped : ensure;
   }
@@ -261,7 +263,8 @@ struct ClusterState {
 };
 
 // True when a test has disabled this clause of that rule, to show that the simulator notices.
-[[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause, int rule = 25) {
+[[nodiscard]] inline bool is_clause_disabled_for_test(const ClusterState& cluster, int clause,
+                                                      int rule = 25) {
   return cluster.disabled_clause == (rule == 25 ? clause : 100 * rule + clause);
 }
 

@@ -96,7 +96,7 @@ struct HostInventory {
     return found != capabilities.end() && found->second.empty();
   }
   // Returns why the host lacks the capability. It is empty if it has it, or gives no reason.
-  [[nodiscard]] std::string problem_with(Capability capability) const {
+  [[nodiscard]] std::string why_capability_is_missing(Capability capability) const {
     return value_or(capabilities, capability);
   }
 };
@@ -211,7 +211,7 @@ struct HostView : HostFacts, HostInventory {
 
 // True when the host's drain moves its replicas too. A host that is shutting down keeps them until
 // it is off, because the VMs' own hosts may be next.
-[[nodiscard]] inline bool gives_up_replicas(const HostView& host) {
+[[nodiscard]] inline bool drain_moves_replicas(const HostView& host) {
   return host.drain != HostDrain::no && !host.drained_for_reboot && !host.shutdown_at;
 }
 

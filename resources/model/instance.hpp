@@ -53,7 +53,8 @@ struct Instance : VmSettings {
 
 // True when a VM or a disk with the instance's name and this incarnation is not the instance's own,
 // but is left from a deleted resource. (rule D5: no inherited disks)
-[[nodiscard]] inline bool is_predecessor(const Instance& instance, const Incarnation& incarnation) {
+[[nodiscard]] inline bool is_from_deleted_resource(const Instance& instance,
+                                                   const Incarnation& incarnation) {
   return incarnation < instance.since && incarnation != Incarnation{};
 }
 
@@ -69,7 +70,7 @@ struct Instance : VmSettings {
 }
 
 // True when the Ceph pool is among the storage that the instance's host must have.
-[[nodiscard]] inline bool uses_pool(const Instance& instance) {
+[[nodiscard]] inline bool uses_ceph_pool(const Instance& instance) {
   return std::ranges::count(instance.external_disks, pool_source, &ExternalDisk::source) > 0;
 }
 
@@ -78,7 +79,7 @@ struct Instance : VmSettings {
 // (rule 14: lost and stopped hosts)
 [[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
   const StorageTraits storage = storage_traits(instance.disk);
-  const std::size_t fenced_by_ceph = uses_pool(instance) ? 1 : 0;
+  const std::size_t fenced_by_ceph = uses_ceph_pool(instance) ? 1 : 0;
   return storage.managed && (!instance.stateful || storage.redundant) &&
          instance.external_disks.size() > fenced_by_ceph;
 }

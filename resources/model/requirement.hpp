@@ -24,7 +24,7 @@ struct Requirement {
     emulator,      // `name` is an absolute path.
     file,          // `name` is an absolute path.
     filter,        // `name` is a network filter of libvirt.
-    // The next two are the source of the first interface. See first_interface_stays().
+    // The next two are the source of the first interface. See keeps_first_interface_source().
     first_interface,
     first_network,
     huge_pages,       // `name` is the page size in KiB, or "0" for any.

@@ -52,7 +52,7 @@ inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 
 // Returns how long a role must be healthy before its restart count is cleared: twice its backoff,
 // and at least a minute.
-[[nodiscard]] constexpr Duration settled_after(int restarts) {
+[[nodiscard]] constexpr Duration healthy_time_to_clear_restarts(int restarts) {
   const Duration wait = 2 * restart_backoff.after(restarts);
   return wait < std::chrono::minutes(1) ? std::chrono::minutes(1) : wait;
 }
@@ -65,7 +65,7 @@ inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 }
 
 // Explains the wait after a start that has found an external disk locked.
-[[nodiscard]] inline std::string describe_lock(const Failure& start) {
+[[nodiscard]] inline std::string describe_disk_lock_wait(const Failure& start) {
   return brief(start.error) +
          ". The VM starts when the lock ends. NFSv4 keeps the locks of a lost host for about 90 s, "
          "and NFSv3 until that host has booted again";
@@ -78,7 +78,7 @@ inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 
 // True when the restart policy is exhausted for this VM or disk. Hosts keep the counts across
 // resets and stops, until all roles are healthy or the disk is removed or replaced.
-[[nodiscard]] inline bool is_exhausted(const Observed& copy) {
+[[nodiscard]] inline bool is_restart_policy_exhausted(const Observed& copy) {
   if (copy.resets < resets_max) return false;
   for (const auto& [role, seen] : copy.roles) {
     if (seen.restarts >= restarts_max || seen.health == Health::failing) return true;

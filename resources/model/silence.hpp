@@ -29,8 +29,8 @@ struct Silence {
 };
 
 // Returns when the silence becomes a hang; none if there is no silence or the reset is turned off.
-[[nodiscard]] inline std::optional<Time> hangs_at(const Silence& silence,
-                                                  const GuestTimeouts& timeouts) {
+[[nodiscard]] inline std::optional<Time> hang_deadline(const Silence& silence,
+                                                       const GuestTimeouts& timeouts) {
   if (silence.phase == Silence::Phase::none || timeouts.hang == Duration::zero())
     return std::nullopt;
   const Time silent_enough = silence.since + timeouts.hang;

@@ -78,7 +78,7 @@ std::uint64_t memory_step_kib(const VmSpec& running) {
   return running.memory_kib < 60 * gib ? 128 * mib : 2 * gib;
 }
 
-VmSpec grown_spec(VmSpec running, const VmSpec& wanted) {
+VmSpec spec_after_live_resize(VmSpec running, const VmSpec& wanted) {
   if (!running.is_known()) return running;
   if (wanted.memory_kib > running.memory_kib && wanted.memory_kib <= running.memory_max_kib &&
       (wanted.memory_kib - running.memory_kib) % memory_step_kib(running) == 0) {
@@ -98,7 +98,8 @@ VmSpec grown_spec(VmSpec running, const VmSpec& wanted) {
 }
 
 bool needs_restart(const VmSpec& running, const VmSpec& wanted) {
-  return running.is_known() && running != wanted && grown_spec(running, wanted) != wanted;
+  return running.is_known() && running != wanted &&
+         spec_after_live_resize(running, wanted) != wanted;
 }
 
 Instance with_sizes_of(Instance instance, const VmSpec& running) {
@@ -120,7 +121,7 @@ bool has_same_interfaces(const VmSpec& running, const VmSpec& wanted) {
          value_or(running.settings, "interfaces") == value_or(wanted.settings, "interfaces");
 }
 
-bool has_same_disks(const VmSpec& running, const VmSpec& wanted) {
+bool has_same_external_disks(const VmSpec& running, const VmSpec& wanted) {
   // The image of an unmanaged disk is that external disk itself.
   return running.is_known() && running.disk == wanted.disk &&
          value_or(running.settings, "template") == value_or(wanted.settings, "template") &&

@@ -42,7 +42,7 @@ struct VmSpec {
 [[nodiscard]] std::uint64_t memory_step_kib(const VmSpec& running);
 
 // Returns `running` with those sizes of `wanted` that a VM can get without a restart.
-[[nodiscard]] VmSpec grown_spec(VmSpec running, const VmSpec& wanted);
+[[nodiscard]] VmSpec spec_after_live_resize(VmSpec running, const VmSpec& wanted);
 
 // True when `running` is known, and only a restart can give the VM all of `wanted`.
 [[nodiscard]] bool needs_restart(const VmSpec& running, const VmSpec& wanted);
@@ -57,7 +57,7 @@ struct VmSpec {
 [[nodiscard]] bool has_same_interfaces(const VmSpec& running, const VmSpec& wanted);
 
 // True when both have the same external disks.
-[[nodiscard]] bool has_same_disks(const VmSpec& running, const VmSpec& wanted);
+[[nodiscard]] bool has_same_external_disks(const VmSpec& running, const VmSpec& wanted);
 
 // Returns "memory 1 GiB -> 2 GiB, image a.qcow2 -> b.qcow2". The result is empty if nothing differs
 // or if `running` is unknown.

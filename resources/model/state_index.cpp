@@ -100,12 +100,12 @@ std::string describe_suspension(const HostView& host, const Observed& vm) {
   return "storage class " + print_class(vm.storage_class) + " of host " + host.name + " hangs";
 }
 
-bool may_run_on(const HostView& lost, const Observed& vm) {
+bool may_still_run_on(const HostView& lost, const Observed& vm) {
   return is_unfenced(lost, vm.on_isolation,
                      storage_traits(vm.disk).needs_fencing || vm.external_disks);
 }
 
-bool may_run_on(const HostView& lost, const Instance& instance) {
+bool may_still_run_on(const HostView& lost, const Instance& instance) {
   return is_unfenced(
       lost, instance.on_isolation,
       storage_traits(instance.disk).needs_fencing || fails_over_with_external_disks(instance));
@@ -201,7 +201,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
     }
     if (on->state == HostState::lost) {
       const auto* start = std::get_if<StartVm>(&command.action.work);
-      if (!start || !may_run_on(*on, start->instance)) continue;
+      if (!start || !may_still_run_on(*on, start->instance)) continue;
     }
     in_flight_.emplace(command.action.instance.value, &command);
   }
@@ -227,7 +227,7 @@ ResourceName StateIndex::resource_of(const InstanceName& name) const {
   return replicas(name).empty() ? ResourceName{} : replicas(name).front().replica->resource;
 }
 
-const ReleaseRecord* StateIndex::find_release_with(const std::string& address) const {
+const ReleaseRecord* StateIndex::find_released_vm_by_address(const std::string& address) const {
   if (released_addresses_.empty()) {
     for (const auto& [name, record] : cluster_.releases) {
       if (is_certainly_off(host(record.host))) continue;
@@ -305,11 +305,11 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
   if (!on) return;  // The host was removed from the cluster.
   // A completed live migration counts whatever has happened to its source since.
   const bool left = seen.presence == Presence::absent && seen.leave.state == Leave::State::left;
-  if (left && !is_predecessor(instance, seen.leave.copy) &&
+  if (left && !is_from_deleted_resource(instance, seen.leave.copy) &&
       (!copies.left || copies.left->leave.copy < seen.leave.copy)) {
     copies.left = &seen;
   }
-  const bool skips_fencing = on->disk_health.hung && ignores_clause(cluster_, 3, 37);
+  const bool skips_fencing = on->disk_health.hung && is_clause_disabled_for_test(cluster_, 3, 37);
   // See rule 37.3 (fencing a hung VM).
   if (on->disk_health.fenced.contains(seen.name) || skips_fencing) return;
   if (on->state == HostState::lost) {
@@ -320,7 +320,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     const bool ran = seen.presence != Presence::absent;
     // A recovered catalog may lack the record.
     if (seen.guarding == Guarding::released) add_release(on, copies);
-    if (ran && may_run_on(*on, seen)) {
+    if (ran && may_still_run_on(*on, seen)) {
       copies.unknown = wait_for_fencing(*on, seen.on_isolation);
       copies.unfenced = on;
     }
@@ -348,7 +348,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.unknown = describe_suspension(*on, seen);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " cannot determine whether the VM is running";
-  } else if (is_predecessor(instance, seen.incarnation) &&
+  } else if (is_from_deleted_resource(instance, seen.incarnation) &&
              (seen.presence == Presence::present || seen.overlay || seen.arrival != Arrival::no)) {
     copies.predecessors.push_back(&seen);
   } else {
@@ -363,7 +363,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
 }
 
 void StateIndex::add_release(const HostView* on, Copies& copies) const {
-  if (is_certainly_off(on) || ignores_clause(cluster_, 3, 35)) return;
+  if (is_certainly_off(on) || is_clause_disabled_for_test(cluster_, 3, 35)) return;
   if (on->state == HostState::lost) {
     copies.released_on = on;
     copies.unknown = "its disk is on " + on->name +
@@ -390,7 +390,7 @@ void StateIndex::add_unreported_hosts(const Instance& instance, Copies& copies) 
   for (const HostView* lost : unreported_lost_) {
     if (!copies.lost) copies.lost = lost;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !lost->confirmed_lost;
-    if (may_run_on(*lost, instance)) {
+    if (may_still_run_on(*lost, instance)) {
       copies.unknown = wait_for_fencing(*lost, instance.on_isolation);
       copies.unfenced = lost;
     }

@@ -95,8 +95,8 @@ class ObservedByName {
 
 // True when the VM may still run on a lost host, or still have its shared storage open.
 // (rule 14: lost and stopped hosts)
-[[nodiscard]] bool may_run_on(const HostView& lost, const Observed& vm);
-[[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
+[[nodiscard]] bool may_still_run_on(const HostView& lost, const Observed& vm);
+[[nodiscard]] bool may_still_run_on(const HostView& lost, const Instance& instance);
 
 // True when the host's fencing is confirmed, or it was removed from the cluster (null).
 // (rule 14: lost and stopped hosts)
@@ -146,7 +146,7 @@ class StateIndex {
   // Returns the resource that declares the instance, or else the one that a host names, or none.
   [[nodiscard]] ResourceName resource_of(const InstanceName& name) const;
   // Returns the record of a released VM that may be using this IP or MAC address, or nullptr.
-  [[nodiscard]] const ReleaseRecord* find_release_with(const std::string& address) const;
+  [[nodiscard]] const ReleaseRecord* find_released_vm_by_address(const std::string& address) const;
   [[nodiscard]] const HostView* host(HostId id) const;
   [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" for an unknown ID.
 

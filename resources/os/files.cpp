@@ -49,7 +49,7 @@ void rename_file(const std::string& from, const std::string& to) {
 }
 
 void make_private_directory(const std::string& path) {
-  if (::access(path.c_str(), F_OK) != 0) draw_on_reserve(path, SpaceNeed::small_file);
+  if (::access(path.c_str(), F_OK) != 0) release_reserved_space(path, SpaceNeed::small_file);
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(path);
 }
 
@@ -89,7 +89,7 @@ std::string file_text(const std::string& path) {
 
 void write_whole_file(const std::string& path, const std::string& text) {
   const std::string draft = path + ".new";
-  draw_on_reserve(path, SpaceNeed::small_file);
+  release_reserved_space(path, SpaceNeed::small_file);
   const UniqueFd file(
       open(draft.c_str(), O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!file) refuse_errno(draft);

@@ -78,7 +78,7 @@ bool has_blocked_thread(std::int64_t pid, int wait_ms) {
       sleeps, [&](const auto& entry) { return current_sleep(entry.first) == entry.second; });
 }
 
-bool may_lack_cpus() {
+bool may_have_cpu_pressure() {
   std::ifstream pressure("/proc/pressure/cpu");  // "some avg10=0.25 ..."
   std::string label;
   double percent = 0;

@@ -31,7 +31,7 @@ namespace cierzo {
 
 // False if the kernel's pressure stall information shows that hardly any thread waits for a CPU.
 // It is true on a kernel without that information.
-[[nodiscard]] bool may_lack_cpus();
+[[nodiscard]] bool may_have_cpu_pressure();
 
 // Returns how long each thread of the process has waited for a CPU, by its ID. It is empty on a
 // kernel without CONFIG_SCHED_INFO. (the kernel's scheduler/sched-stats.rst)

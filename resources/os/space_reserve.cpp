@@ -48,7 +48,7 @@ UniqueFd open_reserve_above(std::filesystem::path directory) {
 
 }  // namespace
 
-void keep_reserve(const std::string& directory) {
+void refill_space_reserve(const std::string& directory) {
   const ReserveSpace space = reserve_space_of(directory);
   const std::string path = directory + "/" + reserve_name;
   struct stat status {};
@@ -58,7 +58,7 @@ void keep_reserve(const std::string& directory) {
   if (file) (void)::posix_fallocate(file.get(), 0, space.wanted);
 }
 
-void draw_on_reserve(const std::string& path, SpaceNeed need) {
+void release_reserved_space(const std::string& path, SpaceNeed need) {
   const std::string directory = std::filesystem::path(path).parent_path();
   const bool is_small = need == SpaceNeed::small_file;
   const off_t bytes = is_small ? small_file_bytes : recovery_bytes;

@@ -7,7 +7,7 @@
 namespace cierzo {
 
 // Creates or refills the directory's reserve, unless space is short.
-void keep_reserve(const std::string& directory);
+void refill_space_reserve(const std::string& directory);
 
 enum class SpaceNeed {
   small_file,  // It may use only half of the reserve, because such writes never end.
@@ -15,6 +15,6 @@ enum class SpaceNeed {
 };
 
 // Frees space for a write to `path` if there is none, from the nearest reserve above it.
-void draw_on_reserve(const std::string& path, SpaceNeed need);
+void release_reserved_space(const std::string& path, SpaceNeed need);
 
 }  // namespace cierzo

@@ -190,7 +190,7 @@ bool runs_in_systemd_unit() {
   return std::getenv("INVOCATION_ID") != nullptr && path_exists("/run/systemd/system");
 }
 
-std::vector<std::string> own_scope_prefix(const std::string& description) {
+std::vector<std::string> systemd_scope_prefix(const std::string& description) {
   if (!runs_in_systemd_unit()) return {};
   return {"systemd-run",
           "--scope",

@@ -81,7 +81,7 @@ struct ChildResult {
 
 // Returns the words to put before a daemon's command, so that systemd does not kill it together
 // with the agent's unit. At a shutdown, it lasts until the VMs have been handed over or have ended.
-[[nodiscard]] std::vector<std::string> own_scope_prefix(const std::string& description);
+[[nodiscard]] std::vector<std::string> systemd_scope_prefix(const std::string& description);
 
 // True when the file is missing, or a user other than root and this process's user can change it.
 // Such a user could become root through a program that the agent runs.

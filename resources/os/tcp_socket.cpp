@@ -42,7 +42,7 @@ void limit_tcp_backoff(const UniqueFd& socket) {
     ::setsockopt(socket.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(int));
 }
 
-void keep_queues_short(const UniqueFd& socket) {
+void use_bbr_congestion_control(const UniqueFd& socket) {
   constexpr std::string_view algorithm = "bbr";
   ::setsockopt(socket.get(), IPPROTO_TCP, TCP_CONGESTION, algorithm.data(), algorithm.size());
 }

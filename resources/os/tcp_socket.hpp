@@ -25,6 +25,6 @@ void limit_tcp_backoff(const UniqueFd& socket);
 
 // Selects BBR. Linux's default congestion control fills the queues on the path, which delays the
 // heartbeats that share it. A kernel without BBR keeps its default.
-void keep_queues_short(const UniqueFd& socket);
+void use_bbr_congestion_control(const UniqueFd& socket);
 
 }  // namespace cierzo

@@ -58,8 +58,9 @@ struct HostPoll {
   std::map<InstanceName, VmMetadata> standby_vms;
   // Every VM has a process, even if it was not found. False under libvirt's test driver.
   bool has_processes = true;
-  // The instances that Migration::expect() prepared for, and whose VM is not here and never ran
-  // here. Their disks may be incomplete, so `disks` omits them. remove_disk() deletes them.
+  // The instances that Migration::prepare_incoming_migration() prepared for, and whose VM is not
+  // here and never ran here. Their disks may be incomplete, so `disks` omits them. remove_disk()
+  // deletes them.
   std::vector<InstanceName> unarrived;
   // The driver's part of the host's report. The worker adds the other members, and derives the free
   // capacity from `memory_used_kib` and `cpus_used`.
@@ -132,7 +133,7 @@ class ComputeDriver {
   // Keeps the foreign VMs with these UUIDs from starting, without changing them, and releases those
   // of earlier calls. Returns their states in the same order, without those that it cannot find
   // out. One thread at a time may call it.
-  [[nodiscard]] virtual std::vector<OriginalVm> hold_originals(
+  [[nodiscard]] virtual std::vector<OriginalVm> lock_originals_of_imported_vms(
       const std::vector<std::string>& uuids) = 0;
 
   // Creates a transient VM, paused: its CPUs do not run before run() (rule 17: command fencing).
@@ -193,7 +194,7 @@ class ComputeDriver {
 
   // Names the addresses and ports that the packet filter keeps guests from. It does not block, and
   // takes effect with the next poll or start.
-  virtual void protect_hosts(const ProtectedHosts& cluster) = 0;
+  virtual void set_protected_host_addresses(const ProtectedHosts& cluster) = 0;
   // Pins a running VM to the address that its guest is about to get.
   [[nodiscard]] virtual Outcome pin_address(const InstanceName& name,
                                             const Incarnation& incarnation,

@@ -59,8 +59,10 @@ class Migration {
   // without such a record. Sets `destination` to opaque text for the source's migrate(). A VM
   // with a replicated disk gets the files of the replica of that generation instead.
   // (rule 25.13: migration onto a replica)
-  [[nodiscard]] virtual Outcome expect(const StartVm& like, std::uint64_t disk_bytes,
-                                       std::uint64_t replica, std::string& destination) = 0;
+  [[nodiscard]] virtual Outcome prepare_incoming_migration(const StartVm& like,
+                                                           std::uint64_t disk_bytes,
+                                                           std::uint64_t replica,
+                                                           std::string& destination) = 0;
 
   // The following calls are for the source.
 

@@ -15,7 +15,8 @@ namespace cierzo {
 }
 
 // The calls may overlap with other drivers' calls for the same instance. Only disconnect() and
-// shrink_bitmaps() may overlap with another call of this interface for that instance.
+// clear_replicated_bits_of_disks() may overlap with another call of this interface for that
+// instance.
 class Replication {
  public:
   Replication() = default;
@@ -40,7 +41,7 @@ class Replication {
   // Flushes the attached replicas, and clears the bits of the blocks that they then have on their
   // disks, if that is worthwhile. Call it every few seconds. A failure leaves the bits.
   // (rule 25.11: dirty bitmaps)
-  virtual void shrink_bitmaps(const InstanceName& name) = 0;
+  virtual void clear_replicated_bits_of_disks(const InstanceName& name) = 0;
 };
 
 }  // namespace cierzo

@@ -29,20 +29,22 @@ class StorageDrivers : public HostStorage {
     for (const StorageDriver* driver : all_) driver->list(disks);
     return disks;
   }
-  [[nodiscard]] std::vector<InstanceName> expected() const {
+  [[nodiscard]] std::vector<InstanceName> list_incoming_migrations() const {
     std::vector<InstanceName> names;
     for (const StorageDriver* driver : all_) {
-      for (InstanceName& name : driver->expected()) names.push_back(std::move(name));
+      for (InstanceName& name : driver->list_incoming_migrations())
+        names.push_back(std::move(name));
     }
     return names;
   }
   [[nodiscard]] Outcome restore(const InstanceName& name, const RestoreDisk& disk) {
     if (disk.into_pool) return guarded([&] { of(Disk::rbd).restore(name, disk); });
-    return until_found(
+    return try_drivers_until_found(
         [&](StorageDriver& driver) { return guarded([&] { driver.restore(name, disk); }); });
   }
   Outcome purge(const InstanceName& instance, const std::string& id) override {
-    return until_found([&](StorageDriver& driver) { return driver.purge(instance, id); });
+    return try_drivers_until_found(
+        [&](StorageDriver& driver) { return driver.purge(instance, id); });
   }
   void store_retention_ages(const RetentionAges& ages) override {
     for (StorageDriver* driver : all_) driver->store_retention_ages(ages);
@@ -62,17 +64,17 @@ class StorageDrivers : public HostStorage {
     const std::lock_guard lock(mutex_);
     return cluster_id_;
   }
-  Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
-                        const RetentionReason& reason) override {
+  Outcome remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
+                           const RetentionReason& reason) override {
     for (StorageDriver* driver : all_) {
-      if (Outcome done = driver->remove_pooled(name, removal, reason); !done.ok()) return done;
+      if (Outcome done = driver->remove_ceph_disk(name, removal, reason); !done.ok()) return done;
     }
     return {};
   }
 
  private:
   template <class Call>
-  Outcome until_found(Call call) {
+  Outcome try_drivers_until_found(Call call) {
     Outcome outcome;
     for (StorageDriver* driver : all_) {
       outcome = call(*driver);

@@ -151,7 +151,7 @@ GuestCall GuestCalls::generalize(const std::string& root) const {
 ScriptPoll read_script_poll(std::string_view printed) {
   const std::size_t end = std::min(printed.find('\n'), printed.size());
   const std::string state(printed.substr(0, end));
-  const std::optional<int> status = small_number(state);
+  const std::optional<int> status = parse_small_number(state);
   return {status || state == "killed", status,
           std::string(printed.substr(std::min(end + 1, printed.size())))};
 }

@@ -40,7 +40,7 @@ class RecipeReader {
   RecipeRead read(const YamlNode& root) {
     std::vector<std::string> keys = {"image", "base", "ip", "steps"};
     keys.insert(keys.end(), build_vm_keys.begin(), build_vm_keys.end());
-    fields_.known_keys(root, "", keys);
+    fields_.check_known_keys(root, "", keys);
     Recipe recipe;
     recipe.image = required_text(root, "", "image");
     if (const std::string error = new_image_name_error(recipe.image);
@@ -85,10 +85,10 @@ class RecipeReader {
     if (has("run") + has("script") + has("copy") != 1) {
       fields_.error(node.at, "steps", "a step must have exactly one of run, script and copy");
     } else if (has("copy")) {
-      fields_.known_keys(node, "steps", {"copy", "to", "mode"});
+      fields_.check_known_keys(node, "steps", {"copy", "to", "mode"});
       read_copy(node, step);
     } else {
-      fields_.known_keys(node, "steps", {"run", "script", "timeout"});
+      fields_.check_known_keys(node, "steps", {"run", "script", "timeout"});
       fields_.duration(node, "steps", "timeout", step.timeout);
       read_script(node, step);
     }

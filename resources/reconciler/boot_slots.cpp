@@ -23,7 +23,7 @@ bool boots_guest(const ActionSpec& work) {
 
 BootSlots::BootSlots(const ClusterState& cluster, const StateIndex& index) : cluster_(cluster) {
   for (const InFlight& command : cluster.in_flight) {
-    if (reports_progress(index.host(command.action.on))) count_boot(command.action);
+    if (will_report_command_results(index.host(command.action.on))) count_boot(command.action);
   }
   const auto note_expiry = [&](Time at) { next_expiry_ = std::min(next_expiry_.value_or(at), at); };
   for (const Observed& seen : cluster.observed) {

@@ -72,7 +72,7 @@ Subject Context::subject(std::size_t resource, std::size_t which) const {
           instance.name,
           desired.wanted[which],
           index.copies(resource, which),
-          cluster.ensure_of(desired, instance.name)};
+          cluster.desired_state_of(desired, instance.name)};
 }
 
 Reason Context::action_obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
@@ -87,7 +87,8 @@ Reason Context::action_obstacle(const InstanceName& instance, HostId on, const A
   const auto* replicate = std::get_if<Replicate>(&work);
   const bool urgent = replicate && replicate->step == Replicate::Step::detach;
   const bool takes_over = std::holds_alternative<StartVm>(work) && !boots_guest(work);
-  const auto in_progress = capacity->slots.queued_behind(work, index.resource_of(instance));
+  const auto in_progress =
+      capacity->slots.count_blocking_actions(work, index.resource_of(instance));
   if (in_progress && !takes_over && !fences) {
     return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
                                                std::to_string(*in_progress) +
@@ -183,7 +184,8 @@ Decision Context::block_in_mass_failure(const Subject& s) {
 Decision Context::back_off(const InstanceName& instance, const std::string& what,
                            const Failure& failure) {
   if (!requeue_retry(failure)) return Decision::pass();
-  if (failure.locked) return wait(instance, ReasonCode::disk_conflict, describe_lock(failure));
+  if (failure.locked)
+    return wait(instance, ReasonCode::disk_conflict, describe_disk_lock_wait(failure));
   return wait(instance, ReasonCode::backoff, describe_retry(what, failure));
 }
 

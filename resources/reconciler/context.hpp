@@ -43,7 +43,7 @@ struct Subject {
   const InstanceName& name;
   const DesiredDigests& wanted;
   Copies copies;
-  Ensure ensure;                             // ClusterState::ensure_of()
+  Ensure ensure;                             // ClusterState::desired_state_of()
   const Observed* vm = copies.current_vm();  // The current VM; nullptr when none is known to exist.
 
   // Returns the type of the instance's i-th role.

@@ -388,9 +388,10 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
                               (now.stateful || now.volumes.empty());
     if (restarts && (stops || !is_down))
       (uses_standby ? on_standby : restarted).push_back(old.name.value);
-    if (runs_on && grown_spec(spec, now.spec) != spec) resized.push_back(old.name.value);
+    if (runs_on && spec_after_live_resize(spec, now.spec) != spec)
+      resized.push_back(old.name.value);
     if (runs_on && storage_traits(old.disk).replicated &&
-        grown_spec(spec, now.spec).disk_sizes != spec.disk_sizes) {
+        spec_after_live_resize(spec, now.spec).disk_sizes != spec.disk_sizes) {
       unprotected.push_back(old.name.value);
     }
   };
@@ -460,7 +461,7 @@ void add_cloud_effects(const Resource* before, const Resource& after, Difference
   for (const auto& [role, old] : before ? before->roles : decltype(after.roles){}) {
     const std::vector<Overflow>& clouds = after.role(role).overflow;
     for (const Overflow& was : old.overflow) {
-      const Overflow* now = overflow_to(clouds, was.cloud);
+      const Overflow* now = find_overflow_for_cloud(clouds, was.cloud);
       if (now && now->image == was.image && now->spot == was.spot) continue;
       to.effects.push_back(
           "The cloud instances of " + role.value +

@@ -190,7 +190,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
             "power off the host, then run: agentctl host confirm-lost " + lost->name};
   }
   // The instance may continue on an older copy of its disk.
-  note_rewind(record, instance, "abandon-" + to_string(record.incarnation));
+  note_data_rollback(record, instance, "abandon-" + to_string(record.incarnation));
   if (!awaited && lacks_storage(cluster, instance, record, copies)) {
     const std::string sources =
         manifests::join(record.storage, ", ", &StorageIdentities::value_type::first);
@@ -263,7 +263,7 @@ DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& 
   begin_promotion(cluster, index, record, *replica);
   if (!in_sync) {
     begin_timeline(record.replication);
-    note_rewind(record, *found.instance, "promotion-" + to_string(record.incarnation));
+    note_data_rollback(record, *found.instance, "promotion-" + to_string(record.incarnation));
     record.volumes.clear();  // The replica may be older than some of them.
   }
   return store_record(record,
@@ -342,11 +342,12 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
             advice};
   }
   // The VM must not be shut down if it could not start again.
-  const bool needs_capacity = cluster.ensure_of(*found.desired, instance.name) == Ensure::running &&
-                              (!vm || vm->host != host->id);
+  const bool needs_capacity =
+      cluster.desired_state_of(*found.desired, instance.name) == Ensure::running &&
+      (!vm || vm->host != host->id);
   Reason problem = ledger.storage_problem(instance, *host);
   if (problem.empty() && needs_capacity) {
-    problem = cannot_take(for_return(*ledger.of(host->id)), instance);
+    problem = why_host_cannot_run(capacity_for_local_restart(*ledger.of(host->id)), instance);
   }
   if (!problem.empty()) {
     return {Verdict::refused, on_host + problem.text,

@@ -264,7 +264,7 @@ void plan_quarantined(Steps& steps, const DesiredResource& desired) {
                     instance.name,
                     desired.wanted[which],
                     ctx.index.copies(instance),
-                    ctx.cluster.ensure_of(desired, instance.name)};
+                    ctx.cluster.desired_state_of(desired, instance.name)};
     // No VM runs during a promotion. (rule 25.3: promotion)
     if (s.copies.launch || ctx.disk_record(s).replication.state == ReplicationState::promoting)
       continue;
@@ -301,7 +301,7 @@ Plan make_plan(const ClusterState& cluster) {
   reserve_restart_capacity(ctx, std::nullopt);
   int evacuating = reserve_evacuations(ctx);
   reserve_ceph_failovers(ctx, images);
-  ctx.reservations.release_homes();
+  ctx.reservations.release_restart_reservations();
   close_breakers(ctx);
   collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
   plan_gateway(ctx);
@@ -312,7 +312,7 @@ Plan make_plan(const ClusterState& cluster) {
     plan_quarantined(steps, quarantined.desired);
   }
   std::optional<int> priority;
-  for (const std::size_t resource : by_priority(cluster.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(cluster.desired)) {
     if (const int own = cluster.desired[resource].resource->priority; own != priority) {
       priority = own;
       reserve_for_waiting_instances(ctx, images);

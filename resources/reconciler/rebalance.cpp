@@ -68,7 +68,8 @@ class Balance {
   std::vector<std::string> broken() const {
     std::vector<std::string> lines;
     for (const Placed& placed : placed_) {
-      const std::string why = ledger_.affinity().against(*placed.instance, placed.on);
+      const std::string why =
+          ledger_.affinity().describe_violated_rule(*placed.instance, placed.on);
       const std::string host = index_.host_name(placed.on);
       if (why.empty()) continue;
       lines.push_back(placed.instance->name.value + " on " + host + " is misplaced: " + host + " " +
@@ -80,7 +81,7 @@ class Balance {
   [[nodiscard]] std::vector<std::string> describe_storage_bound_vms() const {
     std::vector<std::string> lines;
     for (const Placed& placed : placed_) {
-      const std::string why = ledger_.why_storage_binds(*placed.instance, placed.on);
+      const std::string why = ledger_.why_storage_pins_to_host(*placed.instance, placed.on);
       if (why.empty()) continue;
       lines.push_back(placed.instance->name.value + " stays on " + index_.host_name(placed.on) +
                       ": " + why);
@@ -139,7 +140,8 @@ class Balance {
     const auto rank = pool_rank(*placed.instance, *from.host);
     switch (aim) {
       case Aim::rule: {
-        const std::string why = ledger_.affinity().against(*placed.instance, placed.on);
+        const std::string why =
+            ledger_.affinity().describe_violated_rule(*placed.instance, placed.on);
         if (!why.empty()) return from.host->name + " " + why;
         return rank ? "" : from.host->name + " is not in its pool";
       }

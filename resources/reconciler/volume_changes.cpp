@@ -272,7 +272,7 @@ std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>
       if (why.empty() || !reported.insert(now.roles.front()).second) continue;
       errors.push_back(place_of_setting(value_or(places, after.resource->name.value), now,
                                         grown_field(was, now)) +
-                       now.name.value + ": " + why + in_class(now.storage_class) +
+                       now.name.value + ": " + why + storage_class_suffix(now.storage_class) +
                        ". Declare smaller sizes, or free space; see: agentctl host list");
     }
   }

@@ -21,8 +21,8 @@ void ActionSlots::take(const Action& action) {
   if (kind != SlotKind::unlimited) ++taken_[kind][action.resource];
 }
 
-std::optional<int> ActionSlots::queued_behind(const ActionSpec& work,
-                                              const ResourceName& resource) const {
+std::optional<int> ActionSlots::count_blocking_actions(const ActionSpec& work,
+                                                       const ResourceName& resource) const {
   const auto taken = taken_.find(slot_kind(work));
   if (taken == taken_.end()) return std::nullopt;
   const int limit =

@@ -21,8 +21,8 @@ class ActionSlots {
   // Counts an action that is in flight or planned.
   void take(const Action& action);
   // Returns the number of actions for which this one must wait, or none if it may be sent.
-  [[nodiscard]] std::optional<int> queued_behind(const ActionSpec& work,
-                                                 const ResourceName& resource) const;
+  [[nodiscard]] std::optional<int> count_blocking_actions(const ActionSpec& work,
+                                                          const ResourceName& resource) const;
 
  private:
   std::map<SlotKind, std::map<ResourceName, int>> taken_;

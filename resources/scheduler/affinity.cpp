@@ -82,7 +82,7 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
       // The disk of a stopped instance excludes no other instance.
-      if (cluster.ensure_of(desired, instance.name) != Ensure::running &&
+      if (cluster.desired_state_of(desired, instance.name) != Ensure::running &&
           !index.may_run(instance.name))
         continue;
       if (const auto on = current_host(index, desired, i, which))
@@ -105,7 +105,7 @@ void Affinity::remove(HostId on, const Instance& instance) {
   std::erase_if(on_[on.value], [&](const Placed& one) { return one.name == instance.name; });
 }
 
-std::string Affinity::against(const Instance& instance, HostId on) const {
+std::string Affinity::describe_violated_rule(const Instance& instance, HostId on) const {
   const auto own = concerned_.find(instance.resource.value);
   if (own == concerned_.end()) return {};
   static const std::vector<Placed> nobody;

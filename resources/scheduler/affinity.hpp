@@ -25,7 +25,7 @@ class Affinity {
 
   // Returns the rule that excludes the host, such as "runs web-server-2, which violates
   // anti-affinity"; empty if none does.
-  [[nodiscard]] std::string against(const Instance& instance, HostId on) const;
+  [[nodiscard]] std::string describe_violated_rule(const Instance& instance, HostId on) const;
 
  private:
   struct Placed {

@@ -46,7 +46,7 @@ std::vector<RouteQuestion> list_route_questions(const DesiredResource& desired) 
 
 }  // namespace
 
-std::set<Requirement> route_questions(const DesiredResource& desired) {
+std::set<Requirement> route_requirements_of(const DesiredResource& desired) {
   std::set<Requirement> questions;
   for (const RouteQuestion& one : list_route_questions(desired)) questions.insert(one.requirement);
   return questions;
@@ -67,7 +67,7 @@ std::vector<MissingRoute> find_missing_routes(const DesiredResource* before,
     for (const HostView& host : hosts) {
       const RequirementAnswer* answer = find_value(host.requirements, requirement);
       if (answer == nullptr || answer->verdict != RequirementAnswer::Verdict::unmet ||
-          !pool_rank(*instance, host) || !could_ever_take(host, *instance)) {
+          !pool_rank(*instance, host) || !could_run_if_empty(host, *instance)) {
         continue;
       }
       names.push_back(host.name);

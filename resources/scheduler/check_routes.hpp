@@ -9,7 +9,7 @@
 namespace cierzo {
 
 // Returns what the hosts must answer before find_missing_routes() can tell.
-[[nodiscard]] std::set<Requirement> route_questions(const DesiredResource& desired);
+[[nodiscard]] std::set<Requirement> route_requirements_of(const DesiredResource& desired);
 
 struct MissingRoute {
   RoleName role;

@@ -44,7 +44,7 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
     ++members;
     if (host.supports(Capability::replication) || (!is_unable(host) && unknown_count)) {
       pool.hosts.push_back(&host);
-    } else if (!unable || unable->problem_with(Capability::replication).empty()) {
+    } else if (!unable || unable->why_capability_is_missing(Capability::replication).empty()) {
       unable = &host;
     }
   }
@@ -54,8 +54,9 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
       pool.shortage += " with the storage class " + instance.storage_class;
   } else if (pool.hosts.size() < 2) {
     pool.shortage = "its pool lacks two hosts that can replicate";
-    if (!unable->problem_with(Capability::replication).empty()) {
-      pool.shortage += "; " + unable->name + ": " + unable->problem_with(Capability::replication);
+    if (!unable->why_capability_is_missing(Capability::replication).empty()) {
+      pool.shortage +=
+          "; " + unable->name + ": " + unable->why_capability_is_missing(Capability::replication);
     }
   }
   return pool;

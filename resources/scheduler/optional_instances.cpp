@@ -1,6 +1,7 @@
 #include "resources/scheduler/optional_instances.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -29,7 +30,7 @@ class TrialPlacements {
     std::vector<const Instance*> fitting;
     for (const PlacementRequest& request : requests) {
       const HostView* host = cierzo::place(request, ledger_).host;
-      if (!host) host = place_copy(request, ledger_);
+      if (!host) host = choose_host_for_image_copy(request, ledger_);
       if (!host) continue;
       take(*host, *request.instance);
       fitting.push_back(request.instance);
@@ -60,12 +61,12 @@ std::vector<PlacementRequest> requests_of_missing_roles(const PlacementRequest& 
     }
     const auto needs_host = [&](const Instance& one) {
       return one.roles.front() == role.name && (!own.is_displaced || !has_local_data(one)) &&
-             cluster.ensure_of(desired, one.name) == Ensure::running;
+             cluster.desired_state_of(desired, one.name) == Ensure::running;
     };
     // Dependent roles are usually listed last, after a role that may be large.
-    const auto found =
-        std::find_if(desired.instances.rbegin(), desired.instances.rend(), needs_host);
-    if (found == desired.instances.rend()) continue;
+    const auto end = std::ranges::rend(desired.instances);
+    const auto found = std::find_if(std::ranges::rbegin(desired.instances), end, needs_host);
+    if (found == end) continue;
     PlacementRequest request{&*found, &placed(role.name), &nothing_failed};
     request.is_displaced = own.is_displaced;
     request.spares_standbys = own.spares_standbys;

@@ -60,7 +60,7 @@ bool has_answered(const HostView& host, const std::string& image) {
 
 Reason image_problem(const HostView& host, const std::string& image) {
   if (host.images.contains(image)) return {};
-  if (std::string problem = unusable_image(host, image); !problem.empty())
+  if (std::string problem = why_image_is_unusable(host, image); !problem.empty())
     return {ReasonCode::image_unusable, "cannot use the image " + image + ": " + problem};
   if (!has_answered(host, image)) {
     return {ReasonCode::waiting_for_report, "has not yet reported whether it has " + image};
@@ -145,8 +145,9 @@ FreeCapacity capacity_for(const PlacementRequest& request, const CapacityLedger&
   const HostId id = capacity.host->id;
   if (request.may_use_own_reserve &&
       replica_on(ledger.records().of(*request.instance).replication, id))
-    return capacity.holding(ledger.reserve(id).due(request.live_from));
-  return request.is_displaced ? capacity.holding(ledger.reserve(id).due()) : capacity;
+    return capacity.with_promotion_reserve(ledger.reserve(id).due(request.live_from));
+  return request.is_displaced ? capacity.with_promotion_reserve(ledger.reserve(id).due())
+                              : capacity;
 }
 
 // Rules out a full host cheaply.
@@ -194,7 +195,7 @@ std::string live_problem(const PlacementRequest& request, const HostView& host) 
     return "cannot keep the replica that the VM would migrate onto";
   if (host.supports(Capability::live_migration))
     return live_platform_problem(host, request.instance->name, *request.live_from);
-  const std::string why = host.problem_with(Capability::live_migration);
+  const std::string why = host.why_capability_is_missing(Capability::live_migration);
   return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
 
@@ -302,7 +303,7 @@ Footprint FreeCapacity::hold(Footprint wanted) {
   return std::exchange(held, wanted);
 }
 
-FreeCapacity FreeCapacity::holding(Footprint wanted) const {
+FreeCapacity FreeCapacity::with_promotion_reserve(Footprint wanted) const {
   FreeCapacity copy = *this;
   copy.hold(wanted);
   return copy;
@@ -336,9 +337,9 @@ Reason disk_space_problem(const FreeCapacity& capacity, const std::string& stora
                           std::uint64_t bytes) {
   const std::uint64_t free = capacity.disk_free_bytes(storage_class);
   if (bytes <= free || capacity.host->capacity.space_of(storage_class).total_bytes == 0) return {};
-  return {ReasonCode::insufficient_capacity, "has " + print_disk_space(free) +
-                                                 " of free disk space" + in_class(storage_class) +
-                                                 " but the VM needs " + print_disk_space(bytes)};
+  return {ReasonCode::insufficient_capacity,
+          "has " + print_disk_space(free) + " of free disk space" +
+              storage_class_suffix(storage_class) + " but the VM needs " + print_disk_space(bytes)};
 }
 
 Reason storage_class_problem(const HostView& host, const std::string& storage_class) {
@@ -349,7 +350,7 @@ Reason storage_class_problem(const HostView& host, const std::string& storage_cl
   return ineligible("cannot use its storage class " + print_class(storage_class) + ": " + problem);
 }
 
-FreeCapacity for_return(FreeCapacity capacity) {
+FreeCapacity capacity_for_local_restart(FreeCapacity capacity) {
   capacity.hold({});
   capacity.memory_free_kib = capacity.memory_returning_kib;
   return capacity;
@@ -398,7 +399,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
       capacity->take(resize->added_memory_kib, resize->added_vcpus);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
       // The migration will not finish, and the VM may need that capacity for its restart.
-      if (!reports_progress(capacity->host)) continue;
+      if (!will_report_command_results(capacity->host)) continue;
       // The destination counts the VM itself once it has begun to arrive.
       const bool there = std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
         return seen.arrival != Arrival::no && seen.presence == Presence::present &&
@@ -511,14 +512,14 @@ Reason CapacityLedger::storage_problem(const Instance& instance, const HostView&
   return cierzo::storage_problem(instance, records_.of(instance), host, live);
 }
 
-std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId home) const {
+std::string CapacityLedger::why_storage_pins_to_host(const Instance& instance, HostId home) const {
   if (instance.external_disks.empty()) return {};
   std::string why;
   for (const FreeCapacity& capacity : hosts_) {
     const HostView& host = *capacity.host;
     if (host.id == home || !StateIndex::answers(host) || !pool_rank(instance, host)) continue;
     const std::string problem = storage_problem(instance, host).text;
-    if (problem.empty() || find_unreported(instance, host)) return {};
+    if (problem.empty() || find_unreported_external_disk(instance, host)) return {};
     if (why.empty()) why = host.name + " " + problem;
   }
   return why;
@@ -596,7 +597,8 @@ Reason iso_problem(const HostView& host, const Instance& instance, const HostVie
   return {};
 }
 
-Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
+Reason why_host_cannot_run(const FreeCapacity& capacity, const Instance& instance,
+                           bool beside_kept) {
   const HostView& host = *capacity.host;
   // Copying the image would not help a host that lacks something else.
   const bool may_run = state_problem(host).empty() && name_problem(host, instance).empty() &&
@@ -604,11 +606,11 @@ Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool 
                        declared_class_problem(host, instance).empty();
   Reason problem = may_run ? image_problem(host, instance.image) : Reason{};
   if (!problem.empty()) return problem;
-  return cannot_take_with_image(capacity, instance, beside_kept);
+  return why_host_cannot_run_given_image(capacity, instance, beside_kept);
 }
 
-Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& instance,
-                              bool beside_kept) {
+Reason why_host_cannot_run_given_image(const FreeCapacity& capacity, const Instance& instance,
+                                       bool beside_kept) {
   const HostView& host = *capacity.host;
   if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
   if (Reason problem = ineligible(network_problem(host, instance)); !problem.empty())
@@ -653,7 +655,7 @@ std::string firmware_attribute(const Instance& instance, const Requirement& requ
   return requirement.is_for_boot() ? "vm_domain" : "";
 }
 
-std::vector<std::string> copied_images(const Instance& instance) {
+std::vector<std::string> copyable_images(const Instance& instance) {
   std::vector<std::string> images = instance.cdroms;
   if (storage_traits(instance.disk).managed && !instance.image.starts_with('/'))
     images.insert(images.begin(), instance.image);
@@ -661,7 +663,7 @@ std::vector<std::string> copied_images(const Instance& instance) {
 }
 
 std::string next_image_to_copy(const HostView& host, const Instance& instance) {
-  for (const std::string& image : copied_images(instance)) {
+  for (const std::string& image : copyable_images(instance)) {
     if (host.images.contains(image)) continue;
     return image == instance.image || host.images.contains(instance.image) ? image : "";
   }
@@ -673,7 +675,7 @@ std::string name_problem(const HostView& host, const Instance& instance) {
   return "has a libvirt VM named " + instance.name.value + " that Cierzo does not manage";
 }
 
-bool could_ever_take(const HostView& host, const Instance& instance) {
+bool could_run_if_empty(const HostView& host, const Instance& instance) {
   return state_problem(host).empty() && network_problem(host, instance).empty() &&
          name_problem(host, instance).empty() && requirement_problem(host, instance).empty() &&
          declared_class_problem(host, instance).empty() &&
@@ -681,7 +683,8 @@ bool could_ever_take(const HostView& host, const Instance& instance) {
          instance.vcpus <= host.capacity.cpus_total;
 }
 
-std::vector<std::string> awaited(const Instance& instance, const CapacityLedger& ledger) {
+std::vector<std::string> hosts_yet_to_report_image(const Instance& instance,
+                                                   const CapacityLedger& ledger) {
   std::vector<std::string> names;
   for (const FreeCapacity& capacity : ledger.all()) {
     const bool open = state_problem(*capacity.host).empty() && closed(*capacity.host).empty();
@@ -691,11 +694,11 @@ std::vector<std::string> awaited(const Instance& instance, const CapacityLedger&
   return names;
 }
 
-const ImageCopy* copy_to(const HostView& host, const std::string& image) {
+const ImageCopy* find_image_transfer(const HostView& host, const std::string& image) {
   return find_by(host.copies, &ImageCopy::image, image);
 }
 
-std::string unusable_image(const HostView& host, const std::string& image) {
+std::string why_image_is_unusable(const HostView& host, const std::string& image) {
   const ImageContent* content = find_value(host.contents, image);
   return !content || host.images.contains(image) ? "" : content->problem;
 }
@@ -738,8 +741,9 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
   if (why.empty() && is_up) why = space_problem(request, ledger, capacity);
   const bool returns = request.home == host.id && !request.live_from;
   if (why.empty()) {
-    why = cannot_take(returns ? for_return(capacity) : capacity_for(request, ledger, capacity),
-                      instance, request.beside_kept);
+    why = why_host_cannot_run(
+        returns ? capacity_for_local_restart(capacity) : capacity_for(request, ledger, capacity),
+        instance, request.beside_kept);
   }
   if (why.empty() && request.spares_standbys && displaces_standby(capacity, instance)) {
     why = {ReasonCode::insufficient_capacity, "has too little memory beside the " +
@@ -749,7 +753,7 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
   if (why.empty() && request.needs_isos) why = iso_problem(host, instance, request.live_from);
   if (why.empty()) why = ineligible(other_image(request, host));
   if (!why.empty()) return why;
-  why.text = ledger.affinity().against(instance, host.id);
+  why.text = ledger.affinity().describe_violated_rule(instance, host.id);
   if (!why.empty()) why.code = ReasonCode::affinity_unsatisfied;
   return why;
 }
@@ -780,10 +784,11 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
   return {best, due(*failure), {ReasonCode::backoff, failure->error}};
 }
 
-const HostView* place_copy(const PlacementRequest& request, const CapacityLedger& ledger,
-                           const std::function<bool(const HostView&)>& allows) {
+const HostView* choose_host_for_image_copy(const PlacementRequest& request,
+                                           const CapacityLedger& ledger,
+                                           const std::function<bool(const HostView&)>& allows) {
   const Instance& instance = *request.instance;
-  const std::vector<std::string> images = copied_images(instance);
+  const std::vector<std::string> images = copyable_images(instance);
   const auto has_all = [&](const FreeCapacity& capacity) {
     return std::ranges::all_of(
         images, [&](const std::string& one) { return capacity.host->images.contains(one); });
@@ -792,7 +797,7 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
   const auto key_of = [&](const FreeCapacity& capacity, const Preference& usual) {
     const HostView& host = *capacity.host;
     const std::string image = host.copies.empty() ? "" : next_image_to_copy(host, instance);
-    const ImageCopy* copy = copy_to(host, image);
+    const ImageCopy* copy = find_image_transfer(host, image);
     const bool busy = std::ranges::any_of(host.copies, [&](const ImageCopy& other) {
       return other.in_progress && other.image != image;
     });
@@ -803,20 +808,21 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
     const HostView& host = *capacity.host;
     if (!may_fit(request, capacity) || (allows && !allows(host))) return false;
     const std::string image = next_image_to_copy(host, instance);
-    return !image.empty() && unusable_image(host, image).empty() &&
+    return !image.empty() && why_image_is_unusable(host, image).empty() &&
            closed(host, &request).empty() && live_problem(request, host).empty() &&
            uplink_problem(request, host).empty() &&
            ledger.storage_problem(instance, host, request.live_from != nullptr).empty() &&
-           cannot_take_with_image(capacity_for(request, ledger, capacity), instance,
-                                  request.beside_kept)
+           why_host_cannot_run_given_image(capacity_for(request, ledger, capacity), instance,
+                                           request.beside_kept)
                .empty() &&
            !(request.spares_standbys && displaces_standby(capacity, instance)) &&
            space_problem(request, ledger, capacity).empty() &&
-           ledger.affinity().against(instance, host.id).empty();
+           ledger.affinity().describe_violated_rule(instance, host.id).empty();
   });
 }
 
-const HostView* place_later(const PlacementRequest& request, const CapacityLedger& ledger) {
+const HostView* choose_host_for_reservation(const PlacementRequest& request,
+                                            const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
   const auto key_of = [&](const FreeCapacity& capacity, const Preference& usual) {
     return std::tuple(!capacity.host->images.contains(instance.image),
@@ -824,10 +830,10 @@ const HostView* place_later(const PlacementRequest& request, const CapacityLedge
   };
   return best_host(request, ledger, key_of, [&](const FreeCapacity& capacity) {
     const HostView& host = *capacity.host;
-    return closed(host, &request).empty() && could_ever_take(host, instance) &&
+    return closed(host, &request).empty() && could_run_if_empty(host, instance) &&
            uplink_problem(request, host).empty() &&
            ledger.storage_problem(instance, host).empty() &&
-           ledger.affinity().against(instance, host.id).empty();
+           ledger.affinity().describe_violated_rule(instance, host.id).empty();
   });
 }
 

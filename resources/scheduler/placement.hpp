@@ -49,7 +49,7 @@ struct FreeCapacity {
   // Sets the failover capacity to reserve (`held`), and returns its former value.
   Footprint hold(Footprint wanted);
   // Returns a copy that reserves only `wanted` as failover capacity.
-  [[nodiscard]] FreeCapacity holding(Footprint wanted) const;
+  [[nodiscard]] FreeCapacity with_promotion_reserve(Footprint wanted) const;
 };
 
 // Returns why the host has no space for `bytes` more; empty if it has, or if its space is unknown.
@@ -59,7 +59,7 @@ struct FreeCapacity {
 [[nodiscard]] Reason storage_class_problem(const HostView& host, const std::string& storage_class);
 
 // Returns the capacity for a VM that restarts on its host, which may use what is reserved.
-[[nodiscard]] FreeCapacity for_return(FreeCapacity capacity);
+[[nodiscard]] FreeCapacity capacity_for_local_restart(FreeCapacity capacity);
 
 // The free capacity of all hosts, in the order of ClusterState::hosts, and their affinity state.
 class CapacityLedger {
@@ -83,7 +83,7 @@ class CapacityLedger {
                                        bool live = false) const;
   // Why storage keeps the instance on this host: "node2 has other storage at ...". Empty when
   // another host in its pool may have the same storage, or when there is no other host.
-  [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
+  [[nodiscard]] std::string why_storage_pins_to_host(const Instance& instance, HostId home) const;
   // The space that a new VM of the instance takes on the host: its declared sizes, or nothing if
   // the host already has its disk or a replica, or does not store that kind.
   [[nodiscard]] std::uint64_t disk_needed(const Instance& instance, HostId host) const;
@@ -94,7 +94,8 @@ class CapacityLedger {
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Frees the capacity of a VM.
   // Adds a replica to the host's reserve, or replaces it. Without a primary, its promotion has
-  // begun. A VM that starts on its own disk may still use the reserve (for_return()).
+  // begun. A VM that starts on its own disk may still use the reserve
+  // (capacity_for_local_restart()).
   void reserve_for_promotion(HostId id, const Instance& instance, const HostView* primary);
   // Recomputes all reserves. A simulation calls it after it has changed the state of hosts.
   void update_reserves();
@@ -142,15 +143,15 @@ struct PlacementRequest {
   const Instance* instance = nullptr;
   const std::map<HostId, int>* siblings = nullptr;      // Its first role's instances per host.
   const std::vector<const Observed*>* tried = nullptr;  // Its failed starts per host.
-  std::optional<HostId> home{};                         // Its previous host; see for_return().
-  std::optional<HostId> avoid{};                        // Chosen only if no other is eligible.
-  std::optional<HostId> leaves{};                       // Never chosen.
-  std::optional<HostId> towards{};                      // Preferred to all others.
-  const HostView* live_from = nullptr;                  // The source of a live migration.
-  bool beside_kept = false;                             // It must not use kept capacity.
-  std::optional<HostId> only{};                         // No other is eligible.
-  bool needs_isos = true;                               // See iso_problem().
-  bool spares_standbys = false;                         // It must not use their memory.
+  std::optional<HostId> home{};         // Its previous host; see capacity_for_local_restart().
+  std::optional<HostId> avoid{};        // Chosen only if no other is eligible.
+  std::optional<HostId> leaves{};       // Never chosen.
+  std::optional<HostId> towards{};      // Preferred to all others.
+  const HostView* live_from = nullptr;  // The source of a live migration.
+  bool beside_kept = false;             // It must not use kept capacity.
+  std::optional<HostId> only{};         // No other is eligible.
+  bool needs_isos = true;               // See iso_problem().
+  bool spares_standbys = false;         // It must not use their memory.
   // Its host has failed or is drained, so it may use what is reserved for a further failure.
   bool is_displaced = false;
   bool may_use_own_reserve = false;      // It may migrate into what its replica has reserved.
@@ -176,18 +177,18 @@ struct Placement {
 // Chooses where to reserve capacity for an instance that cannot start now, among the hosts that
 // could run it if they were empty and had its image. It prefers a host with the image, then one
 // with unreserved capacity, then as place() does. Returns nullptr if there is none.
-[[nodiscard]] const HostView* place_later(const PlacementRequest& request,
-                                          const CapacityLedger& ledger);
+[[nodiscard]] const HostView* choose_host_for_reservation(const PlacementRequest& request,
+                                                          const CapacityLedger& ledger);
 
 // Chooses where to copy the instance's image, among the hosts that lack only that. It prefers a
 // host that already receives it, then one that receives no other image, then the fewest failed
 // transfers, then as place() does. Returns nullptr if there is none. `allows` narrows the choice.
-[[nodiscard]] const HostView* place_copy(const PlacementRequest& request,
-                                         const CapacityLedger& ledger,
-                                         const std::function<bool(const HostView&)>& allows = {});
+[[nodiscard]] const HostView* choose_host_for_image_copy(
+    const PlacementRequest& request, const CapacityLedger& ledger,
+    const std::function<bool(const HostView&)>& allows = {});
 
 // True when the host could run the instance if it were empty and had the image.
-[[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);
+[[nodiscard]] bool could_run_if_empty(const HostView& host, const Instance& instance);
 
 // Returns why the host cannot provide one of the instance's ISO images; empty if it has all. A live
 // migration needs only those that its source, `live_from`, has.
@@ -196,12 +197,13 @@ struct Placement {
 
 // Returns why the host cannot run the instance now; empty if it can. The pool is ignored, and so
 // are the ISO images, because a VM can run with an empty drive.
-[[nodiscard]] Reason cannot_take(const FreeCapacity& capacity, const Instance& instance,
-                                 bool beside_kept = false);
+[[nodiscard]] Reason why_host_cannot_run(const FreeCapacity& capacity, const Instance& instance,
+                                         bool beside_kept = false);
 
-// Like cannot_take(), but assumes that the host has the image.
-[[nodiscard]] Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& instance,
-                                            bool beside_kept = false);
+// Like why_host_cannot_run(), but assumes that the host has the image.
+[[nodiscard]] Reason why_host_cannot_run_given_image(const FreeCapacity& capacity,
+                                                     const Instance& instance,
+                                                     bool beside_kept = false);
 
 // Returns the first of the instance's requirements that the host is known to lack; empty if there
 // is none. They include KVM, its CPU model and its machine type.
@@ -218,17 +220,17 @@ struct Placement {
 
 // Returns the instance's images that hosts copy to each other. An unmanaged disk is the image
 // itself, and an administrator provides an absolute path on each host.
-[[nodiscard]] std::vector<std::string> copied_images(const Instance& instance);
-// Returns the first of copied_images() that the host lacks. Returns "" if it has all, or if it also
-// lacks an image that is not copied.
+[[nodiscard]] std::vector<std::string> copyable_images(const Instance& instance);
+// Returns the first of copyable_images() that the host lacks. Returns "" if it has all, or if it
+// also lacks an image that is not copied.
 [[nodiscard]] std::string next_image_to_copy(const HostView& host, const Instance& instance);
 
 // Returns the eligible hosts of the pool that have not yet reported on the instance's image.
-[[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
-                                               const CapacityLedger& ledger);
+[[nodiscard]] std::vector<std::string> hosts_yet_to_report_image(const Instance& instance,
+                                                                 const CapacityLedger& ledger);
 
 // Returns the transfer of the image to that host, or nullptr.
-[[nodiscard]] const ImageCopy* copy_to(const HostView& host, const std::string& image);
+[[nodiscard]] const ImageCopy* find_image_transfer(const HostView& host, const std::string& image);
 
 // Describes how an image differs between hosts that are not lost, such as "web.qcow2 on node3
 // differs from the one on node1". The result is empty if no difference is known.
@@ -237,7 +239,7 @@ struct Placement {
 
 // Returns why no VM can boot from the host's file of that name or path, and what to do. Empty if
 // one can, or if the host has no such file.
-[[nodiscard]] std::string unusable_image(const HostView& host, const std::string& image);
+[[nodiscard]] std::string why_image_is_unusable(const HostView& host, const std::string& image);
 
 // Returns the instance's failed starts on that host, or nullptr.
 [[nodiscard]] const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host);

@@ -123,7 +123,7 @@ std::string describe_split_pool(const Instance& instance,
 
 }  // namespace
 
-void recall_platforms(const PlatformRecord& record, std::vector<HostView>& hosts) {
+void apply_recorded_platforms(const PlatformRecord& record, std::vector<HostView>& hosts) {
   bool has_kvm = false;
   for (HostView& host : hosts) {
     HostPlatform& now = host.platform;

@@ -9,7 +9,7 @@
 namespace cierzo {
 
 // Gives the hosts that have not reported a platform their recorded one, and sets `lacks_kvm`.
-void recall_platforms(const PlatformRecord& record, std::vector<HostView>& hosts);
+void apply_recorded_platforms(const PlatformRecord& record, std::vector<HostView>& hosts);
 [[nodiscard]] PlatformRecord record_platforms(const std::vector<HostView>& hosts);
 
 // Returns Instance::common_cpu for a boot on the host `on`.

@@ -58,7 +58,7 @@ Footprint PromotionReserve::due(const HostView* except) const {
   return due_ - sums.standbys - (is_losing_its_vms(*except) ? sums.replicas : Footprint{});
 }
 
-Footprint PromotionReserve::loss_of(const HostView& primary) const {
+Footprint PromotionReserve::needed_after_loss_of(const HostView& primary) const {
   if (is_losing_its_vms(primary)) return {};
   // The first sum counts the primary twice if it is among the largest.
   const Footprint with_others =

@@ -48,7 +48,7 @@ class PromotionReserve {
   [[nodiscard]] Footprint standbys() const { return standbys_; }
   [[nodiscard]] Footprint promoting() const { return promoting_; }
   // What the worst failure that includes this host would need beyond due().
-  [[nodiscard]] Footprint loss_of(const HostView& primary) const;
+  [[nodiscard]] Footprint needed_after_loss_of(const HostView& primary) const;
 
  private:
   struct OfPrimary {

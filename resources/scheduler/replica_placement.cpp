@@ -26,15 +26,15 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   const Instance& instance = *request.instance;
   const bool is_reusable = request.reusable.contains(host.id);
   // A restart must not cost a disk its second copy because a failover has used up the reserve.
-  if (Reason why = cannot_take_with_image(capacity, instance);
-      !why.empty() && !(is_reusable && request.is_urgent && could_ever_take(host, instance)))
+  if (Reason why = why_host_cannot_run_given_image(capacity, instance);
+      !why.empty() && !(is_reusable && request.is_urgent && could_run_if_empty(host, instance)))
     return why.text;
   if (host.drain != HostDrain::no && !(is_reusable && request.is_urgent && !host.shutdown_at))
     return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
   if (host.degraded && !request.is_urgent) return "is degraded";
   if (!host.supports(Capability::replication)) {
-    const std::string why = host.problem_with(Capability::replication);
+    const std::string why = host.why_capability_is_missing(Capability::replication);
     return "cannot keep replicas" + (why.empty() ? "" : ": " + why);
   }
   if (Reason why = ledger.storage_problem(instance, host); !why.empty()) return why.text;
@@ -58,8 +58,8 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
     outdated = request.bytes - std::min(request.bytes, replica_headroom_bytes);
   if (!lacks_replica_space(request, capacity, outdated)) return {};
   return "has " + print_disk_space(capacity.disk_free_bytes(instance.storage_class)) +
-         " of free disk space" + in_class(instance.storage_class) + " but the replica needs " +
-         print_disk_space(request.bytes);
+         " of free disk space" + storage_class_suffix(instance.storage_class) +
+         " but the replica needs " + print_disk_space(request.bytes);
 }
 
 }  // namespace
@@ -88,8 +88,9 @@ FreeCapacity capacity_for_replica(const CapacityLedger& ledger, const FreeCapaci
                                   const Instance& instance, const HostView& primary) {
   const PromotionReserve& reserve = ledger.reserve(capacity.host->id);
   const Footprint others =
-      instance.standby ? reserve.total() : reserve.due() + reserve.loss_of(primary);
-  return capacity.holding(others + Footprint{capacity.host->capacity.vm_overhead_kib, 0});
+      instance.standby ? reserve.total() : reserve.due() + reserve.needed_after_loss_of(primary);
+  return capacity.with_promotion_reserve(others +
+                                         Footprint{capacity.host->capacity.vm_overhead_kib, 0});
 }
 
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
@@ -121,7 +122,7 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
     const std::tuple key(host.misses_commands || stalls_transfers(host), request.avoid == host.id,
                          is_last_resort, turn, !request.reusable.contains(host.id), lacks_capacity,
                          host.drain != HostDrain::no, is_beside_copy, lacks_space,
-                         !ledger.affinity().against(instance, host.id).empty(),
+                         !ledger.affinity().describe_violated_rule(instance, host.id).empty(),
                          !live_platform_problem(host, instance.name, *request.primary).empty(),
                          !host.images.contains(request.image), usable.held.memory_kib,
                          host.replicas.size(), *rank, ~capacity.memory_free_kib);

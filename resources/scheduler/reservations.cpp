@@ -5,7 +5,7 @@
 
 namespace cierzo {
 
-std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired) {
+std::vector<std::size_t> resource_indexes_by_priority(const std::vector<DesiredResource>& desired) {
   std::vector<std::size_t> order(desired.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   std::ranges::stable_sort(order, std::greater{},
@@ -14,7 +14,7 @@ std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired
 }
 
 // A disk that is on no host leaves only the hosts' memory of the VM.
-std::optional<HostId> home_of(const Copies& copies) {
+std::optional<HostId> previous_host_of(const Copies& copies) {
   if (!copies.live.empty() || !copies.unknown.empty()) return std::nullopt;
   if (!copies.disks.empty()) return copies.disks.front()->host;
   const Observed* last = nullptr;
@@ -60,12 +60,12 @@ const std::map<HostId, int>& Reservations::siblings(std::size_t resource, const 
   return siblings_[role];
 }
 
-void Reservations::reserve_home(HostId on, const Instance& instance) {
+void Reservations::reserve_for_restart(HostId on, const Instance& instance) {
   ledger_.of(on)->take(instance.memory_kib, instance.vcpus);
   homes_[instance.name] = {on, &instance};
 }
 
-void Reservations::release_home(const InstanceName& name) {
+void Reservations::release_restart_reservation(const InstanceName& name) {
   const auto home = homes_.find(name);
   if (home == homes_.end()) return;
   const auto [on, instance] = home->second;
@@ -73,16 +73,16 @@ void Reservations::release_home(const InstanceName& name) {
   homes_.erase(home);
 }
 
-void Reservations::release_homes() {
-  while (!homes_.empty()) release_home(homes_.begin()->first);
+void Reservations::release_restart_reservations() {
+  while (!homes_.empty()) release_restart_reservation(homes_.begin()->first);
 }
 
-void Reservations::reserve_destination(HostId on, const Instance& instance) {
+void Reservations::reserve_for_evacuation(HostId on, const Instance& instance) {
   ledger_.take(on, instance);
   destinations_[instance.name] = on;
 }
 
-void Reservations::release_destination(const Instance& instance) {
+void Reservations::release_evacuation_reservation(const Instance& instance) {
   const auto destination = destinations_.extract(instance.name);
   if (destination) ledger_.give_back(destination.mapped(), instance);
 }
@@ -93,7 +93,8 @@ void Reservations::claim(const Claim& claim, bool holds_dependents) {
   ledger_.protect_from_dependents(claim.on, *claim.instance);
 }
 
-const Instance* Reservations::claimant_before(const Type& type, const Instance& instance) const {
+const Instance* Reservations::find_dependency_with_claim(const Type& type,
+                                                         const Instance& instance) const {
   for (const Instance* claimant : claimants_) {
     if (type.starts_after(instance.roles, claimant->roles)) return claimant;
   }
@@ -103,8 +104,8 @@ const Instance* Reservations::claimant_before(const Type& type, const Instance& 
 void Reservations::grant(const Claim& claim) {
   FreeCapacity capacity = *ledger_.of(claim.on);
   if (claim.is_displaced) capacity.hold(ledger_.reserve(claim.on).due());
-  const FreeCapacity free = claim.returns ? for_return(capacity) : capacity;
-  if (!cannot_take_with_image(free, *claim.instance).empty()) return;
+  const FreeCapacity free = claim.returns ? capacity_for_local_restart(capacity) : capacity;
+  if (!why_host_cannot_run_given_image(free, *claim.instance).empty()) return;
   ledger_.take(claim.on, *claim.instance);
   last_granted_ = claim.instance;
 }

@@ -20,10 +20,11 @@
 namespace cierzo {
 
 // Returns the indexes of the resources in the order of placement: by priority, then by name.
-[[nodiscard]] std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired);
+[[nodiscard]] std::vector<std::size_t> resource_indexes_by_priority(
+    const std::vector<DesiredResource>& desired);
 
 // Returns the host where an instance without a VM was last; none when that is not known.
-[[nodiscard]] std::optional<HostId> home_of(const Copies& copies);
+[[nodiscard]] std::optional<HostId> previous_host_of(const Copies& copies);
 
 class Reservations {
  public:
@@ -50,22 +51,25 @@ class Reservations {
 
   // The instances that have no VM, but had one on some host.
   [[nodiscard]] const std::unordered_set<std::string_view>& returning() const { return returning_; }
-  [[nodiscard]] bool has_home(const InstanceName& name) const { return homes_.contains(name); }
-  void reserve_home(HostId on, const Instance& instance);
-  void release_home(const InstanceName& name);
-  void release_homes();
+  [[nodiscard]] bool has_restart_reservation(const InstanceName& name) const {
+    return homes_.contains(name);
+  }
+  void reserve_for_restart(HostId on, const Instance& instance);
+  void release_restart_reservation(const InstanceName& name);
+  void release_restart_reservations();
 
-  [[nodiscard]] bool has_destination(const InstanceName& name) const {
+  [[nodiscard]] bool has_evacuation_reservation(const InstanceName& name) const {
     return destinations_.contains(name);
   }
-  void reserve_destination(HostId on, const Instance& instance);
-  void release_destination(const Instance& instance);
+  void reserve_for_evacuation(HostId on, const Instance& instance);
+  void release_evacuation_reservation(const Instance& instance);
 
   // Claims capacity for a waiting instance. With `holds_dependents`, the roles that start after it
   // cannot use that capacity.
   void claim(const Claim& claim, bool holds_dependents);
   // Returns the first start dependency of the instance that has claimed capacity, or nullptr.
-  [[nodiscard]] const Instance* claimant_before(const Type& type, const Instance& instance) const;
+  [[nodiscard]] const Instance* find_dependency_with_claim(const Type& type,
+                                                           const Instance& instance) const;
   // Removes and returns the claims of the current priority.
   [[nodiscard]] std::vector<Claim> take_claims() { return std::exchange(claims_, {}); }
   // Takes the claimed capacity away from lower priorities. A claim that does not fit is dropped,

@@ -69,7 +69,8 @@ class SeatSimulation {
       host = placement.host;
     } else if (!is_current) {
       release(vm);
-      const Reason why = cannot_take(for_return(*ledger_.of(host->id)), instance);
+      const Reason why =
+          why_host_cannot_run(capacity_for_local_restart(*ledger_.of(host->id)), instance);
       if (!why.empty()) return instance.name.value + ": " + host->name + " " + why.text;
     }
     if (!is_current) ledger_.take(host->id, instance);
@@ -116,7 +117,7 @@ std::vector<SeatCapacity> find_seat_capacity(ClusterState cluster) {
   }
   SeatSimulation simulation(cluster);
   std::vector<SeatCapacity> labs;
-  for (const std::size_t which : by_priority(cluster.desired)) {
+  for (const std::size_t which : resource_indexes_by_priority(cluster.desired)) {
     if (!is_lab(*cluster.desired[which].resource)) continue;
     SeatCapacity lab = simulation.add(cluster.desired[which]);
     if (lab.seats > 0) labs.push_back(std::move(lab));

@@ -14,7 +14,7 @@ namespace cierzo {
 using manifests::Position;
 using manifests::Value;
 
-std::string expected_of(const AttributeType& attribute) {
+std::string describe_valid_values(const AttributeType& attribute) {
   switch (attribute.kind) {
     case AttributeKind::string:
       if (attribute.choices.empty()) return "a string";
@@ -69,7 +69,8 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
 }
 
 std::string invalid_value(const Value& value, const AttributeType& attribute) {
-  return "must be " + expected_of(attribute) + (attribute.secret ? "" : ", got " + shown(value));
+  return "must be " + describe_valid_values(attribute) +
+         (attribute.secret ? "" : ", got " + shown(value));
 }
 
 void FieldReport::error(const Position& at, const std::string& text) const {

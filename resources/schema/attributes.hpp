@@ -11,7 +11,7 @@
 namespace cierzo {
 
 // Describes the valid values for a message: "a string", "an integer from 1 to 65535".
-[[nodiscard]] std::string expected_of(const AttributeType& attribute);
+[[nodiscard]] std::string describe_valid_values(const AttributeType& attribute);
 
 // Converts a scalar to text. Returns none for arrays, hashes and undef.
 [[nodiscard]] std::optional<std::string> scalar_text(const manifests::Value& value);

@@ -75,7 +75,7 @@ class AutoscaleReader : FieldReport {
   // These return `otherwise` if the value is missing or invalid.
   int whole(const Value* value, const std::string& key, int otherwise) {
     if (!value) return otherwise;
-    const auto number = small_number(scalar_text(*value).value_or(""));
+    const auto number = parse_small_number(scalar_text(*value).value_or(""));
     if (!number) reject(*value, key, "must be a number of instances");
     return number.value_or(otherwise);
   }
@@ -185,7 +185,7 @@ class AutoscaleReader : FieldReport {
     policy_.headroom.reset();
     if (text == "auto") return;
     const auto percent =
-        text.ends_with('%') ? small_number(text.substr(0, text.size() - 1)) : std::nullopt;
+        text.ends_with('%') ? parse_small_number(text.substr(0, text.size() - 1)) : std::nullopt;
     if (!percent) return reject(*headroom, "headroom", "must be auto or a percentage such as 25%");
     policy_.headroom = *percent / 100.0;
   }
@@ -307,7 +307,8 @@ std::optional<AutoscalePolicy> read_autoscale(const Entry& field, const RoleName
 
 void check_autoscaled_vms(const ResourceContext& context) {
   for (const auto& [role, spec] : context.resource.roles) {
-    if (spec.autoscale) check_own_vms(context, role, ".autoscale", autoscale_obstacle);
+    if (spec.autoscale)
+      check_role_has_dedicated_vms(context, role, ".autoscale", autoscale_obstacle);
   }
 }
 

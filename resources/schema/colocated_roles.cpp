@@ -68,8 +68,10 @@ std::string names_of(const std::set<RoleName>& roles) {
   return manifests::join(roles, ", ", &RoleName::value);
 }
 
-void check_own_vms(const ResourceContext& context, const RoleName& role, const std::string& field,
-                   std::string (*obstacle)(const Resource&, const RoleName&, const Instance&)) {
+void check_role_has_dedicated_vms(const ResourceContext& context, const RoleName& role,
+                                  const std::string& field,
+                                  std::string (*obstacle)(const Resource&, const RoleName&,
+                                                          const Instance&)) {
   const Resource whole = with_all_slots(context.resource);
   const std::vector<Instance> all = expand(whole, context.type);
   std::map<const Instance*, RoleName> shared;  // With the first of their other roles.

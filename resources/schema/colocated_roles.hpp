@@ -35,8 +35,10 @@ struct ResourceContext {
 
 // Reports the first VM of the role that also has another role, or for which `obstacle` returns a
 // text. `field` is the setting that needs this, as for ResourceContext::error().
-void check_own_vms(const ResourceContext& context, const RoleName& role, const std::string& field,
-                   std::string (*obstacle)(const Resource&, const RoleName&, const Instance&));
+void check_role_has_dedicated_vms(const ResourceContext& context, const RoleName& role,
+                                  const std::string& field,
+                                  std::string (*obstacle)(const Resource&, const RoleName&,
+                                                          const Instance&));
 
 // Reports each address that has two roles of one of the type's exclusive sets.
 void check_exclusive_roles(const ResourceContext& context);

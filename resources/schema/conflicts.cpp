@@ -52,7 +52,7 @@ class Uses {
 
 // Returns the prefix of a role's VM names: "mail-front-end-".
 std::string names_of(const Resource& resource, const RoleName& role) {
-  return resource.name.value + "-" + host_part(role) + "-";
+  return resource.name.value + "-" + role_as_hostname_part(role) + "-";
 }
 
 struct NamedVm {

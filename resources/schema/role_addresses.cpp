@@ -334,7 +334,7 @@ class Reader : FieldReport {
       }
       // Only the first unusable address of a range is reported.
       for (const std::string& address : *range) {
-        const std::string_view why = unusable_address(parse_address(address).value());
+        const std::string_view why = why_address_is_unusable(parse_address(address).value());
         if (why.empty()) continue;
         error(word.at, address + " " + std::string(why));
         break;
@@ -404,7 +404,7 @@ RoleValues read_role_values(const Value& value, const RoleType& role, const File
   Reader reader(role, read_file, report);
   reader.read(value);
   reader.check_count();
-  number_by_names(reader.values.slots);
+  set_positions_from_name_suffixes(reader.values.slots);
   return std::move(reader.values);
 }
 

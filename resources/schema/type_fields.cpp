@@ -11,7 +11,7 @@ using manifests::YamlEntry;
 using manifests::YamlNode;
 using Kind = YamlNode::Kind;
 
-std::optional<int> small_number(const std::string& text) {
+std::optional<int> parse_small_number(const std::string& text) {
   const auto value = manifests::parse_number<int>(text);
   return value >= 0 && value <= 9999 ? value : std::nullopt;
 }
@@ -19,7 +19,7 @@ std::optional<int> small_number(const std::string& text) {
 std::optional<Duration> parse_short_duration(const std::string& text) {
   const std::size_t digits = text.find_first_not_of("0123456789");
   if (digits == std::string::npos) return std::nullopt;
-  const auto number = small_number(text.substr(0, digits));
+  const auto number = parse_small_number(text.substr(0, digits));
   const std::string unit = text.substr(digits);
   if (!number || *number == 0) return std::nullopt;
   if (unit == "ms") return std::chrono::milliseconds(*number);
@@ -40,8 +40,8 @@ manifests::Diagnostic unknown_field(const Position& at, const std::string& what,
   return unknown;
 }
 
-void TypeFields::known_keys(const YamlNode& node, const std::string& where,
-                            const std::vector<std::string>& keys) {
+void TypeFields::check_known_keys(const YamlNode& node, const std::string& where,
+                                  const std::vector<std::string>& keys) {
   for (const YamlEntry& entry : entries(node, where)) {
     if (std::find(keys.begin(), keys.end(), entry.key) != keys.end()) continue;
     const std::string what = where.empty() ? entry.key : where + "." + entry.key;

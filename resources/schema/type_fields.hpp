@@ -19,7 +19,7 @@ namespace cierzo {
                                                   const std::string& text = "unknown field");
 
 // Parses a decimal number from 0 to 9999.
-[[nodiscard]] std::optional<int> small_number(const std::string& text);
+[[nodiscard]] std::optional<int> parse_small_number(const std::string& text);
 // Parses "500ms", "5s" or "2m", but not 0.
 [[nodiscard]] std::optional<Duration> parse_short_duration(const std::string& text);
 
@@ -32,8 +32,8 @@ class TypeFields {
   void error(const manifests::Position& at, const std::string& what, const std::string& expected);
 
   // Checks that the node is a mapping and has no other keys.
-  void known_keys(const manifests::YamlNode& node, const std::string& where,
-                  const std::vector<std::string>& keys);
+  void check_known_keys(const manifests::YamlNode& node, const std::string& where,
+                        const std::vector<std::string>& keys);
   // Returns the entries of a mapping. For another node it reports an error and returns none.
   const std::vector<manifests::YamlEntry>& entries(const manifests::YamlNode& node,
                                                    const std::string& where);

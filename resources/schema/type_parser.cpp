@@ -85,9 +85,9 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
     if (!manifests::is_attribute_name(entry.key) || is_reserved(entry.key)) {
       fields.error(entry.at, at, "invalid or reserved attribute name");
     }
-    fields.known_keys(entry.value, at,
-                      {"kind", "min", "max", "max_from_role", "choices", "default", "required",
-                       "secret", "generate", "summary"});
+    fields.check_known_keys(entry.value, at,
+                            {"kind", "min", "max", "max_from_role", "choices", "default",
+                             "required", "secret", "generate", "summary"});
     if (const YamlNode* kind = entry.value.find("kind")) {
       read_kind(*kind, at, attribute, fields);
     }
@@ -96,7 +96,7 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
       const auto value = manifests::yaml_value(*fallback, fields.diagnostics);
       attribute.fallback = attribute_text(value, attribute);
       if (!attribute.fallback) {
-        fields.error(fallback->at, at + ".default", "must be " + expected_of(attribute));
+        fields.error(fallback->at, at + ".default", "must be " + describe_valid_values(attribute));
       }
     }
     attribute.required = fields.boolean(entry.value, at, "required");
@@ -120,7 +120,7 @@ void read_positive(const YamlNode& node, const std::string& where, const std::st
                    int& value, TypeFields& fields) {
   const YamlNode* found = node.find(key);
   if (!found) return;
-  if (const auto number = small_number(found->text); number && *number >= 1) {
+  if (const auto number = parse_small_number(found->text); number && *number >= 1) {
     value = *number;
   } else {
     fields.error(found->at, where + "." + key, "must be 1 or more, got '" + found->text + "'");
@@ -171,7 +171,7 @@ void read_script(const YamlNode& parent, const std::string& path, const std::str
       const YamlNode* names = node->find(keys.emplace_back("names"));
       if (names) script.names = read_metric_names(*names, where + ".names", fields);
     }
-    fields.known_keys(*node, where, keys);
+    fields.check_known_keys(*node, where, keys);
   }
   if (fields.has_script(script.script, node->at, where)) to = std::move(script);
 }
@@ -192,7 +192,7 @@ std::vector<Edge> read_edges(const YamlNode& node, const std::string& where, Typ
   for (const YamlEntry& entry : fields.entries(node, where)) {
     const std::string at = where + "." + entry.key;
     Edge edge{fields.role(entry.key, entry.at, at), {}, {}};
-    fields.known_keys(entry.value, at, {"join", "leave"});
+    fields.check_known_keys(entry.value, at, {"join", "leave"});
     read_script(entry.value, at, "join", edge.join, fields);
     read_script(entry.value, at, "leave", edge.leave, fields);
     edges.push_back(std::move(edge));
@@ -204,13 +204,13 @@ void read_count(const YamlNode& node, const std::string& where, RoleType& role,
                 TypeFields& fields) {
   const std::string& text = node.text;
   const std::size_t dots = text.find("..");
-  const auto least = small_number(text.substr(0, dots));
+  const auto least = parse_small_number(text.substr(0, dots));
   bool good = least.has_value();
   role.least = least.value_or(1);
   role.most = least;
   if (dots != std::string::npos) {
     const std::string end = text.substr(dots + 2);
-    role.most = small_number(end);
+    role.most = parse_small_number(end);
     good = good && (end.empty() || (role.most && *role.most >= role.least));
   }
   if (!good) {
@@ -221,7 +221,7 @@ void read_count(const YamlNode& node, const std::string& where, RoleType& role,
 
 void read_min_instances(const YamlNode& node, const std::string& where, RoleType& role,
                         TypeFields& fields) {
-  const auto number = small_number(node.text);
+  const auto number = parse_small_number(node.text);
   if (!number || *number > role.least) {
     fields.error(node.at, where + ".min_instances",
                  fmt::format("must be an integer from 0 to {}, the minimum of count, got '{}'",
@@ -238,7 +238,7 @@ std::map<std::string, bool> read_outputs(const YamlNode& node, const std::string
   for (const YamlEntry& entry : fields.entries(node, where)) {
     const std::string at = where + "." + entry.key;
     if (!manifests::is_attribute_name(entry.key)) fields.error(entry.at, at, "invalid output name");
-    fields.known_keys(entry.value, at, {"secret", "summary"});
+    fields.check_known_keys(entry.value, at, {"secret", "summary"});
     outputs[entry.key] = fields.boolean(entry.value, at, "secret");
   }
   return outputs;
@@ -252,7 +252,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   if (!manifests::is_attribute_name(entry.key) || is_reserved(entry.key)) {
     fields.error(entry.at, where, "invalid or reserved role name");
   }
-  fields.known_keys(
+  fields.check_known_keys(
       node, where,
       {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop", "drain",
        "metrics", "health_check", "max_attempts", "member_of", "outputs", "stateful",
@@ -400,8 +400,8 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.files = files;
   type.scripts = files;
   type.scripts.erase("type.yaml");
-  type.digest = sha256(as_parts(files));
-  fields.known_keys(
+  type.digest = sha256(encode_length_prefixed(files));
+  fields.check_known_keys(
       root, "",
       {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles", "composites",
        "fallback_roles", "shared_vms", "roles_in_manifest", "has_seats"});

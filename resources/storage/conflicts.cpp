@@ -127,7 +127,7 @@ std::vector<std::string> find_disk_conflicts(const std::vector<DiskClaimant>& cl
   return finder.find();
 }
 
-HostQuestions questions_for_hosts(const std::vector<const DesiredResource*>& resources) {
+HostQuestions collect_host_queries(const std::vector<const DesiredResource*>& resources) {
   HostQuestions asked;
   std::set<std::string> images;
   for (const DesiredResource* desired : resources) {

@@ -30,7 +30,7 @@ struct HostQuestions {
   std::set<Requirement> requirements{};
   [[nodiscard]] bool empty() const { return sources.empty() && requirements.empty(); }
 };
-[[nodiscard]] HostQuestions questions_for_hosts(
+[[nodiscard]] HostQuestions collect_host_queries(
     const std::vector<const DesiredResource*>& resources);
 
 }  // namespace cierzo

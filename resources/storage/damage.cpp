@@ -17,7 +17,8 @@ std::string warn_of_damage(const InstanceName& name) {
 
 }  // namespace
 
-bool note_findings(ScrubRecord& record, const ResyncFindings& found, const std::string& host) {
+bool record_resync_findings(ScrubRecord& record, const ResyncFindings& found,
+                            const std::string& host) {
   std::vector<SavedResync>& all = record.resyncs;
   if (found.id == 0 || (!all.empty() && found.id < all.back().found.id)) return false;
   if (!all.empty() && found.id == all.back().found.id) {
@@ -86,7 +87,7 @@ std::uint64_t generation_before_damage(const ClusterState& cluster, const Instan
   for (const Observed& seen : cluster.observed) {
     if (seen.primary.findings.id == 0 || seen.name != name) continue;
     if (const HostView* host = find_by(cluster.hosts, &HostView::id, seen.host))
-      note_findings(record, seen.primary.findings, host->name);
+      record_resync_findings(record, seen.primary.findings, host->name);
   }
   for (const SavedResync& one : record.resyncs) {
     if (one.is_open()) return std::max(one.found.id, record.disputed);

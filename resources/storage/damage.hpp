@@ -10,7 +10,8 @@
 namespace cierzo {
 
 // Adds what the primary on `host` reports. Returns false if the record has it already.
-bool note_findings(ScrubRecord& record, const ResyncFindings& found, const std::string& host);
+bool record_resync_findings(ScrubRecord& record, const ResyncFindings& found,
+                            const std::string& host);
 
 // Returns the resyncs that `disk scrub --saved` applies to: the open ones, or else the last.
 [[nodiscard]] std::vector<SavedResync> select_resyncs(const ScrubRecord& record);

@@ -84,7 +84,7 @@ StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std
 
   plan.superseded = {RetentionCause::image_changed, "the image was changed to " + instance.image};
   const DiskSet* earlier = find_newest_retained(disks, RetentionCause::image_changed, &base);
-  if (earlier && is_predecessor(instance, earlier->last)) earlier = nullptr;
+  if (earlier && is_from_deleted_resource(instance, earlier->last)) earlier = nullptr;
   plan.root = earlier ? StartPlan::Root::bring_back : StartPlan::Root::create;
   plan.fresh = !earlier;
   // The TPM may have the keys of the volumes, so it stays with them if there are any.

@@ -105,17 +105,17 @@ class HostStorage {
   virtual void set_owner(const StorageOwner& /*owner*/) {}
   // Fences the instance's VMs, and retains or deletes its disk in the Ceph pool. Succeeds when
   // there is none.
-  [[nodiscard]] virtual Outcome remove_pooled(const InstanceName& /*name*/,
-                                              const RemoveDisk& /*removal*/,
-                                              const RetentionReason& /*reason*/) {
+  [[nodiscard]] virtual Outcome remove_ceph_disk(const InstanceName& /*name*/,
+                                                 const RemoveDisk& /*removal*/,
+                                                 const RetentionReason& /*reason*/) {
     return {};
   }
 };
 
 // A storage driver provides the root disks of one or more kinds (storage_traits.hpp) to a compute
 // driver. The methods declared here throw Refused (resources/os/error.hpp) when they fail. Those
-// that change a disk require that no VM has it, except for note_use(), promise_root_size() and
-// arrived().
+// that change a disk require that no VM has it, except for note_use(), set_root_size_reserved() and
+// finish_incoming_migration().
 class StorageDriver : public HostStorage {
  public:
   // Adds this driver's disks. It fails rather than omit one, because a missing disk is replaced.
@@ -129,7 +129,7 @@ class StorageDriver : public HostStorage {
   }
   // Makes sure that the instance has a root disk, and retains a disk that a new one supersedes.
   virtual void prepare(const StartVm& start, const Image& image) = 0;
-  // Describes the disk that prepare() or expect() provided.
+  // Describes the disk that prepare() or prepare_incoming_migration() provided.
   [[nodiscard]] virtual RootDisk root_disk(const StartVm& start, const Image& image) const = 0;
   // Returns the whole content of a small volume of a RootDisk, which a paused VM may have open.
   [[nodiscard]] virtual std::string read_volume(const VolumeDisk& volume) const = 0;
@@ -147,7 +147,7 @@ class StorageDriver : public HostStorage {
   // Records durably that this incarnation is about to write to the disk.
   virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
   // Called when a running VM has got or lost its `disk_size`. See ClassUsage::promised_bytes.
-  virtual void promise_root_size(const InstanceName& /*name*/, bool /*is_promised*/) {}
+  virtual void set_root_size_reserved(const InstanceName& /*name*/, bool /*is_promised*/) {}
   // Called when the instance's VM has just been stopped. It does not throw.
   virtual void note_stop(const InstanceName& /*name*/) {}
 
@@ -171,7 +171,8 @@ class StorageDriver : public HostStorage {
   [[nodiscard]] virtual BackupSource backup_source(const Instance& instance) const = 0;
   // Returns the qcow2 files of an instance that has no VM, by volume. Returns none unless they are
   // on this host, because another host could otherwise start a VM on them meanwhile.
-  [[nodiscard]] virtual std::map<std::string, std::string> files_to_read(const Instance&) const {
+  [[nodiscard]] virtual std::map<std::string, std::string> files_of_stopped_vm(
+      const Instance&) const {
     return {};
   }
   // Finds the data of a disk whose holes QEMU cannot see, and returns none for any other. `path` is
@@ -189,15 +190,16 @@ class StorageDriver : public HostStorage {
 
   // The source of a live migration: the size of the disk that is copied, as the guest sees it, and
   // its path. The size is zero when this driver has no such disk.
-  [[nodiscard]] virtual std::uint64_t copied_size(const InstanceName& name) const = 0;
-  [[nodiscard]] virtual std::string copied_path(const InstanceName& name) const = 0;
-  // For the destination of a live migration: expect() records durably that a VM is arriving, and
-  // creates an empty disk if the disk is copied. That disk counts as missing until arrived() gives
-  // it the source's id.
-  virtual void expect(const Instance& instance, const Image& image, std::uint64_t bytes) = 0;
-  [[nodiscard]] virtual bool is_expected(const InstanceName& name) const = 0;
-  [[nodiscard]] virtual std::vector<InstanceName> expected() const = 0;
-  virtual void arrived(const InstanceName& name, const std::string& disk_id) = 0;
+  [[nodiscard]] virtual std::uint64_t migrated_disk_size(const InstanceName& name) const = 0;
+  [[nodiscard]] virtual std::string migrated_disk_path(const InstanceName& name) const = 0;
+  // For the destination of a live migration: prepare_incoming_migration() records durably that a VM
+  // is arriving, and creates an empty disk if the disk is copied. That disk counts as missing until
+  // finish_incoming_migration() gives it the source's id.
+  virtual void prepare_incoming_migration(const Instance& instance, const Image& image,
+                                          std::uint64_t bytes) = 0;
+  [[nodiscard]] virtual bool has_incoming_migration(const InstanceName& name) const = 0;
+  [[nodiscard]] virtual std::vector<InstanceName> list_incoming_migrations() const = 0;
+  virtual void finish_incoming_migration(const InstanceName& name, const std::string& disk_id) = 0;
 };
 
 }  // namespace cierzo

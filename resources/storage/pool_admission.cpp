@@ -31,7 +31,7 @@ std::string why_no_host_has_ceph(const Instance& instance, const std::vector<Hos
 
 }  // namespace
 
-bool is_pool_unknown(const ClusterState& cluster) {
+bool is_ceph_pool_unreadable(const ClusterState& cluster) {
   bool has_ceph = false;
   for (const HostView& host : cluster.hosts) {
     if (!StateIndex::answers(host)) continue;

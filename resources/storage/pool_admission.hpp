@@ -8,7 +8,7 @@
 namespace cierzo {
 
 // True when hosts have Ceph, but none can list its disks.
-[[nodiscard]] bool is_pool_unknown(const ClusterState& cluster);
+[[nodiscard]] bool is_ceph_pool_unreadable(const ClusterState& cluster);
 
 // Returns an error if the change needs new or larger disks in the pool, and either no eligible host
 // can use Ceph or the pool is too small. Other changes are accepted while Ceph is down. `before` is

@@ -52,7 +52,7 @@ void erase_replica(ReplicationRecord& record, HostId host) {
 
 // A recovered cluster's terms are above those of its past, and no disk has 2^32 generations.
 std::uint64_t first_trusted_generation(const ClusterState& cluster) {
-  if (!cluster.recovered || ignores_clause(cluster, 6)) return 0;
+  if (!cluster.recovered || is_clause_disabled_for_test(cluster, 6)) return 0;
   return cluster.recovered->first_term.counter << 32;
 }
 
@@ -219,7 +219,8 @@ const HostedReplica* find_complete_replica(const StateIndex& index, const Instan
   const HostedReplica* newest = nullptr;
   for (const HostedReplica& one : index.replicas(name)) {
     if (!one.replica->complete || !StateIndex::answers(*one.host)) continue;
-    if (!newest || age_of(*one.replica) > age_of(*newest->replica)) newest = &one;
+    if (!newest || content_generation_of(*one.replica) > content_generation_of(*newest->replica))
+      newest = &one;
   }
   return newest;
 }

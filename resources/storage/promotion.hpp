@@ -97,7 +97,7 @@ void hand_over(const ClusterState& cluster, const StateIndex& index, DiskRecord&
                                     const Replica& replica, const std::string& disk_id);
 
 // The generation whose content a complete replica has. It is older if a catch-up was undone.
-[[nodiscard]] inline std::uint64_t age_of(const Replica& replica) {
+[[nodiscard]] inline std::uint64_t content_generation_of(const Replica& replica) {
   return replica.base == 0 ? replica.generation : replica.base;
 }
 

@@ -94,7 +94,7 @@ bool is_blank(const DiskRecord& record) {
          record.replication.state == ReplicationState::none && record.last_rewind.empty();
 }
 
-void note_rewind(DiskRecord& record, const Instance& instance, const std::string& event) {
+void note_data_rollback(DiskRecord& record, const Instance& instance, const std::string& event) {
   if (instance.os == GuestOs::windows && instance.stateful) record.last_rewind = event;
 }
 
@@ -128,13 +128,13 @@ const DiskRecord& DiskRecords::of(const Instance& instance) const {
 DiskRecord DiskRecords::derive(const Instance& instance) const {
   const auto stored = cluster_.disk_records.find(instance.name);
   const bool is_stored = stored != cluster_.disk_records.end() &&
-                         !is_predecessor(instance, stored->second.incarnation);
+                         !is_from_deleted_resource(instance, stored->second.incarnation);
   DiskRecord record = is_stored ? stored->second : blank_record(instance.name);
   record.resource = instance.resource;
   ReplicationRecord& replication = record.replication;
   const bool untrusted = replication.generation < first_trusted_generation(cluster_);
   const bool replaced =
-      (record.abandoned || !record.restore.empty()) && !ignores_clause(cluster_, 9);
+      (record.abandoned || !record.restore.empty()) && !is_clause_disabled_for_test(cluster_, 9);
   const bool promotes = replication.state == ReplicationState::promoting;
   if ((has_replica(replication) && (untrusted || replaced)) ||
       (promotes && (untrusted || record.next_host != replication.replica))) {
@@ -142,7 +142,7 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   }
   if (untrusted || replaced) replication.former.clear();
   if (replication.state == ReplicationState::promoting) {
-    follow_promotion(record);
+    apply_promotion_result(record);
     return record;
   }
   // An available disk is retained when it is replaced, and has all the data of its replicas.
@@ -151,7 +151,7 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   const std::string restore = record.restore;
   // The same disk may be restored again after a VM has run.
   if (!restore.empty())
-    note_rewind(record, instance, restore + "-" + to_string(record.incarnation));
+    note_data_rollback(record, instance, restore + "-" + to_string(record.incarnation));
   const HostView* restorer = index_.host(record.restore_host);
   end_finished_steps(record);
   // No report dates a disk in the pool, so the next start would replace the restored one. A host
@@ -166,7 +166,7 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
 }
 
 // Only the new disk counts during a promotion. The former primary may be back with its VM.
-void DiskRecords::follow_promotion(DiskRecord& record) const {
+void DiskRecords::apply_promotion_result(DiskRecord& record) const {
   const HostId to = record.replication.replica;
   const auto is_waiting = [&](const HostedReplica& one) {
     return one.host->id == to && one.replica->generation == record.replication.promoted;
@@ -203,8 +203,9 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   const bool writer_known =
       writer == no_host || (answers(index_.host(writer)) && (!start || start->on != writer));
   std::vector<const Observed*> reports = index_.observed(instance.name);
-  std::erase_if(reports,
-                [&](const Observed* seen) { return is_predecessor(instance, seen->incarnation); });
+  std::erase_if(reports, [&](const Observed* seen) {
+    return is_from_deleted_resource(instance, seen->incarnation);
+  });
   const Observed* newest = nullptr;
   for (const Observed* seen : reports) {
     const bool counts = writer_known || seen->presence != Presence::absent ||
@@ -233,9 +234,10 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   if (host == nullptr) return;
   // A VM that runs with another template or image does not have the declared disks. The last report
   // of an unreachable host must not bring back storage that an administrator has given up.
-  const bool has_declared_disks =
-      newest && newest->host == record.host && (!stored || newest->presence == Presence::present) &&
-      (newest->presence == Presence::absent || has_same_disks(newest->spec, instance.spec));
+  const bool has_declared_disks = newest && newest->host == record.host &&
+                                  (!stored || newest->presence == Presence::present) &&
+                                  (newest->presence == Presence::absent ||
+                                   has_same_external_disks(newest->spec, instance.spec));
   update_identities(instance, *host, has_declared_disks, record.storage);
 }
 
@@ -300,7 +302,8 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
 void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
   // A new VM writes to its own disk alone.
   // (rule 25.2: drop before detach; rule 25.5: keeping old replicas)
-  if (is_new && has_replica(of(instance).replication) && !ignores_clause(cluster_, 2)) {
+  if (is_new && has_replica(of(instance).replication) &&
+      !is_clause_disabled_for_test(cluster_, 2)) {
     DiskRecord& record = edit(instance);
     RecordedReplica current = record.replication.replicas.front();
     if (const auto* available = find_replica_with_all_writes(cluster_, index_, record))
@@ -381,7 +384,7 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
     }
   }
   for (const ExternalDisk& disk : instance.external_disks) {
-    const std::string* identity = identity_on(host, disk.source);
+    const std::string* identity = storage_identity_on(host, disk.source);
     if (identity == nullptr || disk.source == pool_source) continue;
     for (auto [at, end] = writers_->equal_range(*identity); at != end; ++at) {
       const Writer& other = at->second;

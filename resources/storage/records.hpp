@@ -44,7 +44,7 @@ class DiskRecords {
   [[nodiscard]] DiskRecord derive(const Instance& instance) const;
   [[nodiscard]] DiskRecord derive_surplus(DiskRecord record, bool declared) const;
   void apply_reports(const Instance& instance, bool stored, DiskRecord& record) const;
-  void follow_promotion(DiskRecord& record) const;
+  void apply_promotion_result(DiskRecord& record) const;
   void end_finished_steps(DiskRecord& record) const;
   void add_writer(const Instance& instance, bool wanted) const;
 
@@ -59,7 +59,7 @@ class DiskRecords {
 
 // Notes that the instance's data goes back in time, which changes its VM generation ID. `event`
 // must differ from all earlier ones, and be the same in each plan that repeats the step.
-void note_rewind(DiskRecord& record, const Instance& instance, const std::string& event);
+void note_data_rollback(DiskRecord& record, const Instance& instance, const std::string& event);
 
 // True when the VM's guest has filled and mounted all volumes that the instance declares.
 [[nodiscard]] bool has_mounted_volumes(const Observed& vm, const Instance& instance);

@@ -121,7 +121,7 @@ std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,
   const bool is_short = is_short_of_space(policy, space);
   // The space of spare copies is promised to other disks, even if `min_free` is zero.
   if (!oldest || !is_short)
-    return next_spare(disks, is_short || space.free < tight_space(space.total));
+    return next_spare(disks, is_short || space.free < low_headroom_threshold(space.total));
   return Eviction{*oldest, false};
 }
 

@@ -36,7 +36,7 @@ std::string why_unavailable(const std::string& identity) {
   return identity.starts_with(prefix) ? identity.substr(prefix.size()) : "";
 }
 
-const std::string* identity_on(const HostView& host, const std::string& source) {
+const std::string* storage_identity_on(const HostView& host, const std::string& source) {
   if (is_network_source(source)) return &source;
   const std::string* identity = find_value(host.storage, source);
   return identity && !identity->starts_with(unmarked_identity) ? identity : nullptr;
@@ -51,7 +51,7 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
       if (!in_use) continue;
       entry = recorded.emplace(disk.source, local_to(host) + disk.source).first;
     }
-    const std::string* now = identity_on(host, disk.source);
+    const std::string* now = storage_identity_on(host, disk.source);
     if (now != nullptr && !now->empty() && why_unavailable(*now).empty() &&
         (entry->second.starts_with(local_to(host)) ||
          entry->second.starts_with(declared_identity) || now->starts_with(declared_identity) ||
@@ -69,7 +69,7 @@ Reason storage_problem(const Instance& instance, const DiskRecord& record, const
     const auto recorded = record.storage.find(disk.source);
     const bool is_bound = recorded != record.storage.end();
     const bool is_home = is_bound && recorded->second.starts_with(local_to(host));
-    const std::string* on_host = identity_on(host, disk.source);
+    const std::string* on_host = storage_identity_on(host, disk.source);
     if (on_host == nullptr) {
       return {ReasonCode::waiting_for_report,
               "has not reported its storage at " + disk.source + " yet"};
@@ -92,9 +92,9 @@ Reason storage_problem(const Instance& instance, const DiskRecord& record, const
   return {};
 }
 
-const ExternalDisk* find_unreported(const Instance& instance, const HostView& host) {
+const ExternalDisk* find_unreported_external_disk(const Instance& instance, const HostView& host) {
   for (const ExternalDisk& disk : instance.external_disks) {
-    if (identity_on(host, disk.source) == nullptr) return &disk;
+    if (storage_identity_on(host, disk.source) == nullptr) return &disk;
   }
   return nullptr;
 }

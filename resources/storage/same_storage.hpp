@@ -14,7 +14,8 @@ namespace cierzo {
 
 // The identity of the storage behind `source` on the host; nullptr when it has not reported it.
 // The pointer refers to one of the arguments.
-[[nodiscard]] const std::string* identity_on(const HostView& host, const std::string& source);
+[[nodiscard]] const std::string* storage_identity_on(const HostView& host,
+                                                     const std::string& source);
 
 // Brings `recorded` up to date with a host where the instance runs or ran. With `in_use`, it has
 // exactly the declared disks afterwards. A recorded identity changes only where the change cannot
@@ -29,7 +30,8 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
                                      const HostView& host, bool live);
 
 // The first external disk of the instance that the host is yet to report on, or nullptr.
-[[nodiscard]] const ExternalDisk* find_unreported(const Instance& instance, const HostView& host);
+[[nodiscard]] const ExternalDisk* find_unreported_external_disk(const Instance& instance,
+                                                                const HostView& host);
 
 // Returns a sentence for each disk of the template, which no restore or rollback changes.
 [[nodiscard]] std::vector<std::string> describe_unrestored_disks(const Instance& instance);

@@ -41,7 +41,7 @@ std::uint64_t growth_allowance(const SpaceReading& reading) {
 // Only thin data and snapshots need the headroom. A large host that could double them is not low on
 // space, however much of it is reserved or used by others.
 std::uint64_t space_warning(const SpaceReading& reading) {
-  std::uint64_t wanted = tight_space(reading.total);
+  std::uint64_t wanted = low_headroom_threshold(reading.total);
   for (const auto& [user, excess] : reading.excess) wanted += excess;
   return std::min({wanted, reading.total / 10, space_warning_max});
 }
@@ -57,7 +57,9 @@ std::uint64_t space_margin(std::uint64_t total) {
   return std::min(total / 16 >> 20 << 20, space_margin_max);
 }
 
-std::uint64_t tight_space(std::uint64_t total) { return std::min(total / 10, tight_space_max); }
+std::uint64_t low_headroom_threshold(std::uint64_t total) {
+  return std::min(total / 10, tight_space_max);
+}
 
 std::string describe_shortage(const SpaceShortage& shortage) {
   if (!shortage.is_low) return {};
@@ -99,7 +101,8 @@ void SpaceJudge::update_shortage(const SpaceReading& reading, Time now) {
   if (shortage_ && shortage_->is_low) warning += warning / 8;  // The problem must not flap.
   const bool is_full = has_no_space(reading), is_low = is_full || headroom_of(reading) < warning;
   if (is_low) low_until_ = now + shortage_memory;
-  if (headroom_of(reading) < tight_space(reading.total)) tight_until_ = now + shortage_memory;
+  if (headroom_of(reading) < low_headroom_threshold(reading.total))
+    tight_until_ = now + shortage_memory;
   if (is_full) full_until_ = now + shortage_memory;
   if (now >= low_until_) return shortage_.reset();
   shortage_ = SpaceShortage{.directory = reading.directory,

@@ -11,7 +11,7 @@ namespace cierzo {
 [[nodiscard]] std::uint64_t space_margin(std::uint64_t total);
 
 // Returns the headroom below which a host is about to reach its margin.
-[[nodiscard]] std::uint64_t tight_space(std::uint64_t total);
+[[nodiscard]] std::uint64_t low_headroom_threshold(std::uint64_t total);
 
 // Returns the text of a problem with its advice; empty if the shortage has ended.
 [[nodiscard]] std::string describe_shortage(const SpaceShortage& shortage);

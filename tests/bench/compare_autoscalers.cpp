@@ -94,7 +94,7 @@ void compare_on_jobs(const Trace& trace, Duration boot, int processors_per_node)
                               .boot = boot,
                               .max = nodes,
                               .target = static_cast<double>(processors_per_node)};
-  const double unavoidable = unavoidable_wait(trace.jobs, options);
+  const double unavoidable = mean_wait_at_max_instances(trace.jobs, options);
   const auto run = [&](const Scaler& scaler, const std::string& setting) {
     const ReplayResult result = replay_jobs(trace.jobs, options, scaler);
     return to_json(result, result.mean_wait_seconds - unavoidable, setting);

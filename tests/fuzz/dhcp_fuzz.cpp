@@ -16,12 +16,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string request(frame);
   if (size > message_type) request[message_type] = 3;
   LeaseTracker tracker({mac, {"10.0.0.1"}, "10.0.0.0/24"});
-  tracker.see_request(request);
-  tracker.see_reply(frame, {});
+  tracker.handle_dhcp_request(request);
+  tracker.handle_dhcp_reply(frame, {});
   if (const auto lease = tracker.unchecked()) {
     if (!lease->address.starts_with("10.0.0.") || lease->address == "10.0.0.1") std::abort();
     tracker.record_conflict_check(lease->address, "", {});
   }
-  tracker.see_request(frame);
+  tracker.handle_dhcp_request(frame);
   return 0;
 }

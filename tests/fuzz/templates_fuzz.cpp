@@ -23,7 +23,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   input.virtualization = "qemu";
   const std::string xml = domain_xml(input);
   input.instance.grants = needed_grants(input.instance, {{}, {"br0"}});
-  require_granted(xml, input);
+  require_granted_host_access(xml, input);
   const bool named = xml.find("<name>a-server-1</name>") != std::string::npos;
   // The metadata marks a domain as managed by Cierzo.
   const std::size_t ours = xml.find("<cierzo:instance");

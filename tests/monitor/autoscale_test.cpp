@@ -276,7 +276,7 @@ TEST(Replay, AJobWaitsForABootOnlyWhenTheRoleIsCold) {
   EXPECT_EQ(result.jobs, 2);
   EXPECT_EQ(result.jobs_too_wide, 1);
   EXPECT_EQ(result.mean_wait_seconds, 15);
-  EXPECT_EQ(unavoidable_wait(trace.jobs, options), 0);
+  EXPECT_EQ(mean_wait_at_max_instances(trace.jobs, options), 0);
 }
 
 }  // namespace

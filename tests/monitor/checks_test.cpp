@@ -33,16 +33,16 @@ RoleObserved observed(const Checks& checks) {
 }
 
 void run_once(Checks& checks, Kind kind, Time now, const std::string& text = "") {
-  ASSERT_EQ(checks.take_due(configured, now).size(), 1U);
-  checks.finished(server, {kind, text}, now);
+  ASSERT_EQ(checks.take_due_checks(configured, now).size(), 1U);
+  checks.record_check_result(server, {kind, text}, now);
 }
 
 TEST(Checks, AreNotRunBeforeTheirServiceWasStarted) {
   Checks checks;
   checks.set_checks(server_check(1), 0s);
-  EXPECT_TRUE(checks.take_due({}, 10s).empty());
+  EXPECT_TRUE(checks.take_due_checks({}, 10s).empty());
   EXPECT_FALSE(checks.next_due({}).has_value());
-  EXPECT_EQ(checks.take_due(configured, 10s).size(), 1U);
+  EXPECT_EQ(checks.take_due_checks(configured, 10s).size(), 1U);
 }
 
 TEST(Checks, DoNotCountTimeoutsWhileTheHostStallsAndSaySo) {
@@ -59,7 +59,7 @@ TEST(Checks, DoNotCountTimeoutsWhileTheHostStallsAndSaySo) {
         stalls.note_cpu_waits({{"1", waited}}, now);
         if (is_stalled && part == "storage") stalls.note_disk_stall(now);
         Checks::Result result{Kind::failed, "killed"};
-        stalls.excuse_timeout(result, now - 1s);
+        stalls.excuse_timeout_if_host_stalled(result, now - 1s);
         run_once(checks, result.kind, now, result.text);
       }
     };
@@ -106,7 +106,7 @@ TEST(Checks, AreRepeatedSoonWhileTheirRoleIsFailing) {
 TEST(Checks, NoticeTheFirstSuccessAfterAStartSoon) {
   Checks checks;
   checks.set_checks(server_check(2), 0s);
-  checks.started(server, false, 0s);
+  checks.note_service_start(server, false, 0s);
   run_once(checks, Kind::failed, 0s);
   run_once(checks, Kind::failed, 200ms);
   run_once(checks, Kind::passed, 400ms);
@@ -118,7 +118,7 @@ TEST(Checks, NoticeTheFirstSuccessAfterAStartSoon) {
 TEST(Checks, ExtraChecksDoNotShortenTheTimeToStart) {
   Checks checks;
   checks.set_checks(server_check(3), 0s);
-  checks.started(server, false, 0s);
+  checks.note_service_start(server, false, 0s);
   Time now{};
   while (observed(checks).health != Health::failing && now < 1min) {
     now = checks.next_due(configured).value();
@@ -164,10 +164,10 @@ TEST(Checks, AreDueAgainAfterTheirInterval) {
   Checks checks;
   checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::passed, 0s);
-  EXPECT_TRUE(checks.take_due(configured, 1999ms).empty());
+  EXPECT_TRUE(checks.take_due_checks(configured, 1999ms).empty());
   EXPECT_EQ(checks.next_due(configured), Time(2s));
-  EXPECT_EQ(checks.take_due(configured, 2s).size(), 1U);
-  EXPECT_TRUE(checks.take_due(configured, 9s).empty()) << "the check is still running";
+  EXPECT_EQ(checks.take_due_checks(configured, 2s).size(), 1U);
+  EXPECT_TRUE(checks.take_due_checks(configured, 9s).empty()) << "the check is still running";
 }
 
 // One passing check after a restart does not clear the restart count.
@@ -175,19 +175,19 @@ TEST(Checks, CountRestartsUntilTheRoleStaysHealthy) {
   Checks checks;
   checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::failed, 0s);
-  checks.started(server, true, 1s);
+  checks.note_service_start(server, true, 1s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
   run_once(checks, Kind::failed, 1s);
-  checks.started(server, true, 2s);
+  checks.note_service_start(server, true, 2s);
   EXPECT_EQ(observed(checks).restarts, 2);
   for (Time now = 2s; now < 62s; now += 2s) {
     run_once(checks, Kind::passed, now);
     EXPECT_EQ(observed(checks).restarts, 2);
-    EXPECT_FALSE(checks.all_settled(now));
+    EXPECT_FALSE(checks.are_all_roles_stably_healthy(now));
   }
   run_once(checks, Kind::passed, 62s);
   EXPECT_EQ(observed(checks).restarts, 0);
-  EXPECT_TRUE(checks.all_settled(62s));
+  EXPECT_TRUE(checks.are_all_roles_stably_healthy(62s));
 }
 
 // A retry clears the restart count but not the health, so a restart is due at once.
@@ -195,7 +195,7 @@ TEST(Checks, StayFailingAfterARetry) {
   Checks checks;
   checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::failed, 0s);
-  checks.started(server, true, 1s);
+  checks.note_service_start(server, true, 1s);
   run_once(checks, Kind::failed, 1s);
   checks.forget_restarts(RoleName{"other"});
   EXPECT_EQ(observed(checks).restarts, 1);
@@ -209,7 +209,7 @@ TEST(Checks, AFailureRestartsTheHealthyPeriod) {
   Checks checks;
   checks.set_checks(server_check(3), 0s);
   for (const Time now : {0s, 2s, 4s}) run_once(checks, Kind::failed, now);
-  checks.started(server, true, 4s);
+  checks.note_service_start(server, true, 4s);
   for (Time now = 4s; now <= 60s; now += 2s) run_once(checks, Kind::passed, now);
   run_once(checks, Kind::failed, 62s);
   for (Time now = 64s; now < 124s; now += 2s) {
@@ -222,10 +222,10 @@ TEST(Checks, AFailureRestartsTheHealthyPeriod) {
 
 // The role must be healthy for twice its backoff, which grows with each restart.
 TEST(Checks, ManyRestartsAreForgottenLater) {
-  EXPECT_EQ(settled_after(0), 1min);
-  EXPECT_EQ(settled_after(3), 1min);
-  EXPECT_EQ(settled_after(5), 160s);
-  EXPECT_EQ(settled_after(100), 10min);
+  EXPECT_EQ(healthy_time_to_clear_restarts(0), 1min);
+  EXPECT_EQ(healthy_time_to_clear_restarts(3), 1min);
+  EXPECT_EQ(healthy_time_to_clear_restarts(5), 160s);
+  EXPECT_EQ(healthy_time_to_clear_restarts(100), 10min);
 }
 
 TEST(Checks, AlternatingResultsAreFlapping) {
@@ -298,7 +298,7 @@ TEST(Checks, AreUnknownAfterAGuestRestart) {
   Checks checks;
   checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::failed, 0s);
-  checks.started(server, true, 1s);
+  checks.note_service_start(server, true, 1s);
   checks.forget(2s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
   EXPECT_EQ(observed(checks).restarts, 1) << "the restart count is kept";

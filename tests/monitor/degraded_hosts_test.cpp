@@ -149,7 +149,7 @@ TEST(FlapFilter, repeats_are_left_out_but_news_and_the_last_state_are_not) {
   Time now = 1h;
   FlapFilter filter(log, [&] { return now; });
   for (int gap = 0; gap < 50; ++gap, now += 3s) {
-    filter.note_gap("node2");
+    filter.note_host_unreachable("node2");
     filter.add("host", "node2", "node2 is unreachable");
     filter.add("host", "node2", "node2 is online");
     filter.tick();

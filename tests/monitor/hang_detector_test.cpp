@@ -28,7 +28,9 @@ class HangDetectorTest : public testing::Test {
   }
   void fall_silent() { signs_.agent_answers = address_answers_ = false; }
   Phase phase() const { return detector_.silence().phase; }
-  bool hangs() const { return hangs_at(detector_.silence(), {}).value_or(Time::max()) <= now_; }
+  bool hangs() const {
+    return hang_deadline(detector_.silence(), {}).value_or(Time::max()) <= now_;
+  }
 
   Time now_ = 1h;
   HangDetector detector_{now_};

@@ -33,7 +33,7 @@ TEST(PathQuality, a_path_without_answers_is_unknown) {
   PathHistory history;
   for (int i = 0; i < 30; ++i) history.record({{1, 1}});
   EXPECT_FALSE(history.quality());
-  EXPECT_FALSE(history.is_doubtful());
+  EXPECT_FALSE(history.has_recent_probe_loss());
 }
 
 TEST(PathQuality, dropped_jumbo_frames_are_attributed_without_a_report_of_their_host) {

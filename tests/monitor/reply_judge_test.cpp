@@ -42,9 +42,9 @@ TEST_F(ReplyJudgeTest, AGuestThatHangsDuringACheckHasShownNoSignOfLife) {
   EXPECT_EQ(judge_.judge({"a"}, check, {Reply::failed, "no response"}, circumstances_, now_).kind,
             Verdict::failed);
   EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
-  EXPECT_FALSE(judge_.deserves_reboot({"a"}, now_));
+  EXPECT_FALSE(judge_.should_try_reboot_before_reset({"a"}, now_));
   judge("a", Reply::failed);
-  EXPECT_TRUE(judge_.deserves_reboot({"a"}, now_));
+  EXPECT_TRUE(judge_.should_try_reboot_before_reset({"a"}, now_));
 }
 
 TEST_F(ReplyJudgeTest, AnArpReplyIsASignOfLifeOnlyIfItFollowsTheFirstFailure) {
@@ -52,10 +52,10 @@ TEST_F(ReplyJudgeTest, AnArpReplyIsASignOfLifeOnlyIfItFollowsTheFirstFailure) {
   judge("a", Reply::passed);
   judge("a", Reply::no_reply);
   judge("a", Reply::no_reply);
-  EXPECT_FALSE(judge_.deserves_reboot({"a"}, now_));
+  EXPECT_FALSE(judge_.should_try_reboot_before_reset({"a"}, now_));
   circumstances_.address_probed = now_;
   EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
-  EXPECT_TRUE(judge_.deserves_reboot({"a"}, now_));
+  EXPECT_TRUE(judge_.should_try_reboot_before_reset({"a"}, now_));
 }
 
 TEST_F(ReplyJudgeTest, SilenceCountsOnlyOnceAnotherGuestHasReplied) {

@@ -330,7 +330,7 @@ std::string Scenario::begin(const test::Command& command) {
   options.clock_error = [this](HostId id) { return clock_errors_[id]; };
   options.scaling_program = [this](const std::string& json) {
     program_input_ = json;
-    const auto count = small_number(program_prints_);
+    const auto count = parse_small_number(program_prints_);
     return ProgramCount{count, count ? "" : "the program printed " + program_prints_};
   };
   options.receive_notification = std::bind_front(&Scenario::receive_notification, this);

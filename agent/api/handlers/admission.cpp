@@ -366,7 +366,7 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
     if (is_new && !desired.resource->imported_from.empty())
       problem = "the first apply copies the imported boot disk to the image " + instance.image;
     for (const HostView& host : hosts) {
-      const std::string why = unusable_image(host, instance.image);
+      const std::string why = why_image_is_unusable(host, instance.image);
       if (why.empty()) continue;
       problem = host.name + " cannot use the image " + instance.image + ": " + why;
       break;
@@ -461,7 +461,7 @@ void check_disks(const DesiredResource* before, const DesiredResource& after, co
 
 void admit_stateful(Resource& resource, const Type& type, const Resource* stored,
                     const Places& places, std::vector<std::string>& errors) {
-  for (const RoleName& role : choose_stateful(resource, type, stored)) {
+  for (const RoleName& role : apply_stateful_defaults(resource, type, stored)) {
     errors.push_back(
         setting_place(places, role.value) + path_of(resource) + role.value +
         ": the role is stateful, but autoscaling, overflow and a standby without "
@@ -565,7 +565,7 @@ HostQuestions storage_to_probe(const Declarations& request, const Desired& desir
     if (type) requested.push_back(make_desired(std::make_shared<const Resource>(resource), type));
   }
   for (const DesiredResource& one : requested) all.push_back(&one);
-  return questions_for_hosts(all);
+  return collect_host_queries(all);
 }
 
 OperatorAllowances operator_allowances(const Config& config, const ClusterAddresses& addresses) {

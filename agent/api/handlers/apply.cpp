@@ -230,9 +230,9 @@ struct Admission {
     }
     questions = storage_to_probe(requested, desired);
     for (const DesiredResource& resource : made.resources) {
-      questions.requirements.merge(route_questions(resource));
+      questions.requirements.merge(route_requirements_of(resource));
       if (!identity.resources.empty() && !questions.disks.empty())
-        questions.sources.merge(list_read_files(resource, allowed));
+        questions.sources.merge(list_files_read_by_vms(resource, allowed));
     }
   }
 
@@ -243,7 +243,7 @@ struct Admission {
     const DesiredResource* stored = desired.find(resource.name);
     std::set<std::string> images;
     for (const Instance& vm : changed.instances) {
-      if (has_host_image(resource, vm)) images.insert(vm.image);
+      if (has_non_cloud_image(resource, vm)) images.insert(vm.image);
       images.insert(vm.cdroms.begin(), vm.cdroms.end());
     }
     for (const std::string& image : images) {

@@ -343,7 +343,7 @@ std::optional<ApiResponse> refuse_host_access(const RestoreInput& input,
   const std::string digest = sha256(keys).substr(0, 16);
   const bool is_admin = input.role == Role::admin;
   if (access.empty() || (is_admin && input.request.accept() == digest)) return std::nullopt;
-  const bool is_import = is_only_import(access);
+  const bool is_import = has_only_import_accesses(access);
   const std::string what = is_import ? " is of an imported VM, which needs an admin's consent"
                                      : " uses files, devices or programs of the hosts";
   const std::string condition = is_import ? "if that import belongs to this resource"
@@ -445,7 +445,7 @@ Verdict decide_restore(const RestoreInput& input, const election::Catalog&) {
                                             input.cluster);
   if (!error.empty()) return invalid_fields({{"first_address", error}}, copy_address_advice, 409);
   if (target != nullptr) {
-    name_after_target(resource, *target->resource, !input.rows.backups(0).other_cluster());
+    match_vm_names_to_target(resource, *target->resource, !input.rows.backups(0).other_cluster());
   }
   const DesiredResource source =
       make_desired(std::make_shared<const Resource>(resource), stored->type);
@@ -460,7 +460,7 @@ Verdict decide_restore(const RestoreInput& input, const election::Catalog&) {
         "; make sure that its VMs no longer run with the same addresses");
   }
   if (target != nullptr) return restore_into(input, source, *target, listed, names, answer);
-  if (const std::string warning = describe_disconnection(source); !warning.empty())
+  if (const std::string warning = describe_link_down_warning(source); !warning.empty())
     answer.add_warnings(warning);
   if (auto refusal = refuse_host_access(input, source, listed.id())) return *refusal;
   const std::string expired = describe_expiry(resource, input.now);

@@ -89,7 +89,7 @@ std::set<std::string> users_of(const ClusterState& cluster, const std::string& c
     const DesiredResource& desired = *declared;
     if (is_forced && desired.resource->ensure == Ensure::absent) continue;
     for (const auto& [name, role] : desired.resource->roles) {
-      if (overflow_to(role.overflow, cloud)) names.insert(desired.resource->name.value);
+      if (find_overflow_for_cloud(role.overflow, cloud)) names.insert(desired.resource->name.value);
     }
   }
   for (const auto& [name, launch] : cluster.cloud.launches) {

@@ -80,7 +80,7 @@ ClusterState with_resources(ClusterState cluster, const std::vector<DesiredResou
       cluster.desired.insert(at, resource);
     }
   }
-  attribute_to_present_names(cluster);
+  replace_former_names(cluster);
   return cluster;
 }
 

@@ -320,7 +320,7 @@ class Describer {
       if (seen.host == it.id && disk_alone) disks.push_back(seen.name.value);
     }
     fact("", "disks without a VM", manifests::join(disks, ", "));
-    fact("", "replication", it.problem_with(Capability::replication));
+    fact("", "replication", it.why_capability_is_missing(Capability::replication));
     fact("", "replicas", manifests::join(it.replicas, ", ", [&](const Replica& replica) {
            return replica.instance.value + " (" + describe_replica(cluster_, it, replica) + ")";
          }));

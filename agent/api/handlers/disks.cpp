@@ -50,9 +50,9 @@ void add_replicas(const ClusterState& cluster, const std::vector<HostFacts>& hos
 // True when another host with the same Ceph pool does not list the disk. Hosts read the pool at
 // different times, and a disk that was just restored or purged must not be shown again.
 bool is_disputed(const ClusterState& cluster, const HostView& lister, const RetainedDisk& disk) {
-  const std::string* pool = identity_on(lister, pool_source);
+  const std::string* pool = storage_identity_on(lister, pool_source);
   return pool && std::ranges::any_of(cluster.hosts, [&](const HostView& other) {
-           const std::string* own = identity_on(other, pool_source);
+           const std::string* own = storage_identity_on(other, pool_source);
            const bool is_fresher = own && (*own == *pool || !why_unavailable(*pool).empty()) &&
                                    own->starts_with("rbd:");
            return StateIndex::answers(other) && is_fresher && !find_retained(&other, disk.id);

@@ -61,7 +61,7 @@ void reply_or_await_event(const Call& call, const EventsView& view) {
   const auto now = call.guard([later, has_woken = std::make_shared<bool>(false)] {
     if (!std::exchange(*has_woken, true)) get_events(later);
   });
-  const std::uint64_t waiting = call.events.on_next(now);
+  const std::uint64_t waiting = call.events.call_on_next_event(now);
   call.executor.after(call.target.wait, [&events = call.events, waiting, now] {
     events.forget(waiting);
     now();

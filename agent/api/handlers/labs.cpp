@@ -96,7 +96,7 @@ void admit_labs(Declarations& request, const Desired& desired, std::int64_t now,
     if (stored == nullptr) continue;
     const std::string title = value_or(request.places, lab.name.value).title;
     const std::string place = title.empty() ? "" : title + ": ";
-    const std::string renaming = find_renaming(*stored->resource, lab);
+    const std::string renaming = describe_loss_of_all_seat_disks(*stored->resource, lab);
     if (!renaming.empty() && !request.new_disks) {
       errors.push_back(place + subject + ": " + renaming +
                        ". Keep the old names, give a renamed role its `renamed_from`, or add "

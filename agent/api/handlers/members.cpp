@@ -20,14 +20,14 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
   std::set<std::string> names;
   for (const Observed& observed : cluster.observed) {
     const bool ran = observed.host == lost.id && observed.presence != Presence::absent;
-    if (ran && may_run_on(lost, observed)) {
+    if (ran && may_still_run_on(lost, observed)) {
       names.insert(observed.name.value);
     }
   }
   for (const InFlight& sent : cluster.in_flight) {
     const auto* start =
         sent.action.on == lost.id ? std::get_if<StartVm>(&sent.action.work) : nullptr;
-    if (start != nullptr && may_run_on(lost, start->instance)) {
+    if (start != nullptr && may_still_run_on(lost, start->instance)) {
       names.insert(sent.action.instance.value);
     }
   }
@@ -39,7 +39,7 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
   for (const DesiredResource* declared : cluster.declared()) {
     const DesiredResource& desired = *declared;
     for (const Instance& instance : desired.instances) {
-      if (may_run_on(lost, instance)) names.insert(instance.name.value);
+      if (may_still_run_on(lost, instance)) names.insert(instance.name.value);
     }
   }
   return names;

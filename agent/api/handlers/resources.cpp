@@ -234,9 +234,10 @@ void plan_deletion(const Call& call, Leader&) {
       PlanView view;
       ChangeRow& row = *view.add_changes() = change_row(resource.name.value, ChangeKind::removed);
       const DesiredResource deleted =
-          stored.is_outline ? make_outline(std::make_shared<const Resource>(resource), stored.type,
-                                           stored.outputs, cluster.disk_records)
-                            : expand_changed(stored, resource);
+          stored.is_outline
+              ? make_quarantine_outline(std::make_shared<const Resource>(resource), stored.type,
+                                        stored.outputs, cluster.disk_records)
+              : expand_changed(stored, resource);
       add_preview(stored, deleted, cluster, row);
       return ApiResponse{200, to_json(view)};
     };

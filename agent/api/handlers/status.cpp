@@ -164,7 +164,7 @@ void collect_status(const Call& call, Leader& leader, LossForecasts forecasts,
     for (ResourceRow& row : *view->mutable_resources()) {
       if (const auto* one = find_value(recoveries, {row.name()})) *row.mutable_recovery() = *one;
     }
-    view->set_failover_hosts(losses_to_survive(*now));
+    view->set_failover_hosts(host_losses_to_survive(*now));
     if (forecasts == LossForecasts::all) *view->mutable_next_loss() = next_loss_view(facts, *now);
     const Reason reserve = missing_failover_capacity(std::move(*now));
     view->set_failover_capacity(reserve.text);

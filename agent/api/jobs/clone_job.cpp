@@ -172,7 +172,7 @@ class CloneDecision {
     append(*answer_.mutable_warnings(), abridge_warnings(assigned.warnings));
     if (!assigned.wait_reason.empty())
       answer_.add_warnings("the clone has to wait: " + assigned.wait_reason);
-    const std::string disconnection = describe_disconnection(copy);
+    const std::string disconnection = describe_link_down_warning(copy);
     answer_.set_disconnected(!disconnection.empty());
     if (answer_.disconnected()) answer_.add_warnings(disconnection);
     answer_.set_message(

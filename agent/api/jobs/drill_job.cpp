@@ -33,7 +33,7 @@ std::string choose_drill_host(ClusterState& cluster, const ResourceName& resourc
           *lost.begin();
     return true;
   };
-  (void)assume_each_lost(cluster, losses, rank);
+  (void)simulate_each_host_loss(cluster, losses, rank);
   return ranked.empty() ? "" : find_by(cluster.hosts, &HostView::id, ranked.rbegin()->second)->name;
 }
 

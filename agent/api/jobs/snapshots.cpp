@@ -169,8 +169,8 @@ void preview_rollback(const SnapshotRows& rows, const jobs::Job& job, const jobs
                       const RollbackPlan& planned, SnapshotAnswer& answer) {
   const std::string& resource = target.resource();
   const std::string& only = job.only_instance();
-  const bool runs =
-      rows.cluster.ensure_of(*find_declared(rows.cluster, resource), {only}) == Ensure::running;
+  const bool runs = rows.cluster.desired_state_of(*find_declared(rows.cluster, resource), {only}) ==
+                    Ensure::running;
   const std::string whose =
       only.empty() ? counted(planned.instances.size(), "instance") + " of " + resource : only;
   const char* const restarts =

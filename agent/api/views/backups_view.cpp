@@ -44,7 +44,8 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
   const std::string& name = desired.resource->name.value;
   BackupSummary summary;
   if (const auto& policy = desired.resource->backup) summary.set_repository(policy->repository);
-  for (const RoleName& role : unprotected_roles(desired)) summary.add_unprotected_roles(role.value);
+  for (const RoleName& role : roles_without_scheduled_backup(desired))
+    summary.add_unprotected_roles(role.value);
   const backup::History history = value_or(records.histories, name);
   const auto age = [now](std::int64_t at) {
     return static_cast<double>(std::max<std::int64_t>(now - at, 0));

@@ -89,7 +89,7 @@ void add_degradation(api::HostRow& row, const DegradedRecords& degraded) {
   row.set_healthy(false);
   add_reason(row, api::HostReason::degraded,
              "degraded: " + record->measurement + ". It is used again after " +
-                 format_duration(quiet_period(*record)) +
+                 format_duration(required_fault_free_time(*record)) +
                  " without a fault; after a repair, run: agentctl host undrain " + row.name());
 }
 

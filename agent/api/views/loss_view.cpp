@@ -154,7 +154,7 @@ api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason
 api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
                         const std::set<HostId>& lost) {
   ClusterState assumed = cluster;
-  const std::vector<LossEffect> effects = assume_lost(cluster, lost);
+  const std::vector<LossEffect> effects = simulate_host_loss(cluster, lost);
   api::LossView view = judge_loss(facts, assumed, lost, effects);
   const RecoveryPredictor predictor(cluster);
   const std::string hosts = manifests::join(view.hosts(), " and ");
@@ -191,15 +191,15 @@ std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& f
     if (kept.second.keep_worst(one)) kept.first = host;
   };
   const RecoveryPredictor predictor(cluster);
-  (void)assume_each_lost(cluster, losses,
-                         [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
-                           const auto tried = untried.extract(*lost.begin());
-                           for (const auto& [name, one] :
-                                predict_recoveries(facts, cluster, predictor, lost, effects)) {
-                             if (tried.mapped().contains(name)) consider(name, tried.key(), one);
-                           }
-                           return true;
-                         });
+  (void)simulate_each_host_loss(
+      cluster, losses, [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
+        const auto tried = untried.extract(*lost.begin());
+        for (const auto& [name, one] :
+             predict_recoveries(facts, cluster, predictor, lost, effects)) {
+          if (tried.mapped().contains(name)) consider(name, tried.key(), one);
+        }
+        return true;
+      });
   for (const auto& [host, names] : untried) {
     for (const ResourceName& name : names)
       consider(name, host, {RecoveryTimeline::State::unknown, too_many_losses});
@@ -223,11 +223,11 @@ std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& f
 
 api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster) {
   using api::Survival;
-  const int number = losses_to_survive(cluster);
+  const int number = host_losses_to_survive(cluster);
   if (number <= 0) return {};
   const auto losses = list_next_losses(facts, static_cast<std::size_t>(number));
   std::string fatal;
-  const bool is_complete = assume_each_lost(
+  const bool is_complete = simulate_each_host_loss(
       cluster, losses, [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
         const api::LossView loss = judge_loss(facts, cluster, lost, effects);
         if (!loss.survives()) fatal = describe_fatal_loss(loss);

@@ -22,7 +22,7 @@ struct FailoverFacts {
 [[nodiscard]] api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
                                       const std::set<HostId>& lost);
 
-// Tries every loss of losses_to_survive() further hosts. Leaves `cluster` as it was.
+// Tries every loss of host_losses_to_survive() further hosts. Leaves `cluster` as it was.
 [[nodiscard]] api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster);
 
 // Predicts each resource's recovery from the worst loss of one host, or only that of the named

@@ -150,7 +150,7 @@ int run_simulate(Context& context, const SimulateOptions& options) {
   view.set_role(chosen.role.value);
   view.set_policy(to_string(policy));
   if (has_jobs) {
-    const double added = result.mean_wait_seconds - unavoidable_wait(trace.jobs, replay);
+    const double added = result.mean_wait_seconds - mean_wait_at_max_instances(trace.jobs, replay);
     view.set_added_wait_s(std::round(added * 100) / 100);
   }
   if (policy.warm > 0) context.err << "warning: the simulation ignores the warm pool\n";

@@ -45,7 +45,7 @@ std::optional<DirectKernel> trusted_kernel(const Context& context,
   const std::string sidecar = options.source + ".yaml";
   if (!fs::exists(sidecar)) return std::nullopt;
   if (options.sidecar || fs::equivalent(fs::absolute(sidecar).parent_path(), images))
-    return kernel_beside(options.source);
+    return read_sidecar_kernel(options.source);
   Waiting(context, {})
       .print_line("warning: " + sidecar +
                   " is ignored; to use its kernel, add --sidecar and another --name");

@@ -33,7 +33,7 @@ std::set<RoleName> covered_roles(const DesiredResource& desired) {
 std::set<std::string> base_images(const DesiredResource& desired) {
   std::set<std::string> images;
   for (const Instance* instance : desired.instances_and_surplus()) {
-    if (storage_traits(instance->disk).managed && has_host_image(*desired.resource, *instance))
+    if (storage_traits(instance->disk).managed && has_non_cloud_image(*desired.resource, *instance))
       images.insert(instance->image);
     images.insert(instance->cdroms.begin(), instance->cdroms.end());
   }
@@ -132,7 +132,8 @@ Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
   for (const FreeCapacity& capacity : ledger.all()) {
     const HostView& host = *capacity.host;
     if (!pool_rank(instance, host)) continue;
-    Reason problem = vm && host.id == home ? Reason{} : cannot_take_with_image(capacity, instance);
+    Reason problem =
+        vm && host.id == home ? Reason{} : why_host_cannot_run_given_image(capacity, instance);
     // A shared disk may not exist until it is restored.
     if (problem.empty() && storage_traits(instance.disk).managed)
       problem = ledger.storage_problem(instance, host);
@@ -286,7 +287,7 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
     const bool boots = vm->readiness == Readiness::booting && vm->guest_error.empty() &&
                        cluster.now - vm->since < usual_boot_time;
     if (vm->run != RunState::running) return wait_for(name + " is not running");
-    if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
+    if (boots && needs_guest_commands(desired, instance)) return wait_for(name + " is booting");
     const bool syncs = syncing_replica(record.replication) || !vm->primary.is_settled();
     if (syncs && !(is_backup && sync_allows_backup(index, *vm))) {
       return wait_for("the replica of " + name + " is being synchronized");
@@ -295,7 +296,7 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
     part.set_running(true);
     return {{part}};
   }
-  if (cluster.ensure_of(desired, instance.name) == Ensure::running)
+  if (cluster.desired_state_of(desired, instance.name) == Ensure::running)
     return wait_for(name + " is not running");
   if (storage_traits(instance.disk).survives_host_loss) {
     return give_up(name +
@@ -384,7 +385,7 @@ int count_outdated_disks(const ClusterState& cluster, const DesiredResource& des
   return static_cast<int>(std::ranges::count_if(desired.instances, [&](const Instance& instance) {
     const Observed* vm = index.copies(instance).current_vm();
     if (!is_backed_up(instance, roles) || !vm || !vm->spec.is_known()) return false;
-    return vm->spec.image != instance.image || !has_same_disks(vm->spec, instance.spec) ||
+    return vm->spec.image != instance.image || !has_same_external_disks(vm->spec, instance.spec) ||
            !has_same_volumes(vm->spec, instance.spec);
   }));
 }

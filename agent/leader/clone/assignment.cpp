@@ -65,7 +65,7 @@ std::string clone_host_problem(const ClusterState& cluster, const CapacityLedger
   if (!pool_rank(copy, host)) return "is not in its pool";
   const Reason lack =
       disk_space_problem(capacity, copy.storage_class, ledger.disk_needed(copy, host.id));
-  return lack.empty() ? cannot_take(capacity, copy).text : lack.text;
+  return lack.empty() ? why_host_cannot_run(capacity, copy).text : lack.text;
 }
 
 // Returns the first of the candidates whose host can take the copy.
@@ -98,7 +98,8 @@ Assignment locate_for_copy(const ClusterState& cluster, const DesiredResource& s
   located.warnings.clear();
   if (!located.wait_reason.empty()) return located;
   if (located.parts.size() > 1) located.parts.resize(1);  // The others are replicas.
-  if (storage_traits(vm.disk).pooled && cluster.ensure_of(source, vm.name) == Ensure::stopped)
+  if (storage_traits(vm.disk).pooled &&
+      cluster.desired_state_of(source, vm.name) == Ensure::stopped)
     located.parts = find_pool_readers(cluster, vm);
   for (backup::Part& part : located.parts) part.set_source(vm.name.value);
   return located;

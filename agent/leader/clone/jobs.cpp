@@ -20,8 +20,8 @@ std::string find_started_source(const ClusterState& cluster, const jobs::Job& jo
   const DesiredResource& source = *find_declared(cluster, job.clone().source());
   for (const backup::Part& part : job.parts()) {
     const Instance* vm = find_instance(source, part.source());
-    if (vm && uses_pool(*vm) && !part.running() && job.clone().snapshot().empty() &&
-        cluster.ensure_of(source, vm->name) == Ensure::running)
+    if (vm && uses_ceph_pool(*vm) && !part.running() && job.clone().snapshot().empty() &&
+        cluster.desired_state_of(source, vm->name) == Ensure::running)
       return part.source() + " was started meanwhile";
   }
   return {};

@@ -56,7 +56,8 @@ class AutoscaleController final : public Controller {
         if (status.policy != policy) tracked_.erase(key);  // A new policy waits like a new leader.
         status.policy = policy;
         status.reading = read_scaling_input(cluster, *index, i, role);
-        tracked_[key].has_unlaunched = !find_unlaunched(cluster, resource, role).empty();
+        tracked_[key].has_unlaunched =
+            !find_unlaunched_cloud_instances(cluster, resource, role).empty();
         if (policy.running) tracked_[key].loaded = count_loaded_instances(cluster, *index, i, role);
       }
     }

@@ -38,7 +38,7 @@ ProgramCount run_scaling_program(const std::string& directory, const std::string
   line.erase(line.find_last_not_of(" \t\r\n") + 1);
   line.erase(0, line.rfind('\n') + 1);
   line.erase(0, line.find_first_not_of(" \t"));
-  if (const auto count = small_number(line)) return {count};
+  if (const auto count = parse_small_number(line)) return {count};
   return {{}, path + " must print a count from 0 to 9999, but printed: " + printed};
 }
 

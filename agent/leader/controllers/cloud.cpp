@@ -258,7 +258,7 @@ class CloudController final : public Controller {
       for (const CloudLaunch* stored : find_overdue_deletions(poll)) {
         const CloudLaunch* planned = find_launch(cluster, stored->instance);
         if (planned && *planned == *stored && find_unchanged(stored->instance) &&
-            can_set_aside(cluster, *stored))
+            can_replace_undeleted_launch(cluster, *stored))
           rename(stored->instance, as_undeleted(*stored, host_.wall_seconds()), "can delete it");
       }
     }
@@ -278,7 +278,7 @@ class CloudController final : public Controller {
       const CloudLaunch* stored = find_unchanged(name);
       if (cluster.now < since + failing_cloud_timeout || !stored || stored->phase != launch.phase)
         continue;
-      switch (next_escape_step(cluster, launch)) {
+      switch (next_step_off_failing_cloud(cluster, launch)) {
         case EscapeStep::none:
           break;
         case EscapeStep::give_up: {
@@ -299,7 +299,7 @@ class CloudController final : public Controller {
     const auto desired = leader_.desired().resources().find(launch.resource);
     if (desired == leader_.desired().resources().end()) return nullptr;
     const Overflow* overflow =
-        overflow_to(desired->second.resource->role(launch.role).overflow, launch.cloud);
+        find_overflow_for_cloud(desired->second.resource->role(launch.role).overflow, launch.cloud);
     const auto cloud = stored_.clouds.find(launch.cloud);
     if (!overflow || cloud == stored_.clouds.end()) return nullptr;
     History& history = history_of(launch.instance, *overflow);
@@ -364,7 +364,7 @@ class CloudController final : public Controller {
     if (cloud == stored_.clouds.end()) return forget(launch);
     LaunchProgress& progress = progress_of(launch, cloud->second);
     if (progress.calling) return;
-    const LaunchCall needed = needed_call(launch, progress);
+    const LaunchCall needed = next_cloud_call(launch, progress);
     if (!progress.may_exist && launch.phase == LaunchPhase::terminating) {
       LaunchUpdate never_launched{launch};
       never_launched.launch.phase = LaunchPhase::terminated;
@@ -400,11 +400,11 @@ class CloudController final : public Controller {
     progress.last_reply = context_.now();
     LaunchUpdate update{launch};
     if (made == LaunchCall::launch) {
-      update = take_launch_reply(launch, reply, progress, host_.wall_seconds());
+      update = apply_launch_reply(launch, reply, progress, host_.wall_seconds());
     } else if (reply.ok()) {
       progress.termination_accepted = true;
       if (!reply.instances.empty())
-        update = take_sighting(launch, reply.instances.front(), host_.wall_seconds());
+        update = apply_reported_instance(launch, reply.instances.front(), host_.wall_seconds());
     }
     const bool is_known = made == LaunchCall::launch && !launch.id.empty();  // From a listing.
     const bool is_retried =
@@ -498,7 +498,7 @@ class CloudController final : public Controller {
       if (launch.cloud != name) continue;
       LaunchProgress& progress = progress_of(launch, cloud->second);
       if (reply.ok()) {
-        take(launch, take_listing(launch, reply, progress, began, host_.wall_seconds()));
+        take(launch, apply_cloud_listing(launch, reply, progress, began, host_.wall_seconds()));
         take(launch, end_if_stuck(launch, cloud->second, host_.wall_seconds()));
         if (launch.phase == LaunchPhase::terminating && progress.mode == LaunchMode::at_most_once)
           poll.ending_since[launch.request.token] =

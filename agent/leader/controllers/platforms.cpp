@@ -20,7 +20,9 @@ class PlatformController final : public Controller {
                   .value_or(PlatformRecord{});
   }
 
-  void observe(ClusterState& cluster) const override { recall_platforms(stored_, cluster.hosts); }
+  void observe(ClusterState& cluster) const override {
+    apply_recorded_platforms(stored_, cluster.hosts);
+  }
 
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
     // A write voids the next plan, and nothing here is urgent. (rule 30: outdated plans)

@@ -40,7 +40,7 @@ void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
   for (const auto& [name, one] : desired_.quarantined()) {
     if (!one.is_inert) resources.push_back(&one.desired);
   }
-  declared_ = questions_for_hosts(resources);
+  declared_ = collect_host_queries(resources);
   refresh_questions();
 }
 

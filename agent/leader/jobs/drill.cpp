@@ -80,7 +80,7 @@ class DrillJobs final : public JobKind {
       const InstanceStatus* row = find_by(rows, &InstanceStatus::name, name);
       const Observed* vm = index.may_run(name);
       DrillProgress one{Stage::killing, "has not been killed yet"};
-      if (!instance || !row || cluster.ensure_of(*desired, name) != Ensure::running ||
+      if (!instance || !row || cluster.desired_state_of(*desired, name) != Ensure::running ||
           !cluster.find_drill(name)) {
         one = {Stage::failed, "was stopped, moved or removed in the meantime"};
       } else if (const RequestOutcome* refused = find_value(plan.requests, name)) {

@@ -225,7 +225,7 @@ void Scrubs::record_findings(JobRound& round) const {
     const DiskRecord* disk = find_value(round.deps.desired.disk_records(), name);
     ScrubRecord record = value_or(records_, name);
     if (!disk || disk->replication.state == ReplicationState::none ||
-        !note_findings(record, reported.found, reported.host))
+        !record_resync_findings(record, reported.found, reported.host))
       continue;
     store_scrub_record(round, name.value, record);
     deps_.events.add(

@@ -28,7 +28,8 @@ Assignment refuse_rehearsal(std::string why) {
 bool has_former_disk(const ClusterState& cluster, const Instance& vm) {
   return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
     return std::ranges::any_of(host.retained, [&](const RetainedDisk& disk) {
-      return disk.instance == vm.name && disk.image == vm.image && !is_predecessor(vm, disk.last);
+      return disk.instance == vm.name && disk.image == vm.image &&
+             !is_from_deleted_resource(vm, disk.last);
     });
   });
 }
@@ -47,7 +48,7 @@ Assignment locate_kept_disks(const ClusterState& cluster, const StateIndex& inde
     const bool keeps_root =
         was && vm.image == (seen && seen->spec.is_known() ? seen->spec.image : was->image);
     const auto is_kept = [&](const auto& volume) { return vm.volumes.contains(volume.first); };
-    if (!was || uses_pool(*was) != uses_pool(vm) ||
+    if (!was || uses_ceph_pool(*was) != uses_ceph_pool(vm) ||
         (!keeps_root && std::ranges::none_of(declared_volumes(was->volumes), is_kept))) {
       if (has_former_disk(cluster, vm) ||
           (!was && std::ranges::any_of(index.observed(vm.name), &Observed::overlay)))
@@ -81,7 +82,7 @@ std::string sandbox_host_problem(const FreeCapacity& capacity, const DesiredReso
     is_in_pool = is_in_pool || pool_rank(vm, host).has_value();
     vm.memory_kib = 0;
     vm.vcpus = 0;
-    if (const Reason problem = cannot_take_with_image(capacity, vm); !problem.empty())
+    if (const Reason problem = why_host_cannot_run_given_image(capacity, vm); !problem.empty())
       return problem.text;
   }
   return is_in_pool ? "" : "is not in the pool";
@@ -172,8 +173,9 @@ std::string find_rehearsal_obstacle(const DesiredResource& changed) {
     return "it has more than " + counted(rehearsed_stateful_vms_max, "stateful VM");
   for (const Instance& vm : changed.instances) {
     const std::string& name = vm.name.value;
-    if (!has_host_image(*changed.resource, vm)) return name + " runs only in a cloud";
-    if (vm.access == GuestAccess::ssh && (needs_guest(changed, vm) || !has_host_check(changed, vm)))
+    if (!has_non_cloud_image(*changed.resource, vm)) return name + " runs only in a cloud";
+    if (vm.access == GuestAccess::ssh &&
+        (needs_guest_commands(changed, vm) || !has_host_check(changed, vm)))
       return name + " has `channel: ssh`, but only the guest agent reaches an isolated VM";
     for (const ExternalDisk& disk : vm.external_disks) {
       if (disk.source != pool_source)

@@ -113,7 +113,7 @@ std::vector<InstanceStatus> instances_to_run(const ClusterState& cluster, const 
   for (ResourceStatus& resource : status(cluster, planned)) {
     const DesiredResource* desired = cluster.find_desired(resource.name);
     for (InstanceStatus& one : resource.instances) {
-      if (desired && cluster.ensure_of(*desired, one.name) == Ensure::running &&
+      if (desired && cluster.desired_state_of(*desired, one.name) == Ensure::running &&
           !desired->resource->temporary && !desired->surplus.contains(one.name))
         found.push_back(std::move(one));
     }
@@ -193,7 +193,7 @@ Faults find_host_deficits(const ClusterState& cluster, HostId id) {
   const auto require = [&](Capability capability, const std::string& name) {
     if (!view->supports(capability))
       found["host/" + name] =
-          with_reason(view->name + " lacks " + name, view->problem_with(capability));
+          with_reason(view->name + " lacks " + name, view->why_capability_is_missing(capability));
   };
   require(Capability::live_migration, "live migration");
   require(Capability::replication, "replication");

@@ -138,8 +138,8 @@ class DiskWriter {
     stored.chain = parent;
     stored.chain.clear_carried();
     note_layer(map, layer,
-               repository_.store_addition(parent.snapshot(), kept, layer, source_.tags,
-                                          source_.directory));
+               repository_.store_file_on_top_of_snapshot(parent.snapshot(), kept, layer,
+                                                         source_.tags, source_.directory));
     return {};
   }
 

@@ -96,7 +96,7 @@ class Verifier {
   bool await_boot(const Instance& instance) {
     const InstanceName& name = instance.name;
     control_.begin_step("booting the test VM of " + name.value);
-    const bool needs_commands = needs_guest(desired_, instance);
+    const bool needs_commands = needs_guest_commands(desired_, instance);
     const bool is_closed = instance.access == GuestAccess::none;
     const RoleType* role = find_host_checked_role(*desired_.type, instance);
     Check sign = role && !needs_commands ? *role->check : Check{};
@@ -177,7 +177,7 @@ class Verifier {
 
   void join(const Instance& instance, const RoleType& role) {
     const Member member{instance.name, role.name, instance.address,
-                        position_in(instance, role.name)};
+                        position_in_role(instance, role.name)};
     for (const Edge& edge : role.member_of) {
       for (const Instance* target : members(desired_.instances, edge.on)) {
         if (!edge.join || !inputs_.contains({target->name, edge.on})) continue;

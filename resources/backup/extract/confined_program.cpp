@@ -38,7 +38,7 @@ ConfinedProgram::ConfinedProgram(const ConfinedDisk& disk, const std::vector<std
       buffer_(confined_buffer_bytes) {}
 
 // The error messages are kept in memory, so a flood of them ends the program.
-void ConfinedProgram::watch(Time since) const {
+void ConfinedProgram::enforce_limits(Time since) const {
   control_.check();
   require_free_space(root_);  // The replay of a crafted journal writes many times its size.
   if (errors().size() >= confined_errors_bytes_max)
@@ -47,8 +47,8 @@ void ConfinedProgram::watch(Time since) const {
     refuse(name_ + " has made no progress for " + format_duration(confined_silence_limit));
 }
 
-bool ConfinedProgram::fill() {
-  for (const Time since = confined_now(); unread_.empty(); watch(since)) {
+bool ConfinedProgram::read_more_output() {
+  for (const Time since = confined_now(); unread_.empty(); enforce_limits(since)) {
     const auto count = child_.read(buffer_);
     if (!count) return false;
     unread_ = {buffer_.data(), *count};
@@ -57,13 +57,13 @@ bool ConfinedProgram::fill() {
 }
 
 void ConfinedProgram::write(std::string_view input) {
-  for (const Time since = confined_now(); !input.empty(); watch(since))
+  for (const Time since = confined_now(); !input.empty(); enforce_limits(since))
     input.remove_prefix(child_.write(input).value_or(input.size()));
 }
 
 bool ConfinedProgram::read_answer(std::string_view marker,
                                   const std::function<void(std::string_view)>& consume) {
-  for (std::string held; fill();) {
+  for (std::string held; read_more_output();) {
     held += std::exchange(unread_, {});
     const std::size_t count = held.size() - std::min(held.size(), marker.size());
     if (count > 0) consume(std::string_view(held).substr(0, count));
@@ -73,7 +73,7 @@ bool ConfinedProgram::read_answer(std::string_view marker,
 }
 
 std::optional<std::string> ConfinedProgram::read_until(char delimiter) {
-  for (std::string field; fill(); unread_ = {}) {
+  for (std::string field; read_more_output(); unread_ = {}) {
     const std::size_t end = unread_.find(delimiter);
     field += unread_.substr(0, end).substr(0, confined_field_bytes_max - field.size());
     if (end == unread_.npos) continue;
@@ -84,16 +84,16 @@ std::optional<std::string> ConfinedProgram::read_until(char delimiter) {
 }
 
 std::string_view ConfinedProgram::read_some(std::size_t count) {
-  const std::string_view piece = fill() ? unread_.substr(0, count) : std::string_view();
+  const std::string_view piece = read_more_output() ? unread_.substr(0, count) : std::string_view();
   unread_.remove_prefix(piece.size());
   return piece;
 }
 
 int ConfinedProgram::finish() {
   const Time since = confined_now();
-  for (; fill(); watch(since)) unread_ = {};
+  for (; read_more_output(); enforce_limits(since)) unread_ = {};
   std::optional<int> status;
-  while (!(status = child_.wait(Child::pipe_wait))) watch(since);
+  while (!(status = child_.wait(Child::pipe_wait))) enforce_limits(since);
   if (*status == program_not_found)
     refuse(name_ + " is not installed; install the packages e2fsprogs and util-linux");
   require_confined(name_, *status, errors());

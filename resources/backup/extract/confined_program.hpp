@@ -50,8 +50,8 @@ class ConfinedProgram {
   [[nodiscard]] std::string errors() const { return child_.errors(); }
 
  private:
-  [[nodiscard]] bool fill();  // Returns false at the end of the output.
-  void watch(Time since) const;
+  [[nodiscard]] bool read_more_output();  // Returns false at the end of the output.
+  void enforce_limits(Time since) const;
 
   const std::string name_, root_;
   const TaskControl& control_;

@@ -362,9 +362,10 @@ UniqueFd Restic::stage(const Source& source, const std::string& directory) const
 // Each kept file gets an empty *placeholder* of its size and time, so that restic takes the content
 // from the parent. If restic cannot do that, it stores the placeholder's zeros.
 // (pitfall K5: lost repository data)
-Restic::Stored Restic::store_addition(const std::string& parent, const std::vector<File>& kept,
-                                      const Source& source, const Words& tags,
-                                      const std::string& directory) {
+Restic::Stored Restic::store_file_on_top_of_snapshot(const std::string& parent,
+                                                     const std::vector<File>& kept,
+                                                     const Source& source, const Words& tags,
+                                                     const std::string& directory) {
   const UniqueFd staged = stage(source, directory);
   // The summary is the proof. The notification only saves the hours of reading zeros.
   const UniqueFd accesses(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));

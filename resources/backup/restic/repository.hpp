@@ -64,8 +64,9 @@ class Restic {
   // `parent`. Those are not transferred, yet the new snapshot does not depend on the parent. It
   // fails with `damaged` if the repository no longer has all of them. `directory` must be empty,
   // and receives a copy of the new file.
-  Stored store_addition(const std::string& parent, const std::vector<File>& kept,
-                        const Source& source, const Words& tags, const std::string& directory);
+  Stored store_file_on_top_of_snapshot(const std::string& parent, const std::vector<File>& kept,
+                                       const Source& source, const Words& tags,
+                                       const std::string& directory);
   // Stores files under their absolute paths. It fails unless all of them can be read.
   Stored store_files(const Words& paths, const Words& tags);
   // Calls `store`, and meanwhile checks that the repository has every pack of its index. Otherwise

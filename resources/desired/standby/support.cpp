@@ -23,7 +23,8 @@ std::string standby_conflict(const Instance& instance) {
              "volume " +
              name + " a `mount`, or remove `standby`";
   }
-  const bool has_external_disk = instance.external_disks.size() > (uses_pool(instance) ? 1U : 0U);
+  const bool has_external_disk =
+      instance.external_disks.size() > (uses_ceph_pool(instance) ? 1U : 0U);
   if (has_external_disk)
     return "a standby would share the writable disks of `vm_domain` with the "
            "running VM; remove those, or remove `standby`";

@@ -128,7 +128,7 @@ void set_firmware(xml_node domain, const VmSettings& vm) {
   if (is_secure) set_attribute(child(domain.child("features"), "smm"), "state", "on");
 }
 
-void set_working_files(xml_node domain, const std::string& variables_file) {
+void set_firmware_working_files(xml_node domain, const std::string& variables_file) {
   xml_node backend = find_tpm_emulator(domain);
   // The default differs between versions of libvirt, and each version has its own state.
   if (backend && !backend.attribute("version")) set_attribute(backend, "version", "2.0");

@@ -19,7 +19,7 @@ void set_firmware(pugi::xml_node domain, const VmSettings& vm);
 
 // Points the UEFI variables, if the domain has any, at this file, and lets libvirt delete the TPM's
 // directory with the domain. Both are only working copies.
-void set_working_files(pugi::xml_node domain, const std::string& variables_file);
+void set_firmware_working_files(pugi::xml_node domain, const std::string& variables_file);
 
 // Moves the SATA CD-ROM drives that UEFI firmware boots from to USB, where its reads cannot
 // deadlock QEMU. They keep their target names. Call it after tune_disks().

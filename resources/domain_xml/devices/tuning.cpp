@@ -49,7 +49,7 @@ void limit_disk(xml_node disk, const IoLimits& limits) {
 
 }  // namespace
 
-void use_one_socket(xml_node domain, const VmSettings& vm) {
+void use_one_cpu_socket(xml_node domain, const VmSettings& vm) {
   const int cores = std::max(vm.vcpus, vm.vcpus_max);
   if (cores == 1 || !is_pc(domain) || domain.child("cpu").child("topology")) return;
   add_child(child(domain, "cpu"), "topology",

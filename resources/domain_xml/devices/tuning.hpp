@@ -7,7 +7,7 @@
 namespace cierzo {
 
 // Makes all vCPUs cores of one socket. The domain must have its final <cpu>.
-void use_one_socket(pugi::xml_node domain, const VmSettings& vm);
+void use_one_cpu_socket(pugi::xml_node domain, const VmSettings& vm);
 
 // Sets direct I/O, the I/O thread and the limits. The domain must have its disks and SCSI
 // controllers, but not yet the firmware volume.

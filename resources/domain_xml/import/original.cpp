@@ -38,7 +38,7 @@ bool is_only_read(xml_node disk) {
 }
 
 bool is_copied_disk(xml_node disk) {
-  return disk == own_disk(disk.parent()) ||
+  return disk == find_boot_disk_element(disk.parent()) ||
          (!is_only_read(disk) && !disk.child("shareable") && !has_value(disk, "device", "floppy"));
 }
 
@@ -51,7 +51,8 @@ void read_original_disk(xml_node node, OriginalDomain& original) {
                           value_of(source, "volume"),
                           declared_backing(node)};
   const std::string subject = "its disk " + disk.target;
-  const bool is_copied = is_copied_disk(node), boots = node == own_disk(node.parent());
+  const bool is_copied = is_copied_disk(node),
+             boots = node == find_boot_disk_element(node.parent());
   const bool is_local = !disk.path.empty() || !disk.volume.empty();
   if (!is_copied && !source) return;
   if (!is_copied && is_only_read(node)) {
@@ -174,7 +175,7 @@ OriginalDomain read_original(const std::string& xml) {
       domain.child("metadata").child((std::string(metadata_prefix) + ":instance").c_str());
   if (has_value(ours, "name", original.name))
     original.obstacles.push_back("Cierzo already manages it");
-  if (!own_disk(devices)) original.obstacles.push_back("it has no disk");
+  if (!find_boot_disk_element(devices)) original.obstacles.push_back("it has no disk");
   for (const xml_node disk : devices.children("disk")) read_original_disk(disk, original);
   for (const xml_node interface : devices.children("interface"))
     read_original_interface(interface, original);

@@ -210,7 +210,7 @@ HostUse check_template(const Instance& instance, const TemplateAllowances& allow
   remove_original_settings(domain);
   set_size(domain, instance);
   // Cierzo replaces these. Without a guest network, the interface stays where it is.
-  xml_node boot_disk = own_disk(domain.child("devices"));
+  xml_node boot_disk = find_boot_disk_element(domain.child("devices"));
   for (const char* name : {"source", "auth", "encryption"}) remove_all(boot_disk, name);
   for (const char* name : {"type", "device"}) boot_disk.remove_attribute(name);
   if (!allowed.bridges.empty()) disconnect_only_interface(domain);

@@ -190,7 +190,7 @@ Grants needed_grants(const Instance& instance, const TemplateAllowances& allowed
   return grants;
 }
 
-void require_granted(const std::string& xml, const DomainInput& input, XmlKind kind) {
+void require_granted_host_access(const std::string& xml, const DomainInput& input, XmlKind kind) {
   const Instance& instance = input.instance;
   if (instance.grants.contains(template_grant(instance))) return;
   const std::string element = find_ungranted(

@@ -21,7 +21,7 @@ enum class XmlKind {
 
 // Throws std::invalid_argument unless each element of the XML is on the allowlist, is granted to
 // the instance, or is one that the host itself has provided in `input`.
-void require_granted(const std::string& xml, const DomainInput& input,
-                     XmlKind kind = XmlKind::domain);
+void require_granted_host_access(const std::string& xml, const DomainInput& input,
+                                 XmlKind kind = XmlKind::domain);
 
 }  // namespace cierzo

@@ -22,11 +22,12 @@ std::string describe_overflow(const Overflow& overflow) {
 
 }  // namespace
 
-const Overflow* overflow_to(const std::vector<Overflow>& clouds, const std::string& cloud) {
+const Overflow* find_overflow_for_cloud(const std::vector<Overflow>& clouds,
+                                        const std::string& cloud) {
   return find_by(clouds, &Overflow::cloud, cloud);
 }
 
-int total_max(const std::vector<Overflow>& clouds) {
+int max_cloud_instances(const std::vector<Overflow>& clouds) {
   int total = 0;
   for (const Overflow& overflow : clouds) total += overflow.max;
   return total;

@@ -24,11 +24,11 @@ struct Overflow {
 };
 
 // Returns the settings for that cloud, or nullptr.
-[[nodiscard]] const Overflow* overflow_to(const std::vector<Overflow>& clouds,
-                                          const std::string& cloud);
+[[nodiscard]] const Overflow* find_overflow_for_cloud(const std::vector<Overflow>& clouds,
+                                                      const std::string& cloud);
 
 // Returns the most instances in all of these clouds together.
-[[nodiscard]] int total_max(const std::vector<Overflow>& clouds);
+[[nodiscard]] int max_cloud_instances(const std::vector<Overflow>& clouds);
 
 // "up to 8 spot instances in cloud east, image i1, types large, medium; then up to ...", or "off".
 [[nodiscard]] std::string to_string(const std::vector<Overflow>& clouds);

@@ -93,7 +93,7 @@ const Overflow* find_overflow(const Resource& resource, const Instance& instance
 const Overflow* find_overflow(const Resource& resource, const Instance& instance,
                               const std::string& cloud) {
   const RoleName* role = find_overflow_role(resource, instance);
-  return role ? overflow_to(resource.role(*role).overflow, cloud) : nullptr;
+  return role ? find_overflow_for_cloud(resource.role(*role).overflow, cloud) : nullptr;
 }
 
 bool needs_cloud(const Resource& resource, const Instance& instance) {

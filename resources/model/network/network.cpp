@@ -132,7 +132,7 @@ std::string address_error(const ClusterAddresses& cluster, std::string_view addr
   return {};
 }
 
-std::string no_network(const std::string& address) {
+std::string describe_missing_network(const std::string& address) {
   return "no network of this host contains " + address + "; see: agentctl network list";
 }
 

@@ -154,7 +154,7 @@ struct ClusterAddresses {
                                         bool is_router = false);
 
 // Returns the error message for an address for which network_of() finds no network.
-[[nodiscard]] std::string no_network(const std::string& address);
+[[nodiscard]] std::string describe_missing_network(const std::string& address);
 
 // Returns the settings of a guest's interfaces on a host with these networks. An address without a
 // network gets the defaults. `mtu_of` returns the MTU of a bridge, and may be empty.

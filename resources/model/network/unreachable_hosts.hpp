@@ -10,7 +10,7 @@ namespace cierzo {
 // True when the end of the host's commands will be reported soon. That is false for a host that is
 // removed (null), lost, stopped or unreachable without a guard, or whose hypervisor hangs. Those
 // states can last for days, so such commands must not count against a shared limit.
-[[nodiscard]] inline bool reports_progress(const HostView* host) {
+[[nodiscard]] inline bool will_report_command_results(const HostView* host) {
   return host != nullptr && host->state != HostState::lost && host->state != HostState::stopped &&
          host->fencing_due == Time{} && host->hypervisor_answers;
 }

@@ -138,7 +138,7 @@ struct DiskRecord {
   // The instance is surplus, and its disk has not been seen since `host` was last offline. A
   // missing disk then counts as lost, and not as purged or expired.
   bool may_be_lost = false;
-  // Identifies the last event that may have set the data back in time. See note_rewind().
+  // Identifies the last event that may have set the data back in time. See note_data_rollback().
   std::string last_rewind{};
   bool operator==(const DiskRecord&) const = default;
 };

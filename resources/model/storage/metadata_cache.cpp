@@ -24,7 +24,7 @@ std::uint64_t metadata_cache_bytes(std::uint64_t disk_bytes) {
 }
 
 // The large steps keep a growing file from changing its host's report.
-std::uint64_t counted_cache_kib(std::uint64_t file_bytes) {
+std::uint64_t metadata_cache_overhead_kib(std::uint64_t file_bytes) {
   const std::uint64_t bytes = std::min(file_bytes, cached_disk_bytes_max);
   return (metadata_cache_bytes(bytes - bytes % default_l2_reach) >> 20) << 10;
 }

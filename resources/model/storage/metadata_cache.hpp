@@ -10,7 +10,7 @@ namespace cierzo {
 
 // Returns how much of a host's memory for VMs the cache of an open file of that length takes. It is
 // 0 for a small file, whose cache is part of the memory that the host reserves for itself.
-[[nodiscard]] std::uint64_t counted_cache_kib(std::uint64_t file_bytes);
+[[nodiscard]] std::uint64_t metadata_cache_overhead_kib(std::uint64_t file_bytes);
 
 // Estimates how long QEMU serves no request while it creates or deletes a snapshot of that much
 // data. It is 0 if that is too short to mention.

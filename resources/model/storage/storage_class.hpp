@@ -21,7 +21,7 @@ inline constexpr const char* class_name_rule = "at most 32 lowercase letters, di
   return name == default_class_name ? "" : name;
 }
 // Returns " in the storage class hdd" for a message, and nothing for the default class.
-[[nodiscard]] inline std::string in_class(const std::string& storage_class) {
+[[nodiscard]] inline std::string storage_class_suffix(const std::string& storage_class) {
   return storage_class.empty() ? "" : " in the storage class " + storage_class;
 }
 

@@ -66,8 +66,8 @@ struct LeaseWatch::Tap {
     for (int count = 0; count < frames_per_turn; ++count) {
       const std::optional<Frame> frame = receive_frame(socket);
       if (!frame) break;
-      frame->is_outgoing ? tracker.see_reply(frame->bytes, lease_clock())
-                         : tracker.see_request(frame->bytes);
+      frame->is_outgoing ? tracker.handle_dhcp_reply(frame->bytes, lease_clock())
+                         : tracker.handle_dhcp_request(frame->bytes);
     }
     // A flood could hide the release of the lease.
     tpacket_stats counts{};
@@ -179,7 +179,7 @@ void LeaseWatch::run() {
       const std::shared_ptr<Tap> tap = value_or(taps_, held.prefix);
       if (!tap) continue;
       tap->read_frames();  // The request must be known first.
-      tap->tracker.see_reply(held.frame, lease_clock());
+      tap->tracker.handle_dhcp_reply(held.frame, lease_clock());
       replies.emplace_back(tap, std::move(held.frame));
     }
     lock.unlock();
@@ -201,7 +201,7 @@ void LeaseWatch::check_new_leases() {
     if (!lease) continue;
     const Neighbor target{tap->port.bridge, tap->port.vlan, parse_address(lease->address).value()};
     pending.emplace_back(tap, target);
-    if (tap->may_probe) requests[target] = unused_senders(tap->cidr);
+    if (tap->may_probe) requests[target] = unused_arp_sender_addresses(tap->cidr);
   }
   lock.unlock();
   if (pending.empty()) return;

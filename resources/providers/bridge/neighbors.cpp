@@ -92,7 +92,7 @@ std::optional<std::pair<IpPrefix, std::uint64_t>> read_reply(std::string_view fr
 
 }  // namespace
 
-std::vector<std::uint32_t> unused_senders(const std::string& cidr) {
+std::vector<std::uint32_t> unused_arp_sender_addresses(const std::string& cidr) {
   constexpr std::uint32_t link_local = 0xa9fe0001;  // 169.254.0.1
   const auto network = parse_ipv4(cidr.substr(0, cidr.find('/')));
   if (!network) return {link_local};

@@ -27,7 +27,7 @@ using NeighborReplies = std::map<Neighbor, std::set<std::uint64_t>>;  // The MAC
 
 // Returns unused sender addresses for ARP requests. Some guests mistake a probe from 0.0.0.0 for an
 // address conflict, and they differ in which senders they accept. `cidr` may be empty.
-[[nodiscard]] std::vector<std::uint32_t> unused_senders(const std::string& cidr);
+[[nodiscard]] std::vector<std::uint32_t> unused_arp_sender_addresses(const std::string& cidr);
 
 class NeighborProbe {
  public:

@@ -99,7 +99,7 @@ bool is_behind_vm_port(const std::set<std::uint64_t>& macs, const std::string& b
 std::vector<std::uint32_t> senders_for(const ProbeTarget& vm, const NetworkConfig& network) {
   const bool uses_dhcp = vm.declared && vm.declared->addressing == Addressing::dhcp;
   if (!vm.may_be_booting && !uses_dhcp) return {0};
-  return unused_senders(network.cidr);
+  return unused_arp_sender_addresses(network.cidr);
 }
 
 std::string judge_replies(const std::set<std::uint64_t>& macs, const ProbeTarget& vm,

@@ -73,14 +73,15 @@ void BlockJobs::abort_backup_for_replica(const DomainFound& domain) {
     end_backup(domain.handle.get());
 }
 
-BlockGraph BlockJobs::graph_to_change(const DomainFound& domain, const VolumePaths& paths) {
+BlockGraph BlockJobs::abort_backup_and_read_graph(const DomainFound& domain,
+                                                  const VolumePaths& paths) {
   abort_backup_for_replica(domain);
   return {domain.handle.get(), paths};
 }
 
 // If the migration completes all the same, the leader discards its result.
 // (rule 25.13: migration onto a replica)
-void BlockJobs::end_for_detach(const DomainFound& domain) {
+void BlockJobs::abort_jobs_for_replica_detach(const DomainFound& domain) {
   abort_backup_for_replica(domain);
   if (migrations_.is_running(domain.metadata->instance)) virDomainAbortJob(domain.handle.get());
 }

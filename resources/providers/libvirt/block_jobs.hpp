@@ -29,7 +29,7 @@ class BlockJobs {
   static bool end_backup(virDomainPtr domain);
   // Sets the test for a backup that has ended, but has yet to thaw the guest or to run
   // `post_backup`. Call it before other threads use this object.
-  void set_unfinished_check(std::function<bool(const InstanceName&)> check) {
+  void set_unfinished_backup_check(std::function<bool(const InstanceName&)> check) {
     is_unfinished_ = std::move(check);
   }
 
@@ -54,12 +54,13 @@ class BlockJobs {
 
   // Returns the block graph for a change of the replica, after it has ended a backup's job. It does
   // not wait for the guest, which may hang on its disk.
-  [[nodiscard]] BlockGraph graph_to_change(const DomainFound& domain, const VolumePaths& paths);
+  [[nodiscard]] BlockGraph abort_backup_and_read_graph(const DomainFound& domain,
+                                                       const VolumePaths& paths);
   // Ends a backup that has begun since. A step calls it again if it has waited before its change.
   void abort_backup_for_replica(const DomainFound& domain);
   // Ends a backup's job, and a live migration, which may be onto that replica. That needs the
   // monitor, so the connections to the replica must be broken first.
-  void end_for_detach(const DomainFound& domain);
+  void abort_jobs_for_replica_detach(const DomainFound& domain);
 
  private:
   // Returns false if the instance has no backup.

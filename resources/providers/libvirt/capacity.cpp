@@ -12,7 +12,7 @@ namespace cierzo::libvirt {
 std::uint64_t disk_caches_kib(const HostPoll& poll, LibvirtReplication& replication) {
   std::uint64_t kib = 0;
   const auto add = [&](const VolumePaths& files) {
-    for (const auto& file : files) kib += counted_cache_kib(total_length({file}));
+    for (const auto& file : files) kib += metadata_cache_overhead_kib(total_length({file}));
   };
   (void)guarded([&] {  // A disk that has just been removed must not fail the poll.
     for (const PolledVm& vm : poll.vms) {
@@ -34,12 +34,12 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
   {
     // The host's size is queried once per connection to libvirtd.
     const std::lock_guard lock(mutex_);
-    const unsigned opened = link.opened();
+    const unsigned opened = link.connection_count();
     if (read_at_ != opened && virNodeGetInfo(connection.get(), &node_info_) == 0) {
       read_at_ = opened;
     }
     const Share share =
-        share_of_vms(capacity_, node_info_.memory, static_cast<int>(node_info_.cpus));
+        capacity_offered_to_vms(capacity_, node_info_.memory, static_cast<int>(node_info_.cpus));
     reported.memory_total_kib = share.memory_kib;
     reported.memory_reserved_kib = share.memory_reserved_kib;
     reported.cpus_total = share.cpus;

@@ -11,7 +11,8 @@ namespace cierzo::libvirt {
 
 class LibvirtReplication;
 
-// Returns the counted_cache_kib() of the local disks and replicas that are open in this poll.
+// Returns the metadata_cache_overhead_kib() of the local disks and replicas that are open in this
+// poll.
 [[nodiscard]] std::uint64_t disk_caches_kib(const HostPoll& poll, LibvirtReplication& replication);
 
 class HostMemory {
@@ -26,7 +27,7 @@ class HostMemory {
   const Capacity capacity_;
   const bool invented_;
   std::mutex mutex_;
-  unsigned read_at_ = 0;  // The value of Link::opened() when node_info_ was read.
+  unsigned read_at_ = 0;  // The value of Link::connection_count() when node_info_ was read.
   virNodeInfo node_info_{};
 };
 

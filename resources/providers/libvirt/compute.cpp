@@ -152,7 +152,7 @@ HostPoll LibvirtCompute::poll() {
   };
   poll.outcome = guarded([&] {
     const auto connection = hypervisor_.link.get();
-    hypervisor_.domains.undefine_ours(connection);
+    hypervisor_.domains.undefine_managed_domains(connection);
     auto rows = hypervisor_.domains.list(hypervisor_.link, connection);
     poll.host.foreign_vms = hypervisor_.domains.foreign_names(rows);
     std::set<ProcessName> shown;
@@ -172,7 +172,7 @@ HostPoll LibvirtCompute::poll() {
     }
     std::map<InstanceName, std::vector<ObservedInterface>> interfaces;
     if (!test_driver_) interfaces = ports_.maintain(rows, poll);
-    ask_storage([&] { poll.unarrived = storage_.expected(); });
+    ask_storage([&] { poll.unarrived = storage_.list_incoming_migrations(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
       if (row.metadata && !row.metadata->standby) {
@@ -190,17 +190,18 @@ HostPoll LibvirtCompute::poll() {
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
         if (!row.hangs || has_blocked_thread(poll.vms.back().process.pid, 0)) continue;
         (void)try_storage([&] {
-          poll.vms.back().process_hangs =
-              !is_changing_snapshots(storage_.of(Disk::local).copied_path(row.metadata->instance));
+          poll.vms.back().process_hangs = !is_changing_snapshots(
+              storage_.of(Disk::local).migrated_disk_path(row.metadata->instance));
         });
       }
     }
-    if (may_lack_cpus()) {
+    if (may_have_cpu_pressure()) {
       for (PolledVm& vm : poll.vms) vm.cpu_waits = read_cpu_waits(vm.process.pid);
     }
     hypervisor_.processes.forget_dead_except(shown);
     std::string& no_migration = poll.host.capabilities[Capability::live_migration];
-    if (const unsigned opened = hypervisor_.link.opened(); migration_checked_at_ != opened) {
+    if (const unsigned opened = hypervisor_.link.connection_count();
+        migration_checked_at_ != opened) {
       no_migration = test_driver_ ? "libvirt's test driver does not support it"
                                   : migration_problem(connection);
       if (no_migration.empty()) migration_checked_at_ = opened;
@@ -212,7 +213,7 @@ HostPoll LibvirtCompute::poll() {
       // Like a failing disk, this pauses the VM. The failure of its resume reaches the status.
       const VmMetadata& vm = domain.metadata;
       if (unsaved.contains(vm.instance))
-        pause_unsaved(vm, unsaved.at(vm.instance), connection, poll);
+        pause_vm_with_unsaved_firmware(vm, unsaved.at(vm.instance), connection, poll);
       (void)try_storage([&] {
         storage_.of(domain.metadata.disk)
             .note_use(domain.metadata.instance, domain.metadata.incarnation);
@@ -243,13 +244,13 @@ HostPoll LibvirtCompute::poll() {
   return poll;
 }
 
-void LibvirtCompute::pause_unsaved(const VmMetadata& vm, const std::string& why,
-                                   const Connection& connection, HostPoll& poll) {
+void LibvirtCompute::pause_vm_with_unsaved_firmware(const VmMetadata& vm, const std::string& why,
+                                                    const Connection& connection, HostPoll& poll) {
   (void)guarded([&] {
     const auto found = hypervisor_.must_find(vm.instance, vm.incarnation, connection);
     const std::string qemu = std::to_string(hypervisor_.processes.process(found.name).pid);
     // The call would block on a QEMU that the guard has stopped.
-    if (is_occupied(found.handle) || process_state("/proc/" + qemu) == 'T') return;
+    if (is_domain_busy(found.handle) || process_state("/proc/" + qemu) == 'T') return;
     if (virDomainSuspend(found.handle.get()) == 0)
       poll.repairs.push_back("paused " + vm.instance.value + ": " + why);
   });
@@ -270,7 +271,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   const RootDisk disk = storage.root_disk(start, image);
   const DomainInput input = prepare_input(start, image, disk, storage.disk_id(start.instance.name));
   std::string xml = domain_xml(input);
-  require_granted(xml, input);
+  require_granted_host_access(xml, input);
   return xml;
 }
 
@@ -315,7 +316,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   if (!test_driver_) {
     const auto connection = hypervisor_.link.get();
     if (virConnectGetVersion(connection.get(), &input.qemu_version) != 0)
-      hypervisor_.refuse_last(connection, "reading QEMU's version");
+      hypervisor_.throw_last_libvirt_error(connection, "reading QEMU's version");
   }
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
@@ -327,7 +328,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   input.firmware_monitor = keepers_.monitor_path(start.instance.name);
   if (keeps_firmware(start.instance.volumes)) {
     provide_socket_directory(config_.migration_directory, hypervisor_.link.get());
-    keepers_.close_ended_orders(start.instance.name);
+    keepers_.collect_variables_of_ended_vms(start.instance.name);
     keepers_.remove_leftovers(start.instance.name);
     remove_file(input.nvram_path);  // An arriving VM would find that of an earlier one.
   }
@@ -337,21 +338,23 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
 }
 
 // True when the process of our domain has died, and libvirt has not yet freed its name.
-bool LibvirtCompute::name_is_dying(const DomainFound& domain) {
+bool LibvirtCompute::is_name_held_by_dead_domain(const DomainFound& domain) {
   hypervisor_.processes.follow(domain.name, domain.metadata->incarnation);
   return hypervisor_.processes.state(domain.name) == ProcessState::dead;
 }
 
-void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceName& name,
-                                   steady_clock::time_point until) {
+void LibvirtCompute::wait_for_free_domain_name(const Connection& connection,
+                                               const InstanceName& name,
+                                               steady_clock::time_point until) {
   const auto nudge_from = steady_clock::now() + nudge_after;
   for (;;) {
     const auto found = hypervisor_.find(name, connection);
     if (!found) return;
-    // The domain was defined manually and has since stopped: see DomainList::undefine_ours().
+    // The domain was defined manually and has since stopped: see
+    // DomainList::undefine_managed_domains().
     const bool is_left = found->metadata && virDomainIsActive(found->handle.get()) == 0;
     if (is_left && undefine(found->handle.get())) continue;
-    const bool ours_and_dying = found->metadata && name_is_dying(*found);
+    const bool ours_and_dying = found->metadata && is_name_held_by_dead_domain(*found);
     if (!ours_and_dying || steady_clock::now() > until) {
       refuse(FailureKind::already_exists, "a VM named " + name.value + " already exists");
     }
@@ -368,7 +371,7 @@ std::optional<firmware::Stored> LibvirtCompute::create_domain(const Connection& 
                                                               steady_clock::time_point until) {
   const auto& name = start.instance.name;
   for (;;) {
-    wait_for_name(connection, name, until);
+    wait_for_free_domain_name(connection, name, until);
     // libvirt deletes the TPM state with an earlier domain, so each attempt provides it again.
     std::optional<firmware::Stored> stored;
     if (keeps_firmware(start.instance.volumes)) stored = keepers_.provide(start, xml);
@@ -388,7 +391,7 @@ std::optional<firmware::Stored> LibvirtCompute::create_domain(const Connection& 
     const auto found = hypervisor_.find(name, connection);
     if (found && found->metadata && found->metadata->incarnation == start.incarnation)
       return stored;
-    if (!found || !found->metadata || !name_is_dying(*found)) throw Refused{refused};
+    if (!found || !found->metadata || !is_name_held_by_dead_domain(*found)) throw Refused{refused};
   }
 }
 
@@ -404,7 +407,8 @@ void LibvirtCompute::claim_disks(const DomainFound& domain, const Incarnation& i
 Outcome LibvirtCompute::start_standby(const StartStandby& start) {
   return guarded([&] {
     const Instance& instance = start.instance;
-    wait_for_name(hypervisor_.link.get(), instance.name, steady_clock::now() + name_timeout);
+    wait_for_free_domain_name(hypervisor_.link.get(), instance.name,
+                              steady_clock::now() + name_timeout);
     const Image image = storage_.of(instance.disk).image_to_start(instance);
     ClassUsages usage;
     const std::vector<Replica> replicas = replication_.replicas().list(usage);
@@ -434,7 +438,8 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start,
     const auto until = steady_clock::now() + name_timeout;
     if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
     const auto connection = hypervisor_.link.get();
-    wait_for_name(connection, name, until);  // The old domain may still have the disk open.
+    wait_for_free_domain_name(connection, name,
+                              until);  // The old domain may still have the disk open.
     hypervisor_.block_jobs.release_disks(name, "the start");
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.image_to_start(start.instance);
@@ -513,7 +518,7 @@ Outcome LibvirtCompute::suspend(const InstanceName& name, const Incarnation& inc
     wake_if_suspended(found.handle);  // Its own timer could end that kind of pause.
     if (run_state(found.handle) == RunState::paused) return;
     if (virDomainSuspend(found.handle.get()) != 0) {
-      hypervisor_.refuse_last(found.connection, "pausing " + name.value);
+      hypervisor_.throw_last_libvirt_error(found.connection, "pausing " + name.value);
     }
   });
 }
@@ -529,9 +534,10 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
         hypervisor_.must_find(name, renewed ? resume.incarnation : resume.paused, connection);
     StorageDriver& storage = storage_.of(found.metadata->disk);
     claim_disks(found, resume.incarnation,
-                storage.is_expected(name) ? Claim::arrived : Claim::paused);
-    const auto arrived =
-        storage.is_expected(name) ? std::optional(read_arrived_metadata(found)) : std::nullopt;
+                storage.has_incoming_migration(name) ? Claim::arrived : Claim::paused);
+    const auto arrived = storage.has_incoming_migration(name)
+                             ? std::optional(read_arrived_metadata(found))
+                             : std::nullopt;
     if (arrived && storage_traits(found.metadata->disk).replicated)
       replication_.replicas().hand_over(name, resume.replicas);
     if (keeps_firmware(found.metadata->volumes)) {
@@ -540,10 +546,10 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     }
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
     if (arrived) arrivals_.note(found, migrated_backup_mark(*arrived));
-    if (arrived) storage.arrived(name, migrated_disk_id(*arrived));
+    if (arrived) storage.finish_incoming_migration(name, migrated_disk_id(*arrived));
     if (!test_driver_) ports_.connect(*found.metadata, resume.leases);
     if (renewed) return;
-    if (is_occupied(found.handle)) {
+    if (is_domain_busy(found.handle)) {
       hypervisor_.pending.write(found.name, resume.incarnation);
     } else {
       auto metadata = *found.metadata;
@@ -570,7 +576,7 @@ Outcome LibvirtCompute::mark_booted(const InstanceName& name, const Incarnation&
                                     bool booted) {
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
-    if (is_occupied(found.handle)) refuse(FailureKind::timeout, name.value + " is busy");
+    if (is_domain_busy(found.handle)) refuse(FailureKind::timeout, name.value + " is busy");
     VmMetadata metadata = *found.metadata;
     metadata.booted = booted;
     hypervisor_.write_metadata(found, metadata);
@@ -584,7 +590,7 @@ Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& in
     const auto found = hypervisor_.must_find(name, incarnation);
     const auto domain = found.handle.get();
     if (virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN) != 0) {
-      hypervisor_.refuse_last(found.connection, "shutting down " + name.value);
+      hypervisor_.throw_last_libvirt_error(found.connection, "shutting down " + name.value);
     }
     // A guest that ignores the power button may still obey its guest channel.
     if (!ssh_.has(name)) return libvirt::request_power_off(found);
@@ -620,11 +626,11 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
     // QEMU would look hung, and be killed in the middle of a change of the disk's metadata.
-    if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name)))
+    if (is_changing_snapshots(storage_.of(Disk::local).migrated_disk_path(name)))
       refuse(FailureKind::timeout, name.value + " is changing its snapshots; try again later");
     if (monitor_hangs(found.handle)) return require_ok(destroy(name, incarnation));
     if (virDomainReset(found.handle.get(), 0) != 0) {
-      hypervisor_.refuse_last(found.connection, "resetting " + name.value);
+      hypervisor_.throw_last_libvirt_error(found.connection, "resetting " + name.value);
     }
   });
 }
@@ -634,7 +640,7 @@ Outcome LibvirtCompute::reboot(const InstanceName& name, const Incarnation& inca
     const auto found = hypervisor_.must_find(name, incarnation);
     if (monitor_hangs(found.handle)) return require_ok(reset(name, incarnation));
     if (virDomainReboot(found.handle.get(), VIR_DOMAIN_REBOOT_ACPI_POWER_BTN) != 0)
-      hypervisor_.refuse_last(found.connection, "rebooting " + name.value);
+      hypervisor_.throw_last_libvirt_error(found.connection, "rebooting " + name.value);
   });
 }
 
@@ -676,7 +682,7 @@ Outcome LibvirtCompute::resize(const InstanceName& name, const ResizeVm& sizes) 
 
 std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& name) {
   // QEMU does nothing else while it changes snapshots, and must not be taken for hung.
-  if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name)))
+  if (is_changing_snapshots(storage_.of(Disk::local).migrated_disk_path(name)))
     return GuestActivity{.waits_for_storage = true};
   return read_guest_activity(hypervisor_, name);
 }
@@ -684,7 +690,7 @@ std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& n
 void LibvirtCompute::press_wake_key(const InstanceName& name) {
   (void)guarded([&] {
     const auto domain = hypervisor_.find_guest(name);
-    if (!domain || is_occupied(domain->handle)) return;
+    if (!domain || is_domain_busy(domain->handle)) return;
     unsigned key = 143;  // KEY_WAKEUP of linux/input-event-codes.h
     virDomainSendKey(domain->handle.get(), VIR_KEYCODE_SET_LINUX, 0, &key, 1, 0);
   });

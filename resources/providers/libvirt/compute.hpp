@@ -32,7 +32,8 @@ class LibvirtCompute : public ComputeDriver {
                  LibvirtReplication& replication, Firewall& firewall, Standbys& standbys);
 
   HostPoll poll() override;
-  std::vector<OriginalVm> hold_originals(const std::vector<std::string>& uuids) override {
+  std::vector<OriginalVm> lock_originals_of_imported_vms(
+      const std::vector<std::string>& uuids) override {
     const std::lock_guard lock(originals_mutex_);
     return originals_.hold(hypervisor_.link, uuids);
   }
@@ -55,7 +56,9 @@ class LibvirtCompute : public ComputeDriver {
   std::optional<GuestActivity> read_activity(const InstanceName& name) override;
   void press_wake_key(const InstanceName& name) override;
   std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName& name) override;
-  void protect_hosts(const ProtectedHosts& cluster) override { firewall_.set_hosts(cluster); }
+  void set_protected_host_addresses(const ProtectedHosts& cluster) override {
+    firewall_.set_hosts(cluster);
+  }
   Outcome pin_address(const InstanceName& name, const Incarnation& incarnation,
                       const std::string& address) override;
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
@@ -70,7 +73,7 @@ class LibvirtCompute : public ComputeDriver {
   void listen(std::function<void(VmEvent)> listener) override;
 
   // Returns the XML of the domain, writes its seed and its SSH login, and loads its packet
-  // filter. The disk must exist. Throws Refused, or what require_granted() throws.
+  // filter. The disk must exist. Throws Refused, or what require_granted_host_access() throws.
   [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image);
 
   [[nodiscard]] Standbys& standbys() { return standbys_; }
@@ -83,13 +86,13 @@ class LibvirtCompute : public ComputeDriver {
   [[nodiscard]] Outcome create_to_boot(const StartVm& start,
                                        const std::vector<DeferredBitmap>& bitmaps);
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
-  void pause_unsaved(const VmMetadata& vm, const std::string& why, const Connection& connection,
-                     HostPoll& poll);
+  void pause_vm_with_unsaved_firmware(const VmMetadata& vm, const std::string& why,
+                                      const Connection& connection, HostPoll& poll);
   void require_no_domain(const InstanceName& name);
   void resume_cpus(const DomainFound& domain);
-  [[nodiscard]] bool name_is_dying(const DomainFound& domain);
-  void wait_for_name(const Connection& connection, const InstanceName& name,
-                     std::chrono::steady_clock::time_point until);
+  [[nodiscard]] bool is_name_held_by_dead_domain(const DomainFound& domain);
+  void wait_for_free_domain_name(const Connection& connection, const InstanceName& name,
+                                 std::chrono::steady_clock::time_point until);
   // Returns what the VM's firmware volume has, if it has one.
   [[nodiscard]] std::optional<firmware::Stored> create_domain(
       const Connection& connection, const StartVm& start, const std::string& xml,
@@ -111,7 +114,7 @@ class LibvirtCompute : public ComputeDriver {
   Firewall& firewall_;
   Standbys& standbys_;
   Ports ports_;
-  // The value of Link::opened() when libvirt was found to support live migration.
+  // The value of Link::connection_count() when libvirt was found to support live migration.
   std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;
   std::optional<QemuProbe> qemu_probe_;  // The test driver has none.

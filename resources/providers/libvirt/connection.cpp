@@ -308,7 +308,7 @@ Connection Link::get() const {
   return lend(state_, std::move(made));
 }
 
-unsigned Link::opened() const {
+unsigned Link::connection_count() const {
   const std::lock_guard lock(state_->mutex);
   return state_->opened;
 }

@@ -35,7 +35,7 @@ class Link {
   [[nodiscard]] Connection get() const;
 
   // Counts the connections to the daemon. When it changes, cached responses may be stale.
-  [[nodiscard]] unsigned opened() const;
+  [[nodiscard]] unsigned connection_count() const;
 
   [[nodiscard]] OwnDiskErrors& own_disk_errors() const;
 

@@ -55,7 +55,8 @@ Outcome LibvirtConsole::open(const ConsoleName& console, bool take) {
     const auto domain = hypervisor_.find_guest(console.vm);
     if (!domain) refuse(FailureKind::not_found, "VM " + name + " does not exist on this host");
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
-    if (!xml) hypervisor_.refuse_last(domain->connection, "looking up the console of " + name);
+    if (!xml)
+      hypervisor_.throw_last_libvirt_error(domain->connection, "looking up the console of " + name);
     const std::string path =
         console.is_vnc ? find_vnc_socket(xml.get()) : console_device(xml.get());
     if (path.empty()) {

@@ -24,7 +24,7 @@ std::chrono::milliseconds Convergence::downtime() const {
   return downtime_min + (downtime_max - downtime_min) * excess / (severe_throttle - mild_throttle);
 }
 
-bool Convergence::is_hopeless() const {
+bool Convergence::cannot_converge() const {
   return first_slowest_pass_ && pass_ - *first_slowest_pass_ >= slowest_passes_max;
 }
 

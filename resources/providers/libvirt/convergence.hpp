@@ -16,7 +16,7 @@ class Convergence {
   // The longest pause at the switchover. QEMU switches once the rest of the copy fits into it.
   [[nodiscard]] std::chrono::milliseconds downtime() const;
   // True if the migration should be aborted, so that the guest gets its speed back.
-  [[nodiscard]] bool is_hopeless() const;
+  [[nodiscard]] bool cannot_converge() const;
 
  private:
   int throttle_percent_ = 0;

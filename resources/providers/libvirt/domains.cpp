@@ -87,7 +87,7 @@ std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
   return found;
 }
 
-bool is_occupied(const Domain& domain) {
+bool is_domain_busy(const Domain& domain) {
   virDomainControlInfo info{};
   return virDomainGetControlInfo(domain.get(), &info, 0) == 0 &&
          info.state != VIR_DOMAIN_CONTROL_OK;
@@ -160,13 +160,13 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
     virTypedParamsGetInt(records[i]->params, records[i]->nparams, "state.reason", &reason);
     // libvirt records the actual CPU only at the end of a start.
     if (DomainRow& kept = known->second.row;
-        kept.metadata && !kept.platform && !is_coming(state, reason)) {
+        kept.metadata && !kept.platform && !is_incoming_migration(state, reason)) {
       if (const Text xml{virDomainGetXMLDesc(domain, 0)})
         kept.platform = read_vm_platform(xml.get(), features_of);
     }
     DomainRow& row = rows.emplace_back(known->second.row);
     row.run = run_state_of(state);
-    row.coming = is_coming(state, reason);
+    row.coming = is_incoming_migration(state, reason);
     row.disk_fails = state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
     constexpr unsigned long long reported_after_ms = 30'000;
     virDomainRef(domain);
@@ -197,7 +197,7 @@ void wake_if_suspended(const Domain& domain) {
   }
 }
 
-void DomainList::undefine_ours(const Connection& connection) {
+void DomainList::undefine_managed_domains(const Connection& connection) {
   virDomainPtr* defined = nullptr;
   const int count =
       virConnectListAllDomains(connection.get(), &defined, VIR_CONNECT_LIST_DOMAINS_PERSISTENT);
@@ -213,7 +213,7 @@ void DomainList::undefine_ours(const Connection& connection) {
     const auto metadata = known.contains(name) ? std::nullopt : metadata_of(domain.get(), error);
     // A clone of one of our domains has our metadata, but another name.
     if (metadata && metadata->instance.value == name.domain) {
-      if (!is_occupied(domain)) (void)undefine(domain.get());
+      if (!is_domain_busy(domain)) (void)undefine(domain.get());
     } else if (error.code == VIR_ERR_OK) {
       foreign.insert(name);
     }

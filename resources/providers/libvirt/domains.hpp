@@ -41,7 +41,7 @@ struct DomainRow {
 
 // True for the state of an incomplete incoming migration. After a complete one, the reason for the
 // pause is `user`.
-[[nodiscard]] inline bool is_coming(int state, int reason) {
+[[nodiscard]] inline bool is_incoming_migration(int state, int reason) {
   return state == VIR_DOMAIN_PAUSED &&
          (reason == VIR_DOMAIN_PAUSED_MIGRATION || reason == VIR_DOMAIN_PAUSED_STARTING_UP);
 }
@@ -55,7 +55,7 @@ struct DomainRow {
                                                      const std::string& name);
 
 // True when another job holds the domain or its QEMU hangs, so that most calls would block.
-[[nodiscard]] bool is_occupied(const Domain& domain);
+[[nodiscard]] bool is_domain_busy(const Domain& domain);
 // True when QEMU has left one of libvirt's requests unanswered for that long.
 [[nodiscard]] bool monitor_hangs(const Domain& domain, unsigned long long limit_ms = 10'000);
 
@@ -77,8 +77,9 @@ class DomainList {
   // Undefines our domains if they have become persistent, as by `virsh edit`. libvirt would keep
   // their names after they stop, and could start them at boot. Running domains keep running.
   // (rule 13: self-fencing)
-  void undefine_ours(const Connection& connection);
-  // Returns HostInventory::foreign_vms, from the `running` domains and the last undefine_ours().
+  void undefine_managed_domains(const Connection& connection);
+  // Returns HostInventory::foreign_vms, from the `running` domains and the last
+  // undefine_managed_domains().
   [[nodiscard]] std::vector<std::string> foreign_names(const std::vector<DomainRow>& running) const;
   // Drops a domain from the cache after its metadata has changed.
   void forget(const ProcessName& name);

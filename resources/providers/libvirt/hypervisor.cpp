@@ -56,19 +56,19 @@ void Hypervisor::define_ceph_secret(const CephLogin& login, const std::string& k
       virSecretDefineXML(connection.get(), ceph_secret_xml(login).c_str(), 0), &virSecretFree);
   const auto* bytes = reinterpret_cast<const unsigned char*>(key.data());
   if (!secret || virSecretSetValue(secret.get(), bytes, key.size(), 0) != 0)
-    refuse_last(connection, "storing the Ceph key in libvirt");
+    throw_last_libvirt_error(connection, "storing the Ceph key in libvirt");
 }
 
 void Hypervisor::write_metadata(const DomainFound& domain, const VmMetadata& metadata) {
   if (virDomainSetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT,
                            metadata_xml(metadata).c_str(), metadata_prefix, metadata_uri,
                            VIR_DOMAIN_AFFECT_LIVE) != 0) {
-    refuse_last(domain.connection, "writing the metadata of " + domain.name.domain);
+    throw_last_libvirt_error(domain.connection, "writing the metadata of " + domain.name.domain);
   }
   domains.forget(domain.name);
 }
 
-void Hypervisor::refuse_last(const Connection& connection, const std::string& what) {
+void Hypervisor::throw_last_libvirt_error(const Connection& connection, const std::string& what) {
   const auto error = last_error();
   throw Refused{outcome_of(link, connection, error, what)};
 }

@@ -43,7 +43,7 @@ struct Hypervisor {
   void define_ceph_secret(const CephLogin& login, const std::string& key);
   void write_metadata(const DomainFound& domain, const VmMetadata& metadata);
   // Throws this thread's last libvirt error as Refused.
-  [[noreturn]] void refuse_last(const Connection& connection, const std::string& what);
+  [[noreturn]] void throw_last_libvirt_error(const Connection& connection, const std::string& what);
 
   const PendingIncarnations pending;
   const std::shared_ptr<VmEventSink> events;

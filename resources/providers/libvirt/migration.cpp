@@ -235,7 +235,7 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     if (gone && departure) run->progress.departed = departure->result();
     if (!left) {
       run->progress.outcome = {FailureKind::other,
-                               run->convergence.is_hopeless() ? too_busy_text : error};
+                               run->convergence.cannot_converge() ? too_busy_text : error};
     }
     if (left && !gone) {
       run->progress.outcome = {FailureKind::other,
@@ -285,7 +285,7 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     holds_vm = hangs || run_state(domain) == RunState::paused;
     if (holds_vm || job.throttle_percent == 0) return;
     set_downtime(domain.get(), convergence);
-    if (convergence.is_hopeless()) virDomainAbortJob(domain.get());
+    if (convergence.cannot_converge()) virDomainAbortJob(domain.get());
   });
   run_lock.lock();
   run->convergence.observe(job.throttle_percent, job.pass);
@@ -302,7 +302,7 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
 std::string read_arrived_metadata(const DomainFound& domain) {
   int state = 0, reason = 0;
   const bool known = virDomainGetState(domain.handle.get(), &state, &reason, 0) == 0;
-  if (!known || is_coming(state, reason))
+  if (!known || is_incoming_migration(state, reason))
     refuse(domain.name.domain + " has not finished migrating");
   const Text metadata(
       virDomainGetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
@@ -311,8 +311,9 @@ std::string read_arrived_metadata(const DomainFound& domain) {
   return metadata.get();
 }
 
-Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
-                                 std::uint64_t replica, std::string& destination) {
+Outcome LibvirtMigration::prepare_incoming_migration(const StartVm& like, std::uint64_t disk_bytes,
+                                                     std::uint64_t replica,
+                                                     std::string& destination) {
   return guarded([&] {
     const Instance& instance = like.instance;
     const auto connection = hypervisor_.link.get();
@@ -325,8 +326,9 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     StorageDriver& storage = storage_.of(instance.disk);
     const auto image = storage.image_to_start(instance);
     compute_.standbys().remove(instance.name);
-    storage.expect(instance, image, disk_bytes);
-    if (storage_traits(instance.disk).replicated) replicas_.lend(instance, replica);
+    storage.prepare_incoming_migration(instance, image, disk_bytes);
+    if (storage_traits(instance.disk).replicated)
+      replicas_.lend_files_to_migration(instance, replica);
     provide_socket_directory(directory_, connection);
     destination = describe_destination(compute_.prepare_domain(like, image));
   });
@@ -335,7 +337,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
 Outcome LibvirtMigration::disk_size(const InstanceName& name, std::uint64_t& bytes) {
   return guarded([&] {
     bytes = 0;
-    for (const StorageDriver* driver : storage_.all()) bytes += driver->copied_size(name);
+    for (const StorageDriver* driver : storage_.all()) bytes += driver->migrated_disk_size(name);
   });
 }
 
@@ -359,7 +361,7 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
     });
     hypervisor_.block_jobs.begin_migration(
         std::move(found), sockets, destination,
-        {traits.copied_on_migration ? storage.copied_path(name) : "", storage.disk_id(name),
+        {traits.copied_on_migration ? storage.migrated_disk_path(name) : "", storage.disk_id(name),
          traits.replicated, departure});
   });
 }

@@ -37,7 +37,7 @@ class Migrations {
   ~Migrations();  // Waits a few seconds for running migrations.
 
   // Starts a migration on its own thread. No other thread may use the connection of `migrating`.
-  // `destination` is the text from Migration::expect(). Throws Refused.
+  // `destination` is the text from Migration::prepare_incoming_migration(). Throws Refused.
   void begin(DomainFound migrating, const MigrationSockets& sockets, const std::string& destination,
              const LeavingDisk& disk);
   [[nodiscard]] MigrationProgress progress(Link& link, const InstanceName& name);
@@ -63,8 +63,8 @@ class LibvirtMigration : public Migration {
         replicas_(replicas),
         directory_(std::move(directory)) {}
 
-  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::uint64_t replica,
-                 std::string& destination) override;
+  Outcome prepare_incoming_migration(const StartVm& like, std::uint64_t disk_bytes,
+                                     std::uint64_t replica, std::string& destination) override;
   Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
   Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
                   const MigrationSockets& sockets, const std::string& destination) override;

@@ -173,7 +173,7 @@ void ProcessWatch::forget_dead_except(const std::set<ProcessName>& shown) {
                 [&](const auto& one) { return one.second.dead && !shown.contains(one.first); });
 }
 
-int ProcessWatch::kill_due_ones() {
+int ProcessWatch::kill_overdue_processes() {
   std::optional<Time> next;
   for (auto& [name, process] : processes_) {
     if (process.dead || !process.kill_at) continue;
@@ -201,7 +201,7 @@ void ProcessWatch::run() {
     {
       const std::lock_guard lock(mutex_);
       if (stop_) return;
-      timeout = kill_due_ones();
+      timeout = kill_overdue_processes();
     }
     const int count =
         epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), timeout);

@@ -68,7 +68,8 @@ class ProcessWatch {
   };
   void run();
   void wake() const;
-  [[nodiscard]] int kill_due_ones();  // Returns the milliseconds until the next kill, or -1.
+  [[nodiscard]] int
+  kill_overdue_processes();  // Returns the milliseconds until the next kill, or -1.
 
   std::string directory_;
   Died died_;

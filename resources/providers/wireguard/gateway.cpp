@@ -148,7 +148,7 @@ class Router {
       if (std::ranges::any_of(ports_, [&](const auto& port) { return port.second == peer; }))
         continue;
       const NetworkConfig* network = network_of(networks, peer.address);
-      if (!network) refuse(no_network(peer.address));
+      if (!network) refuse(describe_missing_network(peer.address));
       int number = 1;
       while (ports_.contains(number)) ++number;
       add_port(number, peer, *network);

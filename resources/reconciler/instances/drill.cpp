@@ -49,7 +49,7 @@ DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
   std::string why =
       host.drain != HostDrain::no ? describe_drain(host) : why_cannot_start(ctx, s, host);
   // A real failover has no choice, and ignores these two.
-  if (why.empty()) why = ctx.ledger().affinity().against(s.instance, host.id);
+  if (why.empty()) why = ctx.ledger().affinity().describe_violated_rule(s.instance, host.id);
   if (!state_of_network(host.network_states, s.instance.address, s.instance.interfaces)
            .fault.empty())
     why = "has a network fault";
@@ -187,7 +187,8 @@ DrillPlan plan_drill(ClusterState cluster, const ResourceName& name, HostId from
                "run: agentctl job wait " + other->id}};
     }
     const Observed* vm = index.copies(instance).current_vm();
-    if (vm && vm->host == from && cluster.ensure_of(*desired, instance.name) == Ensure::running)
+    if (vm && vm->host == from &&
+        cluster.desired_state_of(*desired, instance.name) == Ensure::running)
       drill.requests[instance.name] = {
           .kind = InstanceRequest::Kind::drill, .from = from, .vm = to_string(vm->incarnation)};
   }

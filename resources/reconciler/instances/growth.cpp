@@ -20,7 +20,7 @@ std::optional<VmSpec> pending_growth(const ClusterState& cluster, const DesiredR
       !restart_reason(cluster, desired, instance, vm).empty()) {
     return std::nullopt;
   }
-  VmSpec grown = grown_spec(vm.spec, instance.spec);
+  VmSpec grown = spec_after_live_resize(vm.spec, instance.spec);
   if (grown == vm.spec) return std::nullopt;
   return grown;
 }

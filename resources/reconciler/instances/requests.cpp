@@ -69,7 +69,7 @@ RequestProblem check_start_on(Context& ctx, const Subject& s, const HostView& to
         "a running VM moves with its disk: agentctl migrate " + s.name.value + " --to " + to.name};
   } else {
     why = to.drain != HostDrain::no ? describe_drain(to) : why_cannot_start(ctx, s, to);
-    if (why.empty()) why = ctx.ledger().affinity().against(s.instance, to.id);
+    if (why.empty()) why = ctx.ledger().affinity().describe_violated_rule(s.instance, to.id);
   }
   return why.empty() ? RequestProblem{}
                      : RequestProblem{to.name + " " + why, "see: agentctl host list"};

@@ -22,7 +22,7 @@ SizeError find_needless_restart(const Instance& was, const Instance& now, const 
   apart_from_sizes.memory_kib = running.memory_kib;
   apart_from_sizes.vcpus = running.vcpus;
   if (needs_restart(running, apart_from_sizes)) return {};
-  const VmSpec grown = grown_spec(running, now.spec);
+  const VmSpec grown = spec_after_live_resize(running, now.spec);
   const std::string restart =
       "; to restart the VM for it, add --allow-restart, or set `update: manual` and run later: "
       "agentctl restart " +
@@ -53,7 +53,7 @@ SizeError find_needless_restart(const Instance& was, const Instance& now, const 
 SizeError take_added_capacity(const Instance& was, const Instance& now, const Observed& vm,
                               CapacityLedger& ledger) {
   if (now.memory_kib <= was.memory_kib && now.vcpus <= was.vcpus) return {};
-  const VmSpec grown = grown_spec(vm.spec, now.spec);
+  const VmSpec grown = spec_after_live_resize(vm.spec, now.spec);
   const std::uint64_t memory_kib = grown.memory_kib - vm.spec.memory_kib;
   const int vcpus = grown.vcpus - vm.spec.vcpus;
   FreeCapacity& capacity = *ledger.of(vm.host);
@@ -95,7 +95,7 @@ std::vector<std::string> find_resize_errors(const std::vector<DesiredResource>& 
     for (const Instance& now : after.instances) {
       if (now.memory_max_kib == 0 && now.vcpus_max == 0) continue;
       const Instance* was = find_by(before->instances, &Instance::name, now.name);
-      if (!was || cluster.ensure_of(after, now.name) != Ensure::running) continue;
+      if (!was || cluster.desired_state_of(after, now.name) != Ensure::running) continue;
       const Copies copies = index.copies(now);
       const Observed* vm = copies.current_vm();
       if (copies.launch || (!vm && copies.unknown.empty())) continue;

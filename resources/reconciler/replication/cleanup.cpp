@@ -86,11 +86,11 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it has snapshots that the current copies lack");
   }
-  if (age_of(*old.replica) <= generation_before_damage(ctx.cluster, s.name)) {
+  if (content_generation_of(*old.replica) <= generation_before_damage(ctx.cluster, s.name)) {
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it may have the right data of a damaged disk");
   }
-  if (age_of(*old.replica) <= record.before_start) {
+  if (content_generation_of(*old.replica) <= record.before_start) {
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it is the last copy from before the VM's start", true);
   }

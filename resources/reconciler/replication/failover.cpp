@@ -20,7 +20,7 @@ constexpr std::uint64_t space_worth_a_failover = 1 << 30;  // Bytes.
 
 bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
   return record.state == ReplicationState::in_sync ||
-         (has_replica(record) && ignores_clause(ctx.cluster, 3));
+         (has_replica(record) && is_clause_disabled_for_test(ctx.cluster, 3));
 }
 
 bool is_requested(const Context& ctx, const Subject& s, const HostedReplica& replica) {
@@ -78,7 +78,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
       return name + " " + lack.text;
   }
   // The capacity that is reserved for the instance on the primary is its own.
-  if (ctx.reservations.has_home(s.name)) return {};
+  if (ctx.reservations.has_restart_reservation(s.name)) return {};
   const std::string why = why_cannot_start(ctx, s, *primary);
   return why.empty() ? why : name + " " + why;
 }
@@ -180,7 +180,7 @@ const HostedReplica* find_promotable(Context& ctx, const Subject& s) {
   std::vector<const HostedReplica*> found;
   for (const RecordedReplica& recorded : record.replicas) {
     const HostedReplica* one = find_replica(ctx.index, s.name, recorded);
-    if (one && (recorded.in_sync || ignores_clause(ctx.cluster, 3)) &&
+    if (one && (recorded.in_sync || is_clause_disabled_for_test(ctx.cluster, 3)) &&
         StateIndex::answers(*one->host)) {
       found.push_back(one);
     }
@@ -201,11 +201,11 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
   if (is_full_for(host, s.instance)) return "has no free disk space";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
   // After a larger failure than the reserve covers, only as many replicas are promoted as can run.
-  FreeCapacity capacity = for_return(*ctx.ledger().of(host.id));
+  FreeCapacity capacity = capacity_for_local_restart(*ctx.ledger().of(host.id));
   if (const DiskRecord& record = ctx.disk_record(s);
       host.id != record.host && host.id != record.next_host)
     capacity.hold(ctx.ledger().reserve(host.id).promoting());
-  const Reason why = cannot_take(capacity, s.instance);
+  const Reason why = why_host_cannot_run(capacity, s.instance);
   return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
 }
 

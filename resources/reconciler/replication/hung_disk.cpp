@@ -43,8 +43,9 @@ std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
   }
   const HostedReplica* replica = find_promotable(ctx, s);
   if (!replica)
-    return ignores_clause(ctx.cluster, 2, 37) ? ""
-                                              : "no working host has a replica that is in sync";
+    return is_clause_disabled_for_test(ctx.cluster, 2, 37)
+               ? ""
+               : "no working host has a replica that is in sync";
   // Storage that both hosts share does not return to both at the same instant.
   if (replica->host->disk_health.recovering)
     return "the disk of " + replica->host->name + ", which has its replica, has just hung too";
@@ -130,7 +131,7 @@ Decision fail_over_from_hung_disk(Context& ctx, const Subject& s) {
     if (why.empty() && is_replaced) why = reserve_replacement(ctx, s, *seen);
     if (const Action* sent = find_sent_to<FenceVm>(ctx, *seen)) return ctx.wait_for_command(*sent);
     if (why.empty() && is_replicated && is_primary) why = promote_from_hung_disk(ctx, s);
-    if (why.empty() && ignores_clause(ctx.cluster, 3, 37)) continue;
+    if (why.empty() && is_clause_disabled_for_test(ctx.cluster, 3, 37)) continue;
     if (why.empty()) return ctx.emit(s.name, host.id, FenceVm{seen->incarnation}, fault);
     if (s.copies.unknown.empty()) continue;
     return ctx.block(s.name, ReasonCode::disk_unavailable,

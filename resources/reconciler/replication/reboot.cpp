@@ -11,7 +11,7 @@ constexpr Duration former_primary_report_time = std::chrono::seconds(10);
 // A host that has just booted reports its images and its storage after its VMs.
 bool is_still_reporting(const HostView& host, const Instance& instance) {
   if (host.state != HostState::online) return false;
-  return !host.inventory_known || find_unreported(instance, host) ||
+  return !host.inventory_known || find_unreported_external_disk(instance, host) ||
          (may_copy_image(instance) && host.images.contains(instance.image) &&
           !host.contents.contains(instance.image));
 }
@@ -40,7 +40,7 @@ std::optional<Leaving> wait_for_replica_host(const Context& ctx, const Subject& 
   std::optional<Leaving> blocked;
   for (const RecordedReplica& replica : ctx.disk_record(s).replication.replicas) {
     const HostView* host = ctx.index.host(replica.host);
-    if (!host || gives_up_replicas(*host) || host->degraded || !pool_rank(s.instance, *host))
+    if (!host || drain_moves_replicas(*host) || host->degraded || !pool_rank(s.instance, *host))
       continue;
     const auto entry = [&](Leaving::State state, const std::string& why) {
       return Leaving{

@@ -73,7 +73,7 @@ bool lacks_virtual_hardware(const HostView& host, const Instance& instance) {
 bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& replica) {
   const HostView* host = ctx.index.host(replica.host);
   return host &&
-         (gives_up_replicas(*host) || !pool_rank(s.instance, *host) ||
+         (drain_moves_replicas(*host) || !pool_rank(s.instance, *host) ||
           replica_leaves_degraded_host(ctx, s, *host) || lacks_virtual_hardware(*host, s.instance));
 }
 
@@ -109,10 +109,10 @@ std::vector<const HostView*> find_awaited_hosts(const Context& ctx, const Subjec
     if (!host || host->id == s.vm->host || !pool_rank(s.instance, *host)) continue;
     if (is_poor_sync_target(s, *host)) continue;
     // After a boot, the agent reports before the guard and the bridges are ready.
-    const bool is_away = !could_ever_take(*host, s.instance) ||
-                         find_unreported(s.instance, *host) || host->shutdown_at ||
+    const bool is_away = !could_run_if_empty(*host, s.instance) ||
+                         find_unreported_external_disk(s.instance, *host) || host->shutdown_at ||
                          host->maintenance;
-    if (is_away && !gives_up_replicas(*host) && (!host->confirmed_lost || host->vacated))
+    if (is_away && !drain_moves_replicas(*host) && (!host->confirmed_lost || host->vacated))
       hosts.push_back(host);
   }
   return hosts;
@@ -164,7 +164,7 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
   // QEMU closes its connections when it exits. If the replica has really failed, the guest's next
   // write pauses the VM, and ends a live migration.
   const bool may_be_exiting =
-      (ctx.index.in_flight<MigrateVm>(s.name) && !ignores_clause(ctx.cluster, 13)) ||
+      (ctx.index.in_flight<MigrateVm>(s.name) && !is_clause_disabled_for_test(ctx.cluster, 13)) ||
       (vm.run == RunState::running ? ctx.index.in_flight<StopVm>(s.name) != nullptr
                                    : vm.run != RunState::paused);
   const bool has_failed = link && link->state == Link::failed && !may_be_exiting;
@@ -270,7 +270,7 @@ std::vector<Subject> find_failovers(const Context& ctx) {
   std::vector<Subject> found;
   const auto is_online = [](const HostView& host) { return host.state == HostState::online; };
   if (std::ranges::all_of(ctx.cluster.hosts, is_online)) return found;
-  for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(ctx.cluster.desired)) {
     const DesiredResource& desired = ctx.cluster.desired[resource];
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
@@ -303,7 +303,8 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
     const auto starts_it = [&](const Action& action) {
       return std::holds_alternative<StartVm>(action.work) && action.instance == s.name;
     };
-    if (s.desired.resource->priority != priority || ctx_.reservations.has_home(s.name) ||
+    if (s.desired.resource->priority != priority ||
+        ctx_.reservations.has_restart_reservation(s.name) ||
         std::ranges::any_of(ctx_.plan.actions, starts_it)) {
       continue;
     }
@@ -311,7 +312,7 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
     request.is_displaced = true;
     const HostView* host = cierzo::place(request, ctx_.ledger()).host;
     if (!host && may_copy_image(s.instance) && images_.has_source(s.instance.image))
-      host = place_copy(request, ctx_.ledger());
+      host = choose_host_for_image_copy(request, ctx_.ledger());
     if (!host) continue;
     ctx_.ledger().take(host->id, s.instance);
     taken.emplace_back(host->id, &s.instance);
@@ -462,7 +463,8 @@ void Redundancy::update_record(const Subject& s) {
   const RecordedReplica* syncing = syncing_replica(before);
   // Without a VM nothing is written, so the replicas that are in sync stay current.
   if (!s.vm) {
-    if (!syncing || !s.copies.unknown.empty() || ignores_clause(ctx_.cluster, 3)) return;
+    if (!syncing || !s.copies.unknown.empty() || is_clause_disabled_for_test(ctx_.cluster, 3))
+      return;
     // A lost host may return and continue the sync. A catch-up is undone all the same, so that an
     // administrator can promote the outdated replica.
     const HostedReplica* replica = find_replica(ctx_.index, s.name, *syncing);
@@ -473,7 +475,7 @@ void Redundancy::update_record(const Subject& s) {
   const PrimaryState& primary = s.vm->primary;
   // A replica has all acknowledged writes, which a failing disk may not have.
   // (rule 25.8: failing primary)
-  const bool fails = primary.own_disk_fails && !ignores_clause(ctx_.cluster, 8);
+  const bool fails = primary.own_disk_fails && !is_clause_disabled_for_test(ctx_.cluster, 8);
   if (fails && before.state == ReplicationState::in_sync) return;
   // Only a lost catalog can leave the record behind a link.
   const auto is_ahead = [&](const ReplicaLink& link) {
@@ -489,7 +491,7 @@ void Redundancy::update_record(const Subject& s) {
   }
   if (current_.has_dropped || primary.unknown) return;
   const ReplicaLink* link = syncing ? primary.link(syncing->generation) : nullptr;
-  if (link && (link->state == Link::attached || ignores_clause(ctx_.cluster, 1))) {
+  if (link && (link->state == Link::attached || is_clause_disabled_for_test(ctx_.cluster, 1))) {
     note_in_sync(records.edit(s.instance).replication);  // (rule 25.1: in sync after attach)
   } else if (has_replica(before)) {
     if (!ctx_.cluster.quarantined.contains(s.instance.resource)) drop_surplus(s);
@@ -626,7 +628,7 @@ Decision Redundancy::prepare_host(const Subject& s, const ReplicaPlacement& ther
   // The steps that spread images do not run while an installer does. The sync does not wait.
   for (const std::string& iso : s.instance.cdroms) {
     if (host.images.contains(image) && !host.images.contains(iso) &&
-        unusable_image(host, iso).empty() && !images_.check_transfer(iso, host)) {
+        why_image_is_unusable(host, iso).empty() && !images_.check_transfer(iso, host)) {
       return images_.transfer(s, iso, host, need);
     }
   }
@@ -680,9 +682,9 @@ Decision Redundancy::rebuild_replica(const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
   if (!primary.supports(Capability::replication)) {
-    return postpone_sync(
-        ReasonCode::replica_missing,
-        primary.name + " cannot replicate disks: " + primary.problem_with(Capability::replication));
+    return postpone_sync(ReasonCode::replica_missing,
+                         primary.name + " cannot replicate disks: " +
+                             primary.why_capability_is_missing(Capability::replication));
   }
   if (current_.has_dropped || !is_ready_for_sync(ctx_, s)) {
     return postpone_sync(ReasonCode::replica_sync, "preparing a replica");

@@ -39,7 +39,8 @@ bool is_overbooked(const Context& ctx, const HostView& host, Footprint needed, D
 // True when a promotion on the host could fail. The ledger would count a start in flight twice.
 bool lacks_reserve(const Context& ctx, const Subject& s, const HostView& host, Duration age = {}) {
   const PromotionReserve& reserve = ctx.ledger().reserve(host.id);
-  const Footprint needed = reserve.standbys() + reserve.loss_of(*ctx.index.host(s.vm->host));
+  const Footprint needed =
+      reserve.standbys() + reserve.needed_after_loss_of(*ctx.index.host(s.vm->host));
   const HostCapacity& has = host.capacity;
   return host.inventory_known &&
          (needed.memory_kib > std::max(has.memory_free_kib, has.memory_returning_kib) ||
@@ -91,7 +92,8 @@ const HostView* find_replaced_replica(const Context& ctx, const Subject& s) {
     const PromotionReserve& reserve = ctx.ledger().reserve(from.id);
     const bool is_full =
         !from.inventory_known ||
-        is_overbooked(ctx, from, reserve.due() + reserve.loss_of(*ctx.index.host(s.vm->host)));
+        is_overbooked(ctx, from,
+                      reserve.due() + reserve.needed_after_loss_of(*ctx.index.host(s.vm->host)));
     if (keeps_snapshots(s, from, replica) || !is_worth_a_move(ctx, s, from, to, is_full)) continue;
     if (lacks_reserve(ctx, s, from)) return &from;
     if (!found || has_copy_in_zone(ctx, s, from, from.id)) found = &from;

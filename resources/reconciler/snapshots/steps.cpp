@@ -37,7 +37,7 @@ Decision roll_back_disk_on(Context& ctx, const Subject& s, HostId host, const Ro
     degrade(ctx.cluster, ctx.index, record);
   outdate_former_copies(record.replication);
   record.volumes.clear();  // The snapshot may be from before they were mounted.
-  note_rewind(record, s.instance, rollback.id);
+  note_data_rollback(record, s.instance, rollback.id);
   RollBackDisk work{rollback.id, rollback.snapshot};
   for (const auto& [volume, declared] : s.instance.volumes) work.volumes.insert(volume);
   work.pooled = storage_traits(s.instance.disk).pooled;

@@ -46,7 +46,7 @@ std::string standby_refusal(Context& ctx, const Subject& s, const HostView& host
   if (host.maintenance) return "is in maintenance";
   if (host.degraded) return "is degraded";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
-  FreeCapacity capacity = for_return(*ctx.ledger().of(host.id));
+  FreeCapacity capacity = capacity_for_local_restart(*ctx.ledger().of(host.id));
   capacity.memory_free_kib = std::min(capacity.memory_free_kib, memory_beside_vms(ctx, host));
   for (const Standby& other : host.standbys) capacity.take(other.spec.memory_kib, 0);
   const auto take_if_new = [&](const Action& action) {
@@ -57,8 +57,8 @@ std::string standby_refusal(Context& ctx, const Subject& s, const HostView& host
   for (const InFlight& command : ctx.cluster.in_flight) take_if_new(command.action);
   for (const Action& action : ctx.plan.actions) take_if_new(action);
   const bool gets_image = !next_image_to_copy(host, s.instance).empty();
-  return (gets_image ? cannot_take_with_image(capacity, s.instance)
-                     : cannot_take(capacity, s.instance))
+  return (gets_image ? why_host_cannot_run_given_image(capacity, s.instance)
+                     : why_host_cannot_run(capacity, s.instance))
       .text;
 }
 
@@ -96,8 +96,8 @@ Placement place_standby(Context& ctx, const Subject& s) {
   if (best.host && best.host->degraded)
     best = {.reason = {ReasonCode::no_eligible_host, best.host->name + " is degraded"}};
   if (!best.host)
-    best.host =
-        place_copy(request, ctx.ledger(), [](const HostView& one) { return !one.degraded; });
+    best.host = choose_host_for_image_copy(request, ctx.ledger(),
+                                           [](const HostView& one) { return !one.degraded; });
   return best;
 }
 
@@ -193,7 +193,7 @@ class StandbyProvisioning {
     };
     const HostView* next = place_standby(ctx_, s).host;
     if (!next || !is_better(*next))
-      next = place_copy(standby_request(ctx_, s), ctx_.ledger(), is_better);
+      next = choose_host_for_image_copy(standby_request(ctx_, s), ctx_.ledger(), is_better);
     if (next) (void)boot(s, *next, "the other one is in the instance's zone");
   }
 
@@ -323,7 +323,7 @@ void plan_standbys(Context& ctx, ImageDistribution& images) {
   for (const auto& [name, quarantined] : ctx.cluster.quarantined) {
     for (const Instance& instance : quarantined.desired.instances) declared.insert(instance.name);
   }
-  for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(ctx.cluster.desired)) {
     const std::vector<Instance>& instances = ctx.cluster.desired[resource].instances;
     for (std::size_t which = 0; which < instances.size(); ++which) {
       if (!instances[which].standby) continue;

@@ -14,7 +14,7 @@ namespace {
 // The files of a mount point are on the root disk until a VM has mounted its volume.
 // (rule 29.4: stateful takeover)
 bool may_replace_root_disk(const Context& ctx, const Subject& s) {
-  if (!s.instance.stateful || ignores_clause(ctx.cluster, 4, 29)) return true;
+  if (!s.instance.stateful || is_clause_disabled_for_test(ctx.cluster, 4, 29)) return true;
   return std::ranges::all_of(s.instance.volumes, [&](const auto& volume) {
     return ctx.disk_record(s).volumes.contains(volume.first);
   });
@@ -57,7 +57,8 @@ std::string why_unusable(const Context& ctx, const Subject& s, const HostedStand
   if (std::string why = why_no_standby(ctx, s); !why.empty()) return why;
   if (standby.state == Standby::State::failed)
     return brief(standby.error.empty() ? "it has failed" : standby.error);
-  if (is_predecessor(s.instance, standby.incarnation)) return "it is left from a deleted resource";
+  if (is_from_deleted_resource(s.instance, standby.incarnation))
+    return "it is left from a deleted resource";
   if (standby.spec != s.instance.spec)
     return "outdated: " + spec_difference(standby.spec, s.instance.spec);
   // Declared interfaces are part of the spec, and their address may be a DHCP lease.
@@ -68,7 +69,7 @@ std::string why_unusable(const Context& ctx, const Subject& s, const HostedStand
   if (!pool_rank(s.instance, host)) return host.name + " is not in its pool";
   if (!s.vm) return {};
   if (!needs_replica_host(s.instance)) {
-    const std::string why = ctx.ledger().affinity().against(s.instance, host.id);
+    const std::string why = ctx.ledger().affinity().describe_violated_rule(s.instance, host.id);
     return why.empty() ? why : host.name + " " + why;
   }
   // A restart or a resize drops the replicas for a moment, and they usually return to their hosts.
@@ -139,7 +140,7 @@ Decision start_on_standby(Context& ctx, const Subject& s) {
     reason = "host " + s.copies.lost->name + " " + describe_loss(*s.copies.lost);
   }
   const HostId on = ready->host->id;
-  ctx.reservations.release_destination(s.instance);
+  ctx.reservations.release_evacuation_reservation(s.instance);
   if (!refusal(placement_request(ctx, s), ctx.ledger(), *ctx.ledger().of(on)).empty())
     return Decision::pass();
   StartVm start{.instance = s.instance, .incarnation = {}, .new_disk = true, .replaces = true};

@@ -13,8 +13,8 @@ namespace cierzo::reconciler {
 bool is_ready(const Subject& s, std::size_t i) {
   if (!s.vm || s.vm->run != RunState::running || !has_address(s.instance, *s.vm)) return false;
   const RoleType& role = s.role(i);
-  const bool configured =
-      s.vm->network_digest == s.wanted.network_digest || !needs_guest(s.desired, s.instance);
+  const bool configured = s.vm->network_digest == s.wanted.network_digest ||
+                          !needs_guest_commands(s.desired, s.instance);
   return configured && is_started(role, *s.vm, s.wanted.start_digests[i]) &&
          is_role_serving(role, *s.vm) && are_outputs_recorded(s, role);
 }
@@ -89,7 +89,7 @@ Decision Dependencies::await_dependencies(const Subject& s, const RoleType& role
 
 // Only its shallowest roles count. A deeper one may wait for a VM that waits for this one.
 Decision Dependencies::await_boot_dependencies(const Subject& s) {
-  if (!starts_by_booting(s.desired, s.instance)) return Decision::pass();
+  if (!starts_services_at_boot(s.desired, s.instance)) return Decision::pass();
   // A role that must share a host with this VM cannot be placed before it.
   const auto follows_it = [&](const auto& entry) {
     return std::ranges::any_of(s.instance.roles, [&](const RoleName& own) {

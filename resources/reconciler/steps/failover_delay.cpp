@@ -8,7 +8,8 @@ namespace {
 bool may_resume_on(const Context& ctx, const Subject& s, const HostView& lost) {
   const bool shares_disks =
       storage_traits(s.instance.disk).needs_fencing || fails_over_with_external_disks(s.instance);
-  if (shares_disks && !may_run_on(lost, s.instance)) return false;  // The guard has killed it.
+  if (shares_disks && !may_still_run_on(lost, s.instance))
+    return false;  // The guard has killed it.
   const DiskRecord& record = ctx.disk_record(s);
   const bool is_recorded = record.host == lost.id || record.next_host == lost.id;
   if (record.host != HostId{} && !is_recorded) return false;

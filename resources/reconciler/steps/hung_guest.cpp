@@ -18,10 +18,10 @@ std::optional<Time> reset_time(const Context& ctx, const Subject& s) {
   const Time maintenance_ended = ctx.index.host(vm.host)->maintenance_ended;
   silence.since = std::max(silence.since, maintenance_ended);
   silence.phase_since = std::max(silence.phase_since, maintenance_ended);
-  const std::optional<Time> hangs = hangs_at(silence, timeouts);
+  const std::optional<Time> hangs = hang_deadline(silence, timeouts);
   // An installer or an appliance may be working without ever answering.
-  const bool may_stay_silent =
-      vm.silence.phase == Silence::Phase::first_boot && !needs_guest(s.desired, s.instance);
+  const bool may_stay_silent = vm.silence.phase == Silence::Phase::first_boot &&
+                               !needs_guest_commands(s.desired, s.instance);
   if (!hangs || may_stay_silent) return std::nullopt;
   return std::max(*hangs, vm.hangs.count > 0 ? due(vm.hangs) : Time{});
 }

@@ -12,7 +12,7 @@ namespace {
 
 bool is_wanted(const DesiredResource& desired, const Member& member) {
   return std::ranges::any_of(desired.instances, [&](const Instance& one) {
-    return one.name == member.name && position_in(one, member.role) > 0;
+    return one.name == member.name && position_in_role(one, member.role) > 0;
   });
 }
 
@@ -42,7 +42,7 @@ std::string join_digest(const DesiredDigests& wanted, const RoleName& role, cons
 std::optional<std::string> owed_join(const Context& ctx, const Subject& s, const RoleName& on,
                                      const RoleType& role, std::size_t which) {
   const Instance& instance = s.desired.instances[which];
-  if (position_in(instance, role.name) == 0 || instance.address.empty()) return std::nullopt;
+  if (position_in_role(instance, role.name) == 0 || instance.address.empty()) return std::nullopt;
   const Subject member = ctx.subject(s.resource, which);
   if (!member.vm || member.vm->network_digest != member.wanted.network_digest ||
       !is_role_up(s.desired, which, *member.vm, role)) {
@@ -68,7 +68,7 @@ Decision join_members(Context& ctx, const Subject& s, const RoleName& on, const 
       reason = known->digest.empty() ? "the join script has not run since the guest booted"
                                      : one.name.value + " was restarted or reconfigured";
     }
-    const Member member{one.name, role.name, one.address, position_in(one, role.name)};
+    const Member member{one.name, role.name, one.address, position_in_role(one, role.name)};
     return ctx.emit(s.name, s.vm->host,
                     make_member_hook(s.desired, s.instance, on, ScriptKind::join, member,
                                      s.vm->incarnation, std::move(*digest)),
@@ -98,7 +98,7 @@ const Instance* find_pending_joiner(const StateIndex& index, const DesiredResour
   for (const auto& [edge, base] : wanted.join_digests) {
     const auto& [role, on] = edge;
     for (std::size_t other = 0; other < desired.instances.size(); ++other) {
-      if (position_in(desired.instances[other], on) == 0) continue;
+      if (position_in_role(desired.instances[other], on) == 0) continue;
       const Observed* joiner = index.copies(resource, other).current_vm();
       if (!joiner || !can_run_join(desired, other, *joiner, on)) continue;
       const Joined* known = find_joined(*joiner, on, desired.instances[which].name, role);
@@ -131,7 +131,7 @@ Decision run_leave(Context& ctx, const Subject& s) {
 Decision run_join(Context& ctx, const Subject& s) {
   for (const RoleType& role : s.desired.type->roles) {
     for (const Edge& edge : role.member_of) {
-      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
+      if (!edge.join || position_in_role(s.instance, edge.on) == 0) continue;
       if (!can_run_join(s.desired, s.which, *s.vm, edge.on)) continue;
       if (const Decision decision = join_members(ctx, s, edge.on, role)) return decision;
     }
@@ -153,7 +153,7 @@ Decision report_member_backoff(Context& ctx, const Subject& s) {
 Decision report_pending_join(Context& ctx, const Subject& s) {
   for (const RoleType& role : s.desired.type->roles) {
     for (const Edge& edge : role.member_of) {
-      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
+      if (!edge.join || position_in_role(s.instance, edge.on) == 0) continue;
       const bool checked = s.desired.type->role(edge.on)->check.has_value();
       if (!checked || role_of(*s.vm, edge.on).health != Health::unknown) continue;
       for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {

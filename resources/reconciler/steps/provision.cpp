@@ -17,7 +17,7 @@ std::string health_check_reason(const Subject& s) {
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const std::string& before = role_of(*s.vm, s.instance.roles[i]).configured_digest;
     const std::string& now = s.wanted.start_digests[i];
-    if (!before.empty() && before != now) return changed_inputs(before, now);
+    if (!before.empty() && before != now) return describe_script_input_change(before, now);
     started = started && !before.empty();
   }
   // The inputs of the last check are not known for a role that has not started.
@@ -29,7 +29,8 @@ std::string role_start_reason(const RoleObserved& seen, const std::string& input
   if (seen.start.count > 0) return "the last start script failed: " + brief(seen.start.error);
   if (!seen.stopped_digest.empty()) return "the role was stopped";
   if (seen.draining != Draining::no) return "the role was drained and is needed again";
-  if (!seen.configured_digest.empty()) return changed_inputs(seen.configured_digest, inputs);
+  if (!seen.configured_digest.empty())
+    return describe_script_input_change(seen.configured_digest, inputs);
   return "first start after the guest booted";
 }
 
@@ -83,7 +84,7 @@ Decision await_guest(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   // The only error of the guest agent is that the guest is frozen, which matters to every VM.
   const bool is_frozen = !vm.guest_error.empty() && s.instance.access != GuestAccess::ssh;
-  if (!needs_guest(s.desired, s.instance) && !is_frozen) return await_first_check(ctx, s);
+  if (!needs_guest_commands(s.desired, s.instance) && !is_frozen) return await_first_check(ctx, s);
   if (!vm.guest_error.empty())
     return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
   const Duration silence = ctx.cluster.now - vm.since;

@@ -66,7 +66,7 @@ class ReleasePlanner {
       return false;
     if (migrating_.contains(s.name.value) || ctx_.index.in_flight<MigrateVm>(s.name)) return false;
     // A VM from an earlier template may have external disks.
-    return vm->guarding == Guarding::released || has_same_disks(vm->spec, s.instance.spec);
+    return vm->guarding == Guarding::released || has_same_external_disks(vm->spec, s.instance.spec);
   }
 
   void release(const Subject& s) {
@@ -75,7 +75,7 @@ class ReleasePlanner {
     ReleaseRecord record{s.name, vm.host, addresses_to_reserve(s.instance)};
     const ReleaseRecord* stored = find_value(ctx_.cluster.releases, s.name);
     const bool runs = vm.run == RunState::running && s.ensure == Ensure::running;
-    if (stored ? *stored == record : ignores_clause(ctx_.cluster, 1, 35)) {
+    if (stored ? *stored == record : is_clause_disabled_for_test(ctx_.cluster, 1, 35)) {
       wanted_.emplace(s.name.value, vm.host);
       if (runs && vm.guarding == Guarding::guarded) send(vm, true);
     } else if (!stored && runs && s.copies.unknown.empty() && s.copies.live.size() == 1 &&
@@ -94,7 +94,8 @@ class ReleasePlanner {
   [[nodiscard]] bool has_ended(const ReleaseRecord& record) const {
     const HostView* host = ctx_.index.host(record.host);
     if (is_certainly_off(host)) return true;
-    if (host->state == HostState::lost && ignores_clause(ctx_.cluster, 2, 35)) return true;
+    if (host->state == HostState::lost && is_clause_disabled_for_test(ctx_.cluster, 2, 35))
+      return true;
     if (!StateIndex::answers(*host) || changing_.contains({record.instance, record.host}))
       return false;
     return std::ranges::all_of(ctx_.index.observed(record.instance), [&](const Observed* vm) {
@@ -134,7 +135,8 @@ bool may_be_released(const Context& ctx, const Observed& vm) {
 }
 
 Decision await_released_addresses(Context& ctx, const Instance& instance) {
-  if (ctx.cluster.releases.empty() || ignores_clause(ctx.cluster, 4, 35)) return Decision::pass();
+  if (ctx.cluster.releases.empty() || is_clause_disabled_for_test(ctx.cluster, 4, 35))
+    return Decision::pass();
   const std::set<std::string> addresses = addresses_to_reserve(instance);
   if (const ReleaseRecord* own = find_value(ctx.cluster.releases, instance.name)) {
     if (own->addresses == addresses) return Decision::pass();
@@ -142,7 +144,7 @@ Decision await_released_addresses(Context& ctx, const Instance& instance) {
                     progress_of(SetGuarding{}, ctx.index.host_name(own->host)));
   }
   for (const std::string& address : addresses) {
-    const ReleaseRecord* other = ctx.index.find_release_with(address);
+    const ReleaseRecord* other = ctx.index.find_released_vm_by_address(address);
     if (!other) continue;
     const HostView& host = *ctx.index.host(other->host);
     const std::string text =

@@ -114,7 +114,8 @@ Decision monitor_from_host(Context& ctx, Dependencies& dependencies, const Subje
   // A cloud instance that stays silent is terminated instead.
   if (s.copies.launch) return Decision::pass();
   if (!has_host_check(s.desired, s.instance)) {
-    const bool had_one = !s.vm->checks_digest.empty() && !needs_guest(s.desired, s.instance);
+    const bool had_one =
+        !s.vm->checks_digest.empty() && !needs_guest_commands(s.desired, s.instance);
     return had_one ? set_health_checks(ctx, s) : Decision::pass();
   }
   if (const Decision decision = set_health_checks(ctx, s)) return decision;

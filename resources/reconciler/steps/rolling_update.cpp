@@ -45,13 +45,13 @@ bool awaits_standby(Context& ctx, ImageDistribution& images, const Subject& s) {
 FreeCapacity capacity_without(Context& ctx, const Observed& vm) {
   FreeCapacity capacity = *ctx.ledger().of(vm.host);
   capacity.give_back(vm.spec.memory_kib, vm.spec.vcpus);
-  return for_return(capacity);
+  return capacity_for_local_restart(capacity);
 }
 
 // Returns why the host could not restart the VM even with the new image; empty when it could.
 std::string obstacle_besides_image(Context& ctx, const Subject& s) {
   const HostView& home = *ctx.index.host(s.vm->host);
-  std::string why = cannot_take_with_image(capacity_without(ctx, *s.vm), s.instance).text;
+  std::string why = why_host_cannot_run_given_image(capacity_without(ctx, *s.vm), s.instance).text;
   if (why.empty()) why = ctx.ledger().storage_problem(s.instance, home).text;
   if (why.empty()) why = class_change_problem(ctx, s).text;
   if (why.empty()) {
@@ -87,7 +87,7 @@ bool awaits_launch(const Context& ctx, const Subject& s) {
   };
   const bool fails =
       !ctx.plan.cloud.gateway_problem.empty() || std::ranges::any_of(clouds, has_failed);
-  return count < total_max(clouds) && (count > 0 || !fails);
+  return count < max_cloud_instances(clouds) && (count > 0 || !fails);
 }
 
 // True for a seat that only a lost host has. The update has not caused its outage, and no other
@@ -114,7 +114,7 @@ std::string await_health(Context& ctx, const Subject& s) {
   if (vm.run != RunState::running) return "not running";
   // A command may already be stopping the VM, as in an evacuation, before its host reports that.
   if (command && ends_service(command->action.work)) return "stopping";
-  if (needs_guest(s.desired, s.instance)) {
+  if (needs_guest_commands(s.desired, s.instance)) {
     if (!vm.takes_commands()) return "its guest is not responding";
     if (vm.network_digest != s.wanted.network_digest) return "configuring";
   }
@@ -149,7 +149,7 @@ std::string restart_obstacle(Context& ctx, const Subject& s) {
   if (s.copies.launch || needs_cloud(*s.desired.resource, s.instance)) return {};
   std::string why = obstacle_besides_image(ctx, s);
   if (!why.empty()) return why;
-  why = cannot_take(capacity_without(ctx, *s.vm), s.instance).text;
+  why = why_host_cannot_run(capacity_without(ctx, *s.vm), s.instance).text;
   if (why.empty()) why = iso_problem(*ctx.index.host(s.vm->host), s.instance).text;
   return why.empty() ? why : ctx.index.host_name(s.vm->host) + " " + why;
 }

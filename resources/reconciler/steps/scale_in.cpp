@@ -68,7 +68,7 @@ JoinStatus membership_of(const Context& ctx, std::size_t resource, const Instanc
   for (const RoleName& role : surplus.roles) {
     for (const Edge& edge : desired.type->role(role)->member_of) {
       for (std::size_t which = 0; edge.join && which < desired.instances.size(); ++which) {
-        if (position_in(desired.instances[which], edge.on) == 0) continue;
+        if (position_in_role(desired.instances[which], edge.on) == 0) continue;
         const Subject joiner = ctx.subject(resource, which);
         const Observed* vm = joiner.vm;
         if (!vm && joiner.copies.unknown.empty()) return {true};

@@ -22,7 +22,7 @@ namespace {
 // repair has been tried, including a new disk where that is allowed, so another disk would not
 // help.
 bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
-  return (is_exhausted(disk) && !has_breaker(ctx, s.name)) ||
+  return (is_restart_policy_exhausted(disk) && !has_breaker(ctx, s.name)) ||
          disk.start.count >= starts_before_new_disk || (disk.disk_unused && disk.start.timed_out);
 }
 
@@ -36,7 +36,8 @@ bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
 }
 
 bool can_return_to(const FreeCapacity& capacity, const Instance& instance) {
-  return pool_rank(instance, *capacity.host) && cannot_take(for_return(capacity), instance).empty();
+  return pool_rank(instance, *capacity.host) &&
+         why_host_cannot_run(capacity_for_local_restart(capacity), instance).empty();
 }
 
 // Returns a disk that may be newer than the first, or nullptr. The age of a disk is unknown when
@@ -88,7 +89,8 @@ const HostView* find_booting_host(const Context& ctx, const Subject& s) {
 
 // True when the instance needs another host because its own has failed or is drained.
 bool is_displaced(const Context& ctx, const Subject& s) {
-  const HostView* from = ctx.index.host(s.vm ? s.vm->host : home_of(s.copies).value_or(HostId{}));
+  const HostView* from =
+      ctx.index.host(s.vm ? s.vm->host : previous_host_of(s.copies).value_or(HostId{}));
   if (from && from->drain != HostDrain::no) return true;
   if (s.vm || has_local_data(s.instance)) return false;
   return s.copies.lost ||
@@ -100,9 +102,9 @@ bool is_displaced(const Context& ctx, const Subject& s) {
 
 // Returns the host that the instance will restart on and fits on, unless it is already reserved.
 std::optional<HostId> find_home_to_reserve(Context& ctx, const Subject& s) {
-  const std::optional<HostId> home = home_of(s.copies);
+  const std::optional<HostId> home = previous_host_of(s.copies);
   const Action* starts = ctx.index.in_flight<StartVm>(s.name);
-  if (!home || starts || ctx.reservations.has_home(s.name)) return std::nullopt;
+  if (!home || starts || ctx.reservations.has_restart_reservation(s.name)) return std::nullopt;
   const Observed& last = **std::ranges::find(s.copies.tried, *home, &Observed::host);
   if (!evacuation_reason(ctx, s, last).empty() || must_give_up(ctx, s, last)) return std::nullopt;
   return can_return_to(*ctx.ledger().of(*home), s.instance) ? home : std::nullopt;
@@ -119,7 +121,7 @@ InstancesPerHost instances_per_host(Context& ctx, std::size_t resource) {
 // still start elsewhere.
 void reserve_for_later(Context& ctx, const Subject& s) {
   if (const auto home = find_home_to_reserve(ctx, s))
-    return ctx.reservations.reserve_home(*home, s.instance);
+    return ctx.reservations.reserve_for_restart(*home, s.instance);
   const auto& disks = s.copies.disks;
   const bool is_new = has_local_data(s.instance) && is_blank(ctx.disk_record(s));
   const bool returns_with_host = !may_restart_on_empty_disk(s.instance) && s.copies.lost && !is_new;
@@ -127,18 +129,18 @@ void reserve_for_later(Context& ctx, const Subject& s) {
   const HostView* host = nullptr;
   if (!disks.empty() && !must_give_up(ctx, s, *disks.front())) {
     host = ctx.index.host(disks.front()->host);
-    if (!could_ever_take(*host, s.instance)) return;
+    if (!could_run_if_empty(*host, s.instance)) return;
   } else {
     PlacementRequest request = placement_request(ctx, s);
     if (!disks.empty()) request.avoid = disks.front()->host;
-    host = place_later(request, ctx.ledger());
+    host = choose_host_for_reservation(request, ctx.ledger());
     if (!host) return;
   }
   const bool holds_dependents =
       !disks.empty() ||
       !is_optional_instance(s.desired, s.instance, instances_per_host(ctx, s.resource));
   ctx.reservations.claim(
-      {host->id, &s.instance, host->id == home_of(s.copies), is_displaced(ctx, s)},
+      {host->id, &s.instance, host->id == previous_host_of(s.copies), is_displaced(ctx, s)},
       holds_dependents);
 }
 
@@ -171,12 +173,13 @@ bool may_go_without_isos(Context& ctx, ImageDistribution& images, const Subject&
 }
 
 Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
-  const FreeCapacity capacity = for_return(*ctx.ledger().of(disk.host));
+  const FreeCapacity capacity = capacity_for_local_restart(*ctx.ledger().of(disk.host));
   const std::string& host = capacity.host->name;
   StartVm start{in_available_class(ctx, s, disk), {}};
-  Reason why = cannot_take(capacity, start.instance);
-  const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);
-  if (claimant && why.empty() && !cannot_take(capacity, start.instance, true).empty()) {
+  Reason why = why_host_cannot_run(capacity, start.instance);
+  const Instance* claimant =
+      ctx.reservations.find_dependency_with_claim(*s.desired.type, s.instance);
+  if (claimant && why.empty() && !why_host_cannot_run(capacity, start.instance, true).empty()) {
     return ctx.wait(s.name, ReasonCode::capacity_reserved,
                     "the free capacity on " + host + " is reserved for " + claimant->name.value +
                         ", which must start first");
@@ -219,7 +222,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
 Decision await_image_reports(Context& ctx, const Subject& s) {
   const Time until = value_or(ctx.cluster.images_awaited, s.instance.image, Time::min());
   if (until <= ctx.cluster.now) return Decision::pass();
-  const std::vector<std::string> names = awaited(s.instance, ctx.ledger());
+  const std::vector<std::string> names = hosts_yet_to_report_image(s.instance, ctx.ledger());
   if (names.empty()) return Decision::pass();
   ctx.requeue(until);
   const std::string more = std::to_string(names.size() - 1);
@@ -242,7 +245,7 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
     }
     if (const Reason lack = own_class_problem(ctx, *old_disk); !lack.empty())
       return "replaced because " + home.name + " " + lack.text;
-    return is_exhausted(*old_disk)
+    return is_restart_policy_exhausted(*old_disk)
                ? "replaced because restarts and a reset did not make it healthy"
                : "replaced because it does not start on its disk: " + brief(old_disk->start.error);
   }
@@ -284,7 +287,8 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
                     host->name + " has not yet reported its CPU");
   if (may_go_without_isos(ctx, images, s))
     request.needs_isos = place(request, ctx.ledger()).host != nullptr;
-  const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);
+  const Instance* claimant =
+      ctx.reservations.find_dependency_with_claim(*s.desired.type, s.instance);
   request.beside_kept = claimant != nullptr;
   Placement placement = place(request, ctx.ledger());
   if (!placement.host && claimant) {
@@ -336,7 +340,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (const Decision decision = delay_failover(ctx, s)) return decision;
   // A local disk of an instance in the pool is left from an earlier `disk` setting.
   if (s.copies.disks.empty() || storage_traits(s.instance.disk).pooled) {
-    ctx.reservations.release_destination(s.instance);
+    ctx.reservations.release_evacuation_reservation(s.instance);
     const HostView* late = find_booting_host(ctx, s);
     if (!late) return place_and_start(ctx, images, s, nullptr);
     const bool was_shut_down = ctx.cluster.now < late->boot_grace_end;
@@ -360,7 +364,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
                          ", and which is newer is unknown. Remove the outdated " + s.name.value +
                          ".qcow2 by hand");
   }
-  ctx.reservations.release_destination(s.instance);
+  ctx.reservations.release_evacuation_reservation(s.instance);
   if (must_leave_disk_behind(ctx, s, disk) || must_give_up(ctx, s, disk)) {
     return place_and_start(ctx, images, s, &disk);
   }
@@ -372,7 +376,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
 }  // namespace
 
 Decision await_host(Context& ctx, const Subject& s) {
-  if (ignores_clause(ctx.cluster, 2, 29)) {
+  if (is_clause_disabled_for_test(ctx.cluster, 2, 29)) {
     if (const Decision decision = start_on_standby(ctx, s)) return decision;
   }
   if (s.copies.released_on)
@@ -392,7 +396,7 @@ Decision await_host(Context& ctx, const Subject& s) {
 }
 
 Decision start_vm(Context& ctx, ImageDistribution& images, const Subject& s) {
-  ctx.reservations.release_home(s.name);
+  ctx.reservations.release_restart_reservation(s.name);
   const Decision decision = try_start(ctx, images, s);
   if (!decision.acts()) reserve_for_later(ctx, s);
   return decision;
@@ -403,7 +407,7 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   request.instance = &s.instance;
   request.siblings = &ctx.reservations.siblings(s.resource, s.instance.roles.front());
   request.tried = &s.copies.tried;
-  request.home = home_of(s.copies);
+  request.home = previous_host_of(s.copies);
   request.is_displaced = is_displaced(ctx, s);
   // The catalog names the host of a start before it is sent. Choosing again would cost a write.
   const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
@@ -428,7 +432,7 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
 void reserve_restart_capacity(Context& ctx, std::optional<int> priority) {
   const auto& returning = ctx.reservations.returning();
   if (returning.empty()) return;
-  for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(ctx.cluster.desired)) {
     const DesiredResource& desired = ctx.cluster.desired[resource];
     if (priority && desired.resource->priority != *priority) continue;
     if (desired.resource->ensure != Ensure::running) continue;
@@ -437,7 +441,7 @@ void reserve_restart_capacity(Context& ctx, std::optional<int> priority) {
       if (!returning.contains(instance.name.value) || ctx.cluster.stopped.contains(instance.name))
         continue;
       const auto home = find_home_to_reserve(ctx, ctx.subject(resource, which));
-      if (home) ctx.reservations.reserve_home(*home, instance);
+      if (home) ctx.reservations.reserve_for_restart(*home, instance);
     }
   }
 }

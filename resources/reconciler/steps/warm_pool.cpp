@@ -37,7 +37,7 @@ std::set<HostId> contested_hosts(const Context& ctx) {
     for (const Instance& instance : desired.instances) {
       if (!lacking.contains(instance.name)) continue;
       for (const HostView& host : ctx.cluster.hosts) {
-        if (pool_rank(instance, host) && could_ever_take(host, instance)) hosts.insert(host.id);
+        if (pool_rank(instance, host) && could_run_if_empty(host, instance)) hosts.insert(host.id);
       }
     }
   }
@@ -47,7 +47,8 @@ std::set<HostId> contested_hosts(const Context& ctx) {
 // After a restart of its agent, a VM that is draining looks warm until its guest has answered.
 bool is_certainly_warm(const DesiredResource& desired, const Instance& instance,
                        const Observed& vm) {
-  return vm.run == RunState::paused || vm.takes_commands() || !needs_guest(desired, instance);
+  return vm.run == RunState::paused || vm.takes_commands() ||
+         !needs_guest_commands(desired, instance);
 }
 
 Decision start_warm_vm(Context& ctx, std::size_t resource, const Instance& instance,
@@ -97,7 +98,8 @@ Decision prepare_warm_vm(Context& ctx, std::size_t resource, const Instance& ins
   const DesiredResource& desired = ctx.cluster.desired[resource];
   if (vm.run == RunState::paused) return Decision::pass();
   const Time until = vm.since + warm_boot_timeout(instance);
-  const bool has_booted = needs_guest(desired, instance) ? vm.takes_commands() : vm.is_up();
+  const bool has_booted =
+      needs_guest_commands(desired, instance) ? vm.takes_commands() : vm.is_up();
   if (!has_booted && ctx.cluster.now < until) {
     ctx.requeue(until);
     return ctx.wait(instance.name, ReasonCode::guest_booting, "booting for the warm pool");
@@ -141,7 +143,7 @@ bool is_kept_warm(const Context& ctx, const DesiredResource& desired, const Obse
                          vm.paused_under == 0 && vm.spec == instance.spec &&
                          host.drain == HostDrain::no && pool_rank(instance, host);
   if (!is_usable || vm.run == RunState::paused) return is_usable;
-  const bool hangs = !vm.takes_commands() && needs_guest(desired, instance) &&
+  const bool hangs = !vm.takes_commands() && needs_guest_commands(desired, instance) &&
                      ctx.cluster.now >= vm.since + warm_boot_timeout(instance);
   return vm.run == RunState::running && !hangs;
 }
@@ -154,7 +156,8 @@ bool fits_in_place_of_warm_vm(Context& ctx, const Instance& instance) {
         if (!StateIndex::answers(host) || !is_kept_warm(ctx, desired, *vm)) continue;
         FreeCapacity capacity = *ctx.ledger().of(vm->host);
         capacity.give_back(vm->spec.memory_kib, vm->spec.vcpus);
-        if (pool_rank(instance, host) && cannot_take(capacity, instance).text.empty()) return true;
+        if (pool_rank(instance, host) && why_host_cannot_run(capacity, instance).text.empty())
+          return true;
       }
     }
   }

@@ -117,7 +117,7 @@ class BackupReader : FieldReport {
     bool valid = true;
     for (const manifests::Entry& rule : *rules) {
       const auto name = std::ranges::find(names, rule.key);
-      const auto count = small_number(scalar_text(rule.value).value_or(""));
+      const auto count = parse_small_number(scalar_text(rule.value).value_or(""));
       valid = valid && name != names.end() && count;
       if (name == names.end()) continue;
       if (!count) {
@@ -145,7 +145,7 @@ class BackupReader : FieldReport {
 
   void check_instances() {
     Resource whole = with_all_slots(context_.resource);  // A role may be scaled out later.
-    choose_stateful(whole, context_.type, nullptr);
+    apply_stateful_defaults(whole, context_.type, nullptr);
     bool covers_any = false, uses_ssh = false;
     std::set<std::string> left_out;
     for (const Instance& instance : expand(whole, context_.type)) {

@@ -26,7 +26,7 @@ std::string find_command_use(const ResourceContext& context, const RoleType& rol
       {std::ranges::any_of(context.type.roles, runs_here), "the `member_of` of another role"},
       {!mounted_volumes(vm.volumes).empty(), "a volume with `mount`"},
       {context.resource.role(role.name).overflows(), "`overflow`"},
-      {reports_cpu(context.resource, role.name), "its use in `autoscale`"},
+      {needs_cpu_metric(context.resource, role.name), "its use in `autoscale`"},
   };
   for (const auto& [is_used, what] : uses) {
     if (is_used) return what;

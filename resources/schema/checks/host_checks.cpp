@@ -89,7 +89,7 @@ std::optional<Check> read_host_check(const manifests::Value& value, const FieldR
       if (!time) field.reject(entry.value, "must be a duration such as 500ms, 5s or 2m");
       (entry.key == "interval" ? check.every : check.timeout) = time.value_or(Duration{});
     } else if (entry.key == "failure_threshold") {
-      check.failures = small_number(text).value_or(0);
+      check.failures = parse_small_number(text).value_or(0);
       if (check.failures < 1) field.reject(entry.value, "must be 1 or more");
     }
   }

@@ -38,7 +38,7 @@ class OverflowReader : FieldReport {
       made.cloud = word(*cloud, "cloud", "the name of a cloud", is_cloud_word);
     }
     if (const auto* max = require(hash, "max", "the most instances to pay for at once")) {
-      made.max = small_number(scalar_text(*max).value_or("")).value_or(0);
+      made.max = parse_small_number(scalar_text(*max).value_or("")).value_or(0);
       if (made.max < 1) reject(*max, "max", "must be a number of instances from 1 to 9999");
     }
     if (const auto* image = require(hash, "image", "the ID or name of an image of the cloud")) {
@@ -111,7 +111,7 @@ std::string overflow_obstacle(const Resource& resource, const RoleName& role, co
     if (rules.affinity.empty() || (other != role && !rules.affinity.contains(role))) continue;
     return "the affinity of " + other.value + " cannot be met in a cloud";
   }
-  const std::size_t bytes = own_user_data_bytes(vm.cloud_init);
+  const std::size_t bytes = manifest_user_data_bytes(vm.cloud_init);
   if (bytes <= own_user_data_max) return {};
   return fmt::format(
       "user_data and ssh_authorized_keys have {} bytes, but a cloud instance can get only {}: "
@@ -137,7 +137,7 @@ std::vector<Overflow> read_overflow(const manifests::Value& value, const FieldRe
       continue;
     }
     Overflow made = OverflowReader(entry, report).read(*hash);
-    if (!made.cloud.empty() && overflow_to(clouds, made.cloud)) {
+    if (!made.cloud.empty() && find_overflow_for_cloud(clouds, made.cloud)) {
       report.error(entry.at, "cloud", made.cloud + " is listed twice; list its types in one entry");
     }
     if (!clouds.empty() && clouds.front().only != made.only) {
@@ -170,7 +170,7 @@ std::string image_placeholder(const std::vector<Overflow>& clouds) {
 void check_overflow_vms(const ResourceContext& context) {
   for (const auto& [role, spec] : context.resource.roles) {
     if (!spec.overflows()) continue;
-    check_own_vms(context, role, ".overflow", overflow_obstacle);
+    check_role_has_dedicated_vms(context, role, ".overflow", overflow_obstacle);
     if (spec.overflow.front().only && spec.autoscale && spec.autoscale->warm > 0) {
       context.error(role, ".overflow", "a role that runs only in a cloud cannot have a warm pool");
     }

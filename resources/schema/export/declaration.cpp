@@ -270,7 +270,7 @@ Value inline_value(const YamlNode& node, const Type& type) {
       continue;
     }
     const bool has_login = type.has_seats && script->first.ends_with("-start");
-    std::string command = has_login ? declared_start(type, script->second) : script->second;
+    std::string command = has_login ? declared_start_script(type, script->second) : script->second;
     if (!command.empty() && command.find('\n') == command.size() - 1) command.pop_back();
     if (node.entries.size() == 1) return {std::move(command)};
     put(hash, entry.key, {std::move(command)});

@@ -178,7 +178,7 @@ class LabReader {
         return error(element.at, "ips", std::string(range_error(text)) + ", got " + shown(element));
       }
       for (const std::string& address : *range) {
-        const std::string_view why = unusable_address(parse_ipv4(address).value_or(0));
+        const std::string_view why = why_address_is_unusable(parse_ipv4(address).value_or(0));
         if (!why.empty()) return error(element.at, "ips", address + " " + std::string(why));
         if (!seen.insert(address).second) {
           return error(element.at, "ips", "duplicate address " + address);
@@ -332,7 +332,7 @@ ResourceRead read_lab(const manifests::Declaration& declaration, const Type& typ
   return LabReader(declaration, type, read_file).read();
 }
 
-std::string declared_start(const Type& type, const std::string& script) {
+std::string declared_start_script(const Type& type, const std::string& script) {
   const std::string start = script.substr(std::min(login_part(type).size(), script.size()));
   if (!start.starts_with(own_file_begin)) return start;
   return start.substr(0, start.rfind(own_file_end)).substr(own_file_begin.size());

@@ -13,6 +13,6 @@ namespace cierzo {
                                     const FileReader& read_file);
 
 // Returns the manifest's part of a lab role's start script, which is empty if it had none.
-[[nodiscard]] std::string declared_start(const Type& type, const std::string& script);
+[[nodiscard]] std::string declared_start_script(const Type& type, const std::string& script);
 
 }  // namespace cierzo

@@ -40,7 +40,7 @@ std::vector<std::string> free_addresses(const NetworkConfig& network,
   std::vector<std::string> found = range_addresses(network);
   std::erase_if(found, [&](const std::string& address) {
     return used.contains(address) || !address_error(addresses, address).empty() ||
-           !unusable_address(parse_address(address).value()).empty();
+           !why_address_is_unusable(parse_address(address).value()).empty();
   });
   return found;
 }

@@ -59,7 +59,7 @@ manifests::Value list_interfaces(std::vector<Slot> slots) {
   return interfaces_value(slots);
 }
 
-void open_interface_list(manifests::Value& role, const std::vector<Slot>& slots) {
+void begin_interface_list_edit(manifests::Value& role, const std::vector<Slot>& slots) {
   manifests::Array list = as_list(list_interfaces(slots));
   const std::vector<Interface> defaults = with_default_macs(list, slots.front());
   for (std::size_t i = 0; i < list.size(); ++i) {
@@ -70,7 +70,7 @@ void open_interface_list(manifests::Value& role, const std::vector<Slot>& slots)
   if (manifests::Value* to = value_paths::find_or_add(role, path)) to->data = std::move(list);
 }
 
-void close_interface_list(manifests::Value& role, const std::vector<Slot>& slots) {
+void finish_interface_list_edit(manifests::Value& role, const std::vector<Slot>& slots) {
   const std::string short_key = value_paths::find(role, "ip") ? "ip" : "ips";
   manifests::Value* value = value_paths::find(role, "interfaces");
   if (auto* list = value ? std::get_if<manifests::Array>(&value->data) : nullptr) {

@@ -12,13 +12,13 @@ namespace cierzo {
 [[nodiscard]] manifests::Value list_interfaces(std::vector<Slot> slots);
 
 // Puts the value of list_interfaces(), which must not be undef, into the mapping of the role. Each
-// element gets a mark by which close_interface_list() recognizes it after any change.
-void open_interface_list(manifests::Value& role, const std::vector<Slot>& slots);
+// element gets a mark by which finish_interface_list_edit() recognizes it after any change.
+void begin_interface_list_edit(manifests::Value& role, const std::vector<Slot>& slots);
 
 // Removes the marks, and returns to the short form if the role had it and it still suffices.
 //
 // A default MAC address depends on the other interfaces, and a guest loses the settings and the
 // lease of an interface that gets another one. So a single VM's interfaces keep theirs.
-void close_interface_list(manifests::Value& role, const std::vector<Slot>& slots);
+void finish_interface_list_edit(manifests::Value& role, const std::vector<Slot>& slots);
 
 }  // namespace cierzo

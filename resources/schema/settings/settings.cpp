@@ -109,7 +109,7 @@ class Editor {
       if (edit->text.empty()) unset(*edit);
     }
     for (const RoleName& role : with_open_interfaces_)
-      close_interface_list(mapping(role), resource_.role(role).slots);
+      finish_interface_list_edit(mapping(role), resource_.role(role).slots);
     result_.differs = *root_.get<Hash>() != result_.declaration.attributes;
     result_.declaration.attributes = *root_.get<Hash>();
     return std::move(result_);
@@ -240,7 +240,7 @@ class Editor {
     const std::string& name = edit.path.front();
     if (edit.role.value.empty()) return root_;
     if (name == "interfaces" && with_open_interfaces_.insert(edit.role).second)
-      open_interface_list(mapping(edit.role), resource_.role(edit.role).slots);
+      begin_interface_list_edit(mapping(edit.role), resource_.role(edit.role).slots);
     const Value* own = value_paths::find(root_, mapping_path(edit.role));
     Value fields = own ? *own : Value{Hash{}};
     const Value* common = is_inherited(name) ? value_paths::find(root_, name) : nullptr;

@@ -36,7 +36,7 @@ void ImportedDisks::store(const std::string& image_path,
   DiskOwner owner;
   owner.id = new_disk_id();
   owner.image = std::filesystem::path(image_path).filename();
-  owner.samples[image.path] = sample_of(image.path);
+  owner.samples[image.path] = fingerprint_image(image.path);
   owner.stateful = true;
   owner.switched = true;  // `disk restore` takes it only by its ID.
   owner.retained_at = retention_clock();

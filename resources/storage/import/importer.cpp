@@ -448,7 +448,7 @@ std::string write_mark(const std::string& path) {
   return mark;
 }
 
-std::optional<DirectKernel> kernel_beside(const std::string& path) {
+std::optional<DirectKernel> read_sidecar_kernel(const std::string& path) {
   std::optional<DirectKernel> kernel = read_sidecar(fs::absolute(path).string() + ".yaml");
   if (!kernel) return kernel;
   const fs::path directory = fs::canonical(fs::absolute(path).parent_path());

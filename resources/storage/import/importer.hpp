@@ -114,6 +114,6 @@ class ImageImporter {
 
 // Returns the kernel that the sidecar PATH.yaml of an image names, if there is a sidecar.
 // Refuses files outside the image's own directory.
-[[nodiscard]] std::optional<DirectKernel> kernel_beside(const std::string& path);
+[[nodiscard]] std::optional<DirectKernel> read_sidecar_kernel(const std::string& path);
 
 }  // namespace cierzo

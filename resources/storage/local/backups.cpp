@@ -63,7 +63,7 @@ void rebase_raw(const std::string& raw, const Image& image, const std::string& t
 // The root disk becomes an overlay of the image again, as live migration and replication require.
 void convert_to_overlay(const Image& image, const Instance& instance, const FetchedDisks& disks,
                         const std::string& to, DiskOwner& owner, TaskControl& control) {
-  owner.samples[image.path] = sample_of(image.path);
+  owner.samples[image.path] = fingerprint_image(image.path);
   owner.sized = instance.disk_bytes != 0;
   for (const auto& [volume, file] : disks.files) {
     if (volume.empty()) {
@@ -101,10 +101,11 @@ BackupSource LocalStorage::backup_source(const Instance& instance) const {
   return source;
 }
 
-VolumePaths LocalStorage::files_to_read(const Instance& instance) const {
+VolumePaths LocalStorage::files_of_stopped_vm(const Instance& instance) const {
   const InstanceName& name = instance.name;
   VolumePaths paths = disks_.files(name);
-  if (!storage_traits(instance.disk).managed || !path_exists(paths[""]) || is_expected(name))
+  if (!storage_traits(instance.disk).managed || !path_exists(paths[""]) ||
+      has_incoming_migration(name))
     return {};
   disks_.require_complete(name);
   for (const auto& [volume, path] : paths) {

@@ -183,7 +183,8 @@ bool check_structure_without_bitmaps(const VolumePaths& files) {
   } catch (const Refused& refused) {
     bool has_changed = false;
     if (refused.outcome.kind != FailureKind::unfit) throw;
-    for (const auto& [volume, path] : files) has_changed = disown_bitmaps(path) || has_changed;
+    for (const auto& [volume, path] : files)
+      has_changed = make_qemu_ignore_bitmaps(path) || has_changed;
     if (!has_changed) throw;
   }
   return check_structure(files, start_check_limit);
@@ -212,7 +213,7 @@ bool check_structure(const VolumePaths& files, Duration limit) {
   return is_complete;
 }
 
-Duration hurried_check_limit(const VolumePaths& files, Duration usual) {
+Duration quick_check_time_limit(const VolumePaths& files, Duration usual) {
   return has_large_tables(files) ? Duration(std::chrono::milliseconds(300)) : usual;
 }
 
@@ -278,7 +279,7 @@ void check_disk(const Disks& disks, const StartVm& start) {
 }
 
 // The note need not be durable, because its loss costs only the check.
-void note_checked(const Disks& disks, const InstanceName& name) {
+void skip_next_structure_check(const Disks& disks, const InstanceName& name) {
   std::ofstream(disks.stamp_path(name)) << checked_note(disks.files(name));
 }
 

@@ -19,7 +19,7 @@ namespace cierzo {
 
 // Returns the time limit for checking files that were intact a moment ago, while a VM waits or has
 // no replica. It is `usual`, unless the files are so large that opening them would use it up.
-[[nodiscard]] Duration hurried_check_limit(const VolumePaths& files, Duration usual);
+[[nodiscard]] Duration quick_check_time_limit(const VolumePaths& files, Duration usual);
 
 // Summarizes a qcow2 file without its backing file. It reads at most 512 MiB of data.
 [[nodiscard]] DiskSample sample_disk(const std::string& path);
@@ -35,7 +35,7 @@ void check_disk(const Disks& disks, const StartVm& start);
 
 // Makes the next check_disk() skip the structure check, because the promoted replica has just
 // passed it.
-void note_checked(const Disks& disks, const InstanceName& name);
+void skip_next_structure_check(const Disks& disks, const InstanceName& name);
 
 // Writes a new stamp into each file of the disk, so that an older copy of a file can be recognized.
 // A disk that has changed since its VM stopped loses its bitmaps. (rule 25.12: bitmap validity)

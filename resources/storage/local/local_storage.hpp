@@ -80,7 +80,7 @@ class LocalStorage : public StorageDriver {
       return shared;
     }
     RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name),
-                  disks_.is_fresh(name)};
+                  disks_.is_replacement_disk(name)};
     disk.backing = image.chain();
     for (const auto& [volume, path] : disks_.volumes(name)) {
       disk.volumes.push_back({volume, path, "qcow2"});
@@ -99,8 +99,8 @@ class LocalStorage : public StorageDriver {
     disks_.note_use(name, incarnation);
     (void)guarded([&] { restamp_disk(disks_, name); });  // A file without a stamp is still usable.
   }
-  void promise_root_size(const InstanceName& name, bool is_promised) override {
-    disks_.promise_root_size(name, is_promised);
+  void set_root_size_reserved(const InstanceName& name, bool is_promised) override {
+    disks_.set_root_size_reserved(name, is_promised);
   }
   void note_stop(const InstanceName& name) override {
     (void)guarded([&] { seal_disk(disks_, name); });  // An unsealed disk is only checked further.
@@ -123,26 +123,34 @@ class LocalStorage : public StorageDriver {
   }
 
   BackupSource backup_source(const Instance& instance) const override;
-  VolumePaths files_to_read(const Instance& instance) const override;
+  VolumePaths files_of_stopped_vm(const Instance& instance) const override;
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
              const std::string& reason, const std::string& directory,
              TaskControl& control) override;
 
-  std::uint64_t copied_size(const InstanceName& name) const override { return disks_.size(name); }
-  std::string copied_path(const InstanceName& name) const override {
+  std::uint64_t migrated_disk_size(const InstanceName& name) const override {
+    return disks_.size(name);
+  }
+  std::string migrated_disk_path(const InstanceName& name) const override {
     std::string path;  // It stays empty while the class is unavailable.
     (void)guarded([&] { path = disks_.overlay_path(name); });
     return path;
   }
-  void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override {
+  void prepare_incoming_migration(const Instance& instance, const Image& image,
+                                  std::uint64_t bytes) override {
     const StorageTraits traits = storage_traits(instance.disk);
     const bool copied = traits.copied_on_migration && !traits.replicated;
-    disks_.expect(instance, image, copied ? std::optional(bytes) : std::nullopt);
+    disks_.prepare_incoming_migration(instance, image,
+                                      copied ? std::optional(bytes) : std::nullopt);
   }
-  bool is_expected(const InstanceName& name) const override { return disks_.is_expected(name); }
-  std::vector<InstanceName> expected() const override { return disks_.expected(); }
-  void arrived(const InstanceName& name, const std::string& disk_id) override {
-    disks_.arrived(name, disk_id);
+  bool has_incoming_migration(const InstanceName& name) const override {
+    return disks_.has_incoming_migration(name);
+  }
+  std::vector<InstanceName> list_incoming_migrations() const override {
+    return disks_.list_incoming_migrations();
+  }
+  void finish_incoming_migration(const InstanceName& name, const std::string& disk_id) override {
+    disks_.finish_incoming_migration(name, disk_id);
   }
 
  private:

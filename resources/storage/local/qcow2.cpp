@@ -165,7 +165,7 @@ std::string overlay_path_in(const std::string& state_directory, const InstanceNa
   return state_directory + "/disks/" + name.value + std::string(overlay_suffix);
 }
 
-std::string sample_of(const std::string& path) {
+std::string fingerprint_image(const std::string& path) {
   constexpr std::uint64_t parts = 16, part_bytes = 64 * 1024, first_partition = 1024 * 1024;
   std::ifstream in(path, std::ios::binary | std::ios::ate);
   const auto size = static_cast<std::uint64_t>(std::max<std::streamoff>(in.tellg(), 0));
@@ -234,7 +234,7 @@ void Disks::clear_unfinished() const {
       if (const std::string draft = path + std::string(unfinished_suffix); fs::exists(draft, error))
         fs::remove(draft, error);
       if (path_exists(path)) {
-        retention_.drop_links(name, volumes(name));
+        retention_.unlink_volumes_in_use(name, volumes(name));
       } else {
         clear_volumes(name);
         remove(name);
@@ -247,12 +247,12 @@ void Disks::clear_unfinished() const {
       if (!path_exists(standbys.disk_path(name))) standbys.remove(name);
     }
     RetentionArea::clear_unfinished(directory);
-    classes_.note_listed(storage_class);
+    classes_.mark_class_inventoried(storage_class);
     cleared_.insert(storage_class);
   }
 }
 
-std::vector<InstanceName> Disks::expected() const {
+std::vector<InstanceName> Disks::list_incoming_migrations() const {
   std::vector<InstanceName> names;
   for (const auto& [storage_class, directory] : classes_.available())
     std::ranges::copy(instances_in(directory, expected_suffix), std::back_inserter(names));
@@ -341,7 +341,7 @@ std::map<InstanceName, DiskUse> Disks::overlays() const {
 }
 
 std::optional<DiskUse> Disks::use_of(const InstanceName& name) const {
-  if (!path_exists(owner_path(name)) || is_expected(name)) return std::nullopt;
+  if (!path_exists(owner_path(name)) || has_incoming_migration(name)) return std::nullopt;
   const DiskOwner owner = owner_of(name);
   return DiskUse{owner.unused ? Incarnation{} : owner.last, owner.unused, classes_.locate(name)};
 }
@@ -351,7 +351,7 @@ NamedLock Disks::lock_owner(const InstanceName& name) const {
 }
 
 void Disks::update_note(const InstanceName& name) const {
-  if (!classes_.keeps_notes()) return;
+  if (!classes_.keeps_disk_notes()) return;
   const NamedLock lock = lock_owner(name);
   classes_.note(name, use_of(name));
 }
@@ -396,7 +396,7 @@ std::string Disks::stamp_path(const InstanceName& name) const {
   return directory_of(name) + "/" + name.value + ".stamp";
 }
 
-std::string Disks::expected_path(const InstanceName& name) const {
+std::string Disks::migration_marker_path(const InstanceName& name) const {
   return directory_of(name) + "/" + name.value + std::string(expected_suffix);
 }
 
@@ -419,7 +419,7 @@ void Disks::change_owner(const InstanceName& name,
   DiskOwner owner = before;
   change(owner);
   if (owner != before) write_owner(owner_path(name), name, owner);
-  if (classes_.keeps_notes()) classes_.note(name, use_of(name));
+  if (classes_.keeps_disk_notes()) classes_.note(name, use_of(name));
 }
 
 void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) const {
@@ -464,7 +464,8 @@ void Disks::rebase_onto_moved_image(const InstanceName& name, const Image& image
 
 InstanceDisks Disks::describe(const InstanceName& name) const {
   InstanceDisks disks;
-  if (const std::string root = overlay_path(name); path_exists(root) && !is_expected(name))
+  if (const std::string root = overlay_path(name);
+      path_exists(root) && !has_incoming_migration(name))
     disks.current = describe_files(owner_of(name), root, volumes(name), volumes_path(name));
   for (const RetainedDisk& disk : retention_.list()) {
     if (disk.instance == name) disks.retained.push_back(describe_retained(name, disk.id));
@@ -484,7 +485,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   const InstanceName& name = instance.name;
   clear_unfinished();
   DiskMover(*this).clear(name);
-  if (path_exists(expected_path(name))) remove(name);
+  if (path_exists(migration_marker_path(name))) remove(name);
   classes_.choose(name, instance.storage_class);
   if (start.new_disk && classes_.locate(name) != instance.storage_class)
     retain(name, instance.stateful, {"the VM got a new disk in another storage class"});
@@ -493,7 +494,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
     refuse(FailureKind::already_exists,
            path + " was not created by Cierzo; move it away or rename the resource");
   }
-  const std::string sample = sample_of(image.path);
+  const std::string sample = fingerprint_image(image.path);
   if (path_exists(path) && !start.new_disk) {
     require_complete(name);
     if (start.standby == Incarnation{}) {  // A takeover follows a promotion, which leaves none.
@@ -510,7 +511,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
     check_image(name, owner_of(name), image.path, sample);
   } else {
     check_image(name, retention_.owner(name, plan.earlier), image.path, sample);
-    if (const std::string own = classes_.locate(name); classes_.keeps_notes()) {
+    if (const std::string own = classes_.locate(name); classes_.keeps_disk_notes()) {
       DiskMover(*this).advance(name, {own, plan.earlier});
       if (classes_.class_of(retention_.disk_path(name, plan.earlier)) != own)
         refuse("its disk for this image is in another storage class; run: agentctl disk restore " +
@@ -533,7 +534,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   grow_disk(path, instance.disk_bytes);
 
   const VolumePaths present = volumes(name);
-  retention_.drop_links(name, present);
+  retention_.unlink_volumes_in_use(name, present);
   for (const auto& [volume, file] : present) commit_snapshots(file);
   retain_volumes(name, select_volumes(present, plan.removed_volumes), removed_volume_reason);
   provide_volumes(volumes_path(name), instance.volumes);
@@ -598,7 +599,7 @@ void Disks::retain_volumes(const InstanceName& name, const VolumePaths& paths,
                            const std::string& reason) const {
   if (paths.empty()) return;
   DiskOwner owner = owner_of(name);
-  if (!owner.unused && !is_expected(name)) {
+  if (!owner.unused && !has_incoming_migration(name)) {
     // Neither the planner nor `disk restore` without an id may take it for the instance's disk.
     owner.last = {};
     owner.switched = true;
@@ -628,7 +629,7 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const Supersessio
   const std::string path = overlay_path(name);
   if (!path_exists(path) || !path_exists(owner_path(name))) return;
   DiskOwner owner = owner_of(name);
-  if (owner.unused || path_exists(expected_path(name))) return remove_file(path);
+  if (owner.unused || path_exists(migration_marker_path(name))) return remove_file(path);
   owner.stateful = owner.stateful || stateful;
   owner.reason = why.reason;
   owner.switched = why.cause == RetentionCause::switched;
@@ -666,7 +667,7 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
   remove_bitmaps(retention_.disk_path(name, id));
   for (const auto& [volume, path] : retention_.volumes(name, id)) remove_bitmaps(path);
   retention_.take(name, id, files_of(name));
-  retention_.drop_links(name, volumes(name));
+  retention_.unlink_volumes_in_use(name, volumes(name));
 }
 
 void Disks::retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const {
@@ -680,7 +681,8 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   if (restore_shared_disk(retention_, name, restore.id)) return;
   const DiskSet wanted = describe_retained(name, restore.id);
   if (path_exists(wanted.base))
-    check_image(name, retention_.owner(name, restore.id), wanted.base, sample_of(wanted.base));
+    check_image(name, retention_.owner(name, restore.id), wanted.base,
+                fingerprint_image(wanted.base));
   if (path_exists(overlay_path(name)) && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not created by Cierzo; move it away");
@@ -715,7 +717,7 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
     start.instance.stateful = retained.stateful;
     start.incarnation = restore.incarnation;
     const Image image = find(retained.image);
-    make_root_disk(start, plan_start({}, start, image.path), image, sample_of(image.path));
+    make_root_disk(start, plan_start({}, start, image.path), image, fingerprint_image(image.path));
     change_owner(name, [&](DiskOwner& owner) { owner.volumes = retained.volumes; });
   }
   const VolumePaths restored = retention_.volumes(name, restore.id);
@@ -727,13 +729,13 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
   retention_.purge(name, restore.id);
 }
 
-void Disks::expect(const Instance& instance, const Image& image,
-                   std::optional<std::uint64_t> bytes) const {
+void Disks::prepare_incoming_migration(const Instance& instance, const Image& image,
+                                       std::optional<std::uint64_t> bytes) const {
   const InstanceName& name = instance.name;
-  if (is_expected(name)) remove(name);
+  if (has_incoming_migration(name)) remove(name);
   if (storage_traits(instance.disk).copied_on_migration)
     classes_.choose(name, instance.storage_class);
-  const std::string marker = expected_path(name), path = overlay_path(name);
+  const std::string marker = migration_marker_path(name), path = overlay_path(name);
   if (path_exists(path))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
   clear_volumes(name);
@@ -752,12 +754,14 @@ void Disks::expect(const Instance& instance, const Image& image,
   provide_volumes(volumes_path(name), instance.volumes);
 }
 
-void Disks::link_expected(const Instance& instance, VolumePaths files, DiskOwner owner) const {
+void Disks::link_files_for_migration(const Instance& instance, VolumePaths files,
+                                     DiskOwner owner) const {
   const InstanceName& name = instance.name;
   // The replica may have been made while another class was declared.
   Instance beside = instance;
   beside.storage_class = classes_.class_of(files.at(""));
-  if (beside.storage_class != instance.storage_class) expect(beside, {}, std::nullopt);
+  if (beside.storage_class != instance.storage_class)
+    prepare_incoming_migration(beside, {}, std::nullopt);
   note_sizes(instance, owner);
   drop_snapshots(overlay_path(name));
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
@@ -771,7 +775,7 @@ std::uint64_t Disks::size(const InstanceName& name) const {
   return virtual_size(overlay_path(name));
 }
 
-void Disks::promise_root_size(const InstanceName& name, bool is_promised) const {
+void Disks::set_root_size_reserved(const InstanceName& name, bool is_promised) const {
   change_owner(name, [&](DiskOwner& owner) { owner.sized = is_promised; });
 }
 
@@ -784,20 +788,22 @@ std::uint64_t Disks::promised_bytes(const std::string& storage_class) const {
   return bytes;
 }
 
-bool Disks::is_expected(const InstanceName& name) const { return path_exists(expected_path(name)); }
+bool Disks::has_incoming_migration(const InstanceName& name) const {
+  return path_exists(migration_marker_path(name));
+}
 
-void Disks::arrived(const InstanceName& name, const std::string& disk_id) const {
+void Disks::finish_incoming_migration(const InstanceName& name, const std::string& disk_id) const {
   if (path_exists(seed_path(name))) rename_in_seed(seed_path(name), this->disk_id(name), disk_id);
   if (path_exists(owner_path(name)) && disk_id.size() > name.value.size()) {
     change_owner(name, [&](DiskOwner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
   }
-  const fs::path marker = expected_path(name);
+  const fs::path marker = migration_marker_path(name);
   remove_file(marker);
   sync_directory(marker.parent_path());
   update_note(name);
 }
 
-bool Disks::is_fresh(const InstanceName& name) const { return owner_of(name).fresh; }
+bool Disks::is_replacement_disk(const InstanceName& name) const { return owner_of(name).fresh; }
 
 DiskOwner Disks::owner_of(const InstanceName& name) const { return read_owner(owner_path(name)); }
 
@@ -844,7 +850,7 @@ void Disks::remove_root_disk(const InstanceName& name) const {
     paths.insert(paths.end(), {owner_path(name) + ".new", overlay + std::string(unfinished_suffix),
                                overlay, owner_path(name)});
   }
-  paths.push_back(expected_path(name));
+  paths.push_back(migration_marker_path(name));
   for (const auto& path : paths) remove_file(path);
   update_note(name);
 }

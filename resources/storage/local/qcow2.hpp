@@ -76,25 +76,25 @@ class Disks {
   // one is recorded, or if there is no overlay.
   void note_use(const InstanceName& name, const Incarnation& incarnation) const;
   // Sets DiskOwner::sized.
-  void promise_root_size(const InstanceName& name, bool is_promised) const;
+  void set_root_size_reserved(const InstanceName& name, bool is_promised) const;
 
   // Records durably that a rollback is about to change the files, or that the one with this ID has
   // finished. In between, require_complete() and prepare() refuse.
   void note_rollback(const InstanceName& name, const std::optional<std::string>& finished) const;
   void require_complete(const InstanceName& name) const;
   // Prepares for an incoming live migration, with an empty disk of size `bytes` if the disk is
-  // copied. Until arrived(), overlays() omits that disk and prepare() replaces it. Refuses if the
-  // instance already has a regular disk here.
-  void expect(const Instance& instance, const Image& image,
-              std::optional<std::uint64_t> bytes) const;
+  // copied. Until finish_incoming_migration(), overlays() omits that disk and prepare() replaces
+  // it. Refuses if the instance already has a regular disk here.
+  void prepare_incoming_migration(const Instance& instance, const Image& image,
+                                  std::optional<std::uint64_t> bytes) const;
   // Hard-links these files as the disk of an incoming migration that copies no disk. Removing that
   // disk leaves the original files unchanged.
-  void link_expected(const Instance& instance, VolumePaths files, DiskOwner owner) const;
-  [[nodiscard]] bool is_expected(const InstanceName& name) const;
+  void link_files_for_migration(const Instance& instance, VolumePaths files, DiskOwner owner) const;
+  [[nodiscard]] bool has_incoming_migration(const InstanceName& name) const;
   // Records durably that the migration is complete. The disk gets its ID from the source, also in
   // the cloud-init seed.
-  void arrived(const InstanceName& name, const std::string& disk_id) const;
-  [[nodiscard]] std::vector<InstanceName> expected() const;
+  void finish_incoming_migration(const InstanceName& name, const std::string& disk_id) const;
+  [[nodiscard]] std::vector<InstanceName> list_incoming_migrations() const;
   // The overlay's size as the guest sees it; 0 if there is none.
   [[nodiscard]] std::uint64_t size(const InstanceName& name) const;
   // The bytes that the volumes, and the overlays of a declared size, may still allocate.
@@ -102,7 +102,7 @@ class Disks {
 
   // True when the overlay was created in place of another one, on this host or a lost one. This
   // stays true for later VMs on the overlay.
-  [[nodiscard]] bool is_fresh(const InstanceName& name) const;
+  [[nodiscard]] bool is_replacement_disk(const InstanceName& name) const;
 
   // Identifies the current overlay. A restored overlay has its earlier ID again. Without an
   // overlay, as with a shared disk, the ID is the same on every host.
@@ -110,7 +110,8 @@ class Disks {
 
   [[nodiscard]] DiskOwner owner_of(const InstanceName& name) const;
 
-  // The sample_of() the image when the overlay was created on it; empty if that is not known.
+  // The fingerprint_image() the image when the overlay was created on it; empty if that is not
+  // known.
   [[nodiscard]] std::string image_sample(const InstanceName& name) const;
 
   // Recreates the cloud-init seed (nocloud_seed.hpp) from these files, and returns its path. Only
@@ -141,7 +142,7 @@ class Disks {
   [[nodiscard]] std::string volumes_path(const InstanceName& name) const;
   [[nodiscard]] DiskFiles files_of(const InstanceName& name) const;
   [[nodiscard]] std::string seed_path(const InstanceName& name) const;
-  [[nodiscard]] std::string expected_path(const InstanceName& name) const;
+  [[nodiscard]] std::string migration_marker_path(const InstanceName& name) const;
   // Returns none without an owner file, and for a disk that has not arrived.
   [[nodiscard]] std::optional<DiskUse> use_of(const InstanceName& name) const;
   void update_note(const InstanceName& name) const;
@@ -195,7 +196,7 @@ class Disks {
 
 // Fingerprints an image without reading all of it: its size, samples from all over it, and the
 // start of the first partition, where the file system records its last write.
-[[nodiscard]] std::string sample_of(const std::string& path);
+[[nodiscard]] std::string fingerprint_image(const std::string& path);
 
 // True when the path leads to the root disk or a volume of an instance. It looks only beside the
 // file, so a storage class that hangs elsewhere does not block it.

@@ -140,7 +140,7 @@ void remove_bitmaps(const std::string& path) {
           qemu_img_limit, "cannot remove a bitmap");
     }
   });
-  disown_bitmaps(path);
+  make_qemu_ignore_bitmaps(path);
 }
 
 void remove_invalid_backup_bitmaps(const std::string& path) {
@@ -154,10 +154,10 @@ void remove_invalid_backup_bitmaps(const std::string& path) {
     }
   });
   // Only QEMU's text tells. An error costs a full backup and a comparison with the replicas.
-  if (removed.text.find("itmap") != std::string::npos) disown_bitmaps(path);
+  if (removed.text.find("itmap") != std::string::npos) make_qemu_ignore_bitmaps(path);
 }
 
-bool disown_bitmaps(const std::string& path) {
+bool make_qemu_ignore_bitmaps(const std::string& path) {
   char features = qcow2_header(path)[autoclear_byte];
   if ((features & 1) == 0) return false;
   --features;
@@ -223,7 +223,7 @@ void apply_snapshot(const std::string& path, const std::string& name) {
 void delete_snapshot(const std::string& path, const std::string& name, bool returns_space) {
   const bool has_any = qcow2_header(path).substr(snapshot_count_offset, 4) != std::string(4, '\0');
   if (!has_any || !read_metadata_of(path).snapshots.contains(name)) return;
-  draw_on_reserve(path, SpaceNeed::recovery);
+  release_reserved_space(path, SpaceNeed::recovery);
   change_snapshot(path, "-d", name, returns_space);
 }
 

@@ -41,7 +41,7 @@ void remove_bitmaps(const std::string& path);
 void remove_invalid_backup_bitmaps(const std::string& path);
 // Makes QEMU ignore all bitmaps, which leaks their clusters, and changes nothing else. Returns
 // false if there were none.
-bool disown_bitmaps(const std::string& path);
+bool make_qemu_ignore_bitmaps(const std::string& path);
 // Must precede `qemu-img check -r`, which would otherwise erase the file's snapshots (pitfall L23:
 // repair erases snapshots). It removes all bitmaps, and refuses if QEMU cannot open the file for
 // writing.

@@ -159,7 +159,8 @@ void RetentionArea::add_volumes(const InstanceName& instance, const VolumePaths&
   });
 }
 
-void RetentionArea::drop_links(const InstanceName& instance, const VolumePaths& in_use) const {
+void RetentionArea::unlink_volumes_in_use(const InstanceName& instance,
+                                          const VolumePaths& in_use) const {
   if (in_use.empty()) return;
   for (const fs::path& directory : disk_directories(classes_.list("retained"))) {
     if (directory.stem() != instance.value) continue;

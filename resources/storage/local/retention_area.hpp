@@ -38,8 +38,8 @@ class RetentionArea {
   [[nodiscard]] RetentionAges ages() const;
   void store_ages(const RetentionAges& ages) const;
 
-  // Moves the disk in, and links its volumes; the caller removes them or calls drop_links().
-  // `owner.reason` says why; the time is set here.
+  // Moves the disk in, and links its volumes; the caller removes them or calls
+  // unlink_volumes_in_use(). `owner.reason` says why; the time is set here.
   void add(const InstanceName& instance, const DiskFiles& files, DiskOwner owner) const;
   // Moves in a directory that has the form of a retained disk. The ID has 8 hexadecimal digits.
   void adopt(const InstanceName& instance, const std::string& id, const std::string& directory,
@@ -47,7 +47,7 @@ class RetentionArea {
   // Links volumes into a directory of their own, with an empty file in place of the root disk.
   void add_volumes(const InstanceName& instance, const VolumePaths& volumes, DiskOwner owner) const;
   // Removes the links to volumes that remain in use, so that no retained disk shares a file.
-  void drop_links(const InstanceName& instance, const VolumePaths& in_use) const;
+  void unlink_volumes_in_use(const InstanceName& instance, const VolumePaths& in_use) const;
   // Moves a disk out. Its volumes replace those of the same name. Precondition: there is no file at
   // `to.overlay`.
   void take(const InstanceName& instance, const std::string& id, const DiskFiles& to) const;

@@ -255,7 +255,7 @@ std::string StorageClasses::listed_path(const std::string& storage_class) const 
   return notes_directory_ + "/" + print_class(storage_class) + ".listed";
 }
 
-void StorageClasses::note_listed(const std::string& storage_class) const {
+void StorageClasses::mark_class_inventoried(const std::string& storage_class) const {
   if (keeps_notes_ && !path_exists(listed_path(storage_class)))
     write_whole_file(listed_path(storage_class), "");
 }

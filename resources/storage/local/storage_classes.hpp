@@ -62,13 +62,13 @@ class StorageClasses {
 
   // True if the state directory has a note for each disk, from which the disks of an unavailable
   // class are listed. A host with only the default class keeps none.
-  [[nodiscard]] bool keeps_notes() const { return keeps_notes_; }
+  [[nodiscard]] bool keeps_disk_notes() const { return keeps_notes_; }
   [[nodiscard]] std::map<InstanceName, DiskUse> notes() const;
   [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;
   // Stores or removes a note durably. Calls for one instance must not overlap.
   void note(const InstanceName& name, const std::optional<DiskUse>& use) const;
   // Records that the class has been in use, and that each of its disks has a note.
-  void note_listed(const std::string& storage_class) const;
+  void mark_class_inventoried(const std::string& storage_class) const;
 
  private:
   struct Choice {

@@ -165,7 +165,7 @@ void hash_readable_blocks(const std::map<std::string, std::string>& files,
   });
 }
 
-void spoil_digests(const std::string& path, const Extents& blocks) {
+void invalidate_digests(const std::string& path, const Extents& blocks) {
   const DigestFile file(path, O_WRONLY);
   for (const Extent& range : as_reads(blocks, block_bytes, UINT64_MAX))
     file.write(digest_offset(range.offset), std::string(digest_offset(range.length), '\xff'));

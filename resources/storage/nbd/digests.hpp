@@ -31,7 +31,7 @@ void hash_readable_blocks(const std::map<std::string, std::string>& files,
                           const std::function<void(std::uint64_t)>& pace, TaskControl& control);
 
 // Gives these blocks an invalid digest, so that a comparison reports them as different.
-void spoil_digests(const std::string& path, const Extents& blocks);
+void invalidate_digests(const std::string& path, const Extents& blocks);
 
 // Returns the blocks whose digests differ between an exported digest file and a local one.
 [[nodiscard]] Extents find_differences(NbdClient& remote, const std::string& local,

@@ -78,7 +78,7 @@ void BaseImages::copy(const std::string& path, const std::string& image, Duratio
   require_ok(written);
 }
 
-bool BaseImages::knows_copy(const std::string& image) {
+bool BaseImages::has_started_copy(const std::string& image) {
   const std::lock_guard lock(mutex_);
   return copies_.contains(image);
 }

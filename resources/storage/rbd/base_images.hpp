@@ -24,7 +24,7 @@ class BaseImages {
   // Copies a qcow2 file into an empty image, in the background like find_or_import(). Later calls
   // return the same result until forget(). A failure is forgotten once a call has thrown it.
   void copy(const std::string& path, const std::string& image, Duration wait);
-  [[nodiscard]] bool knows_copy(const std::string& image);
+  [[nodiscard]] bool has_started_copy(const std::string& image);
   void forget(const std::string& image);
 
  private:

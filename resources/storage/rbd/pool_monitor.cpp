@@ -133,7 +133,7 @@ void PoolMonitor::changed() {
   wake_.notify_all();
 }
 
-void PoolMonitor::require_no_rival(const Index& index, const std::string& cluster) const {
+void PoolMonitor::require_no_other_cluster(const Index& index, const std::string& cluster) const {
   for (const auto& [other, id] : index.clusters) {
     if (other == cluster) continue;
     refuse(fmt::format(
@@ -155,7 +155,7 @@ Index PoolMonitor::load() {
     // The disks of another cluster must not be listed, or they would expire here.
     index_ = index.clusters.size() == 1 && index.clusters.contains(cluster) ? index : Index{};
   }
-  require_no_rival(index, cluster);
+  require_no_other_cluster(index, cluster);
   return index;
 }
 

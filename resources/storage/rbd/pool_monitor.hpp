@@ -50,7 +50,7 @@ class PoolMonitor {
   void check_unless_threaded(bool mark);
   Index load();
   [[nodiscard]] Index claim(Index index, const std::string& cluster);
-  void require_no_rival(const Index& index, const std::string& cluster) const;
+  void require_no_other_cluster(const Index& index, const std::string& cluster) const;
 
   const CephConfig& config_;
   Pool& pool_;

@@ -218,7 +218,7 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
   if (claim == Claim::paused || current == index.disks.end()) return false;
   // A late rollback has either seen the version that prepare() wrote, or is noted by now.
   if (!hosts_rolling_back(index, current->second).empty()) return false;
-  // The agent may have restarted since expect().
+  // The agent may have restarted since prepare_incoming_migration().
   const Prepared disks = prepared(name).value_or(
       Prepared{current->second, images_of(current->second), recorded_clients(index, name)});
 
@@ -243,8 +243,9 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
 
 // Ends the lineage of disks that a deleted resource has left under this name, as its deletion would
 // have, but retains them. Returns true if it has changed the index. (rule D5: no inherited disks)
-bool RbdStorage::retire_predecessor(const Index& index, const InstanceName& name,
-                                    const Incarnation& since, const Incarnation& incarnation) {
+bool RbdStorage::retain_disks_of_deleted_resource(const Index& index, const InstanceName& name,
+                                                  const Incarnation& since,
+                                                  const Incarnation& incarnation) {
   if (!has_only_older_versions(index, name, {monitor_->owner().cluster, since}) ||
       index.latest.at(name).lineage.empty()) {
     return false;
@@ -301,7 +302,7 @@ void RbdStorage::provide_devices(const Instance& instance, ImageSet& disks) {
 void RbdStorage::prepare(const StartVm& start, const Image& image) {
   const Instance& instance = start.instance;
   Index index = read_index();
-  if (retire_predecessor(index, instance.name, instance.since, start.incarnation))
+  if (retain_disks_of_deleted_resource(index, instance.name, instance.since, start.incarnation))
     index = read_index();
   const auto make_plan = [&] {
     StartPlan plan = plan_start(describe(index, instance.name), start, instance.image);
@@ -354,16 +355,17 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
     commit(index, instance.name, start.incarnation, disks);
     monitor_->changed();
   }
-  remember(instance, disks, recorded_clients(index, instance.name));
+  remember_prepared_disks(instance, disks, recorded_clients(index, instance.name));
 
   // A local disk from before the change to `disk: rbd` is superseded now.
-  if (files_.copied_size(instance.name) > 0 || files_.is_expected(instance.name)) {
+  if (files_.migrated_disk_size(instance.name) > 0 ||
+      files_.has_incoming_migration(instance.name)) {
     files_.remove(instance.name, instance.stateful ? Disposal::retain_stateful : Disposal::retain,
                   {"the VM was restarted with disk: rbd"});
   }
 }
 
-void RbdStorage::remember(const Instance& instance, ImageSet disks, Clients former) {
+void RbdStorage::remember_prepared_disks(const Instance& instance, ImageSet disks, Clients former) {
   std::set<std::string> opened{disks.root.name};
   for (const auto& [name, volume] : instance.volumes) opened.insert(disks.volumes.at(name).name);
   const std::lock_guard lock(mutex_);
@@ -398,19 +400,21 @@ std::string RbdStorage::disk_id(const InstanceName& name) const {
 
 // ---- Live migration
 
-void RbdStorage::expect(const Instance& instance, const Image& image, std::uint64_t /*bytes*/) {
+void RbdStorage::prepare_incoming_migration(const Instance& instance, const Image& image,
+                                            std::uint64_t /*bytes*/) {
   const Index index = read_index();
   const auto current = index.disks.find(instance.name);
   if (current == index.disks.end())
     refuse(FailureKind::not_found, "the Ceph pool has no disk of " + instance.name.value);
   forget_local_writer(index, instance.name);
-  remember(instance, current->second, recorded_clients(index, instance.name));
-  files_.expect(instance, image, 0);
+  remember_prepared_disks(instance, current->second, recorded_clients(index, instance.name));
+  files_.prepare_incoming_migration(instance, image, 0);
 }
 
 // The seed already has the id of the disk, which is the same on every host.
-void RbdStorage::arrived(const InstanceName& name, const std::string& /*disk_id*/) {
-  files_.arrived(name, files_.disk_id(name));
+void RbdStorage::finish_incoming_migration(const InstanceName& name,
+                                           const std::string& /*disk_id*/) {
+  files_.finish_incoming_migration(name, files_.disk_id(name));
 }
 
 // ---- Retention
@@ -451,14 +455,16 @@ void RbdStorage::remove(const InstanceName& name, Disposal /*disposal*/,
   prepared_.erase(name);
 }
 
-Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& removal,
-                                  const RetentionReason& reason) {
+Outcome RbdStorage::remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
+                                     const RetentionReason& reason) {
   return guarded([&] {
     const Index index = read_index();
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
     end_imports(index, name);
     const bool erases = removal.disposal == Disposal::erase;
-    if (!erases && retire_predecessor(index, name, removal.since, removal.incarnation)) return;
+    if (!erases &&
+        retain_disks_of_deleted_resource(index, name, removal.since, removal.incarnation))
+      return;
     const auto current = index.disks.find(name);
     if (current == index.disks.end() && !erases) return monitor_->changed();
     fence(index, name);
@@ -510,7 +516,7 @@ Device RbdStorage::copy_volume(const Index& index, const InstanceName& name,
   Device device{{}, virtual_size(path)};
   for (const auto& [image, instance] : index.imports) {
     if (!image.starts_with(stem)) continue;
-    if (bases_->knows_copy(image) && !index.trash.contains(image) && pool_->info(image)) {
+    if (bases_->has_started_copy(image) && !index.trash.contains(image) && pool_->info(image)) {
       device.name = image;
     } else {
       end_import(index, image);
@@ -548,7 +554,8 @@ void RbdStorage::copy_into_pool(const InstanceName& name, const RestoreDisk& res
     volumes[volume] = copy_volume(index, name, stem, path);
   }
   // The planner sends this only for an instance that has never run, so any disk is a predecessor's.
-  (void)retire_predecessor(read_index(), name, restore.incarnation, restore.incarnation);
+  (void)retain_disks_of_deleted_resource(read_index(), name, restore.incarnation,
+                                         restore.incarnation);
   index = read_index();
   require_newest(index, name, restore.incarnation);
   if (index.disks.contains(name))

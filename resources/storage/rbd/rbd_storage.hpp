@@ -48,10 +48,10 @@ class RbdStorage : public StorageDriver {
   }
   void note_use(const InstanceName& /*name*/, const Incarnation& /*incarnation*/) override {}
 
-  // The disks are not this host's, so only remove_pooled() removes them.
+  // The disks are not this host's, so only remove_ceph_disk() removes them.
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override;
-  Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
-                        const RetentionReason& reason) override;
+  Outcome remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
+                           const RetentionReason& reason) override;
   void restore(const InstanceName& name, const RestoreDisk& restore) override;
   Outcome purge(const InstanceName& instance, const std::string& id) override;
 
@@ -62,12 +62,17 @@ class RbdStorage : public StorageDriver {
              const std::string& reason, const std::string& directory,
              TaskControl& control) override;
 
-  std::uint64_t copied_size(const InstanceName& /*name*/) const override { return 0; }
-  std::string copied_path(const InstanceName& /*name*/) const override { return {}; }
-  void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override;
-  bool is_expected(const InstanceName& name) const override { return files_.is_expected(name); }
-  std::vector<InstanceName> expected() const override { return {}; }  // `files` lists them.
-  void arrived(const InstanceName& name, const std::string& disk_id) override;
+  std::uint64_t migrated_disk_size(const InstanceName& /*name*/) const override { return 0; }
+  std::string migrated_disk_path(const InstanceName& /*name*/) const override { return {}; }
+  void prepare_incoming_migration(const Instance& instance, const Image& image,
+                                  std::uint64_t bytes) override;
+  bool has_incoming_migration(const InstanceName& name) const override {
+    return files_.has_incoming_migration(name);
+  }
+  std::vector<InstanceName> list_incoming_migrations() const override {
+    return {};
+  }  // `files` lists them.
+  void finish_incoming_migration(const InstanceName& name, const std::string& disk_id) override;
 
  private:
   friend class RbdSnapshots;
@@ -90,8 +95,9 @@ class RbdStorage : public StorageDriver {
                       const Incarnation& incarnation) const;
   void fence(const Index& index, const InstanceName& name);
   void forget_local_writer(const Index& index, const InstanceName& name);
-  [[nodiscard]] bool retire_predecessor(const Index& index, const InstanceName& name,
-                                        const Incarnation& since, const Incarnation& incarnation);
+  [[nodiscard]] bool retain_disks_of_deleted_resource(const Index& index, const InstanceName& name,
+                                                      const Incarnation& since,
+                                                      const Incarnation& incarnation);
   void require_space(const Instance& instance) const;
   [[nodiscard]] ImageSet clone_root(const Instance& instance, const Device& base);
   [[nodiscard]] Device copy_volume(const Index& index, const InstanceName& name,
@@ -104,7 +110,7 @@ class RbdStorage : public StorageDriver {
   void retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,
                       const std::string& reason);
   void discard(const Index& index, const ImageSet& disks);
-  void remember(const Instance& instance, ImageSet disks, Clients former);
+  void remember_prepared_disks(const Instance& instance, ImageSet disks, Clients former);
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;
   void set(const std::string& key, const std::string& value);
   void unset(const std::string& key);

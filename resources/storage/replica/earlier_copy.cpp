@@ -79,7 +79,7 @@ bool is_intact(const ReplicaDirectory& replica) {
     if (replica.is_rolled_back()) refuse("the replica was rolled back");
     (void)check_structure(replica.files(),
                           replica.was_closed_in_order()
-                              ? hurried_check_limit(replica.files(), quick_check_limit)
+                              ? quick_check_time_limit(replica.files(), quick_check_limit)
                               : reuse_check_limit);
   });
   return checked.ok();
@@ -96,8 +96,8 @@ bool demote_disk(const Disks& disks, const InstanceName& name, std::uint64_t gen
       if (!value_or(read_metadata_of(path).bitmaps, bitmap, false) || !snapshots_on(path).empty())
         refuse("the bitmap is not valid");
       clear_digests(to.changes_path(volume), virtual_size(path));
-      spoil_digests(to.changes_path(volume),
-                    NbdClient({path, false, bitmap}, control).dirty_extents());
+      invalidate_digests(to.changes_path(volume),
+                         NbdClient({path, false, bitmap}, control).dirty_extents());
       sync_with_mode(to.changes_path(volume), 0600);
     }
   });
@@ -109,7 +109,7 @@ bool demote_disk(const Disks& disks, const InstanceName& name, std::uint64_t gen
   for (const auto& [volume, path] : files) {
     // Removing any bitmap but the last searches for a free cluster. This leaks a few instead.
     if (has_large_tables({{volume, path}}) && read_metadata_of(path).bitmaps.size() > 1) {
-      disown_bitmaps(path);
+      make_qemu_ignore_bitmaps(path);
       prepare_for_repair(path);
     }
     remove_bitmaps(path);
@@ -134,7 +134,8 @@ void link_seeds(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
   }
 }
 
-void plant_seeds(const ReplicaDirectory& replica, CopyHistory history, const TaskControl& control) {
+void fill_replica_from_seeds(const ReplicaDirectory& replica, CopyHistory history,
+                             const TaskControl& control) {
   for (const auto& entry : replica.files()) {
     const std::string seed = seed_of(replica, entry.first);
     if (!path_exists(seed) || !guarded([&] { plant_seed(replica, entry.first, control); }).ok())

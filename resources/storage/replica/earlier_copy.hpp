@@ -43,6 +43,7 @@ void link_seeds(const EarlierCopy& copy, const DiskLayout& layout, const Image& 
 // Replaces the replica's empty files by its seeds, or by duplicates of them if they have another
 // name too. A seed that is damaged or too large is left out. It takes as long as the copying does.
 // It notes the history for the volumes that have got their seed.
-void plant_seeds(const ReplicaDirectory& replica, CopyHistory history, const TaskControl& control);
+void fill_replica_from_seeds(const ReplicaDirectory& replica, CopyHistory history,
+                             const TaskControl& control);
 
 }  // namespace cierzo

@@ -79,7 +79,8 @@ void end_server_process(const std::string& directory) {
 std::vector<std::string> detached_command(const std::string& directory,
                                           const Confinement& confinement,
                                           const std::vector<std::string>& words) {
-  auto command = own_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
+  auto command =
+      systemd_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
   const auto confined = confined_command(confinement, words);
   command.insert(command.end(), confined.begin(), confined.end());
   return command;
@@ -272,8 +273,8 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
 }
 
 // blockdev-reopen resets the options that it is not given, and only the command line has them all.
-void pass_snapshot_discards(const std::string& directory, const std::string& node,
-                            bool are_passed) {
+void set_snapshot_discard_passthrough(const std::string& directory, const std::string& node,
+                                      bool are_passed) {
   using Json = nlohmann::json;
   (void)guarded([&] {
     std::istringstream words(

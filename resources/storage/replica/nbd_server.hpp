@@ -101,7 +101,8 @@ std::string call_nbd_server(const std::string& directory, const std::string& com
 
 // Sets whether the deletion of a snapshot returns its space to the file system (pitfall L22:
 // internal snapshots). It does not throw, because the deletion works either way.
-void pass_snapshot_discards(const std::string& directory, const std::string& node, bool are_passed);
+void set_snapshot_discard_passthrough(const std::string& directory, const std::string& node,
+                                      bool are_passed);
 
 // Ends the server and that of its undo log, and waits until they have closed their files. Succeeds
 // when there is none.

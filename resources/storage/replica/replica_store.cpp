@@ -217,7 +217,7 @@ std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
 DiskOwner ReplicaStore::make_owner(const InstanceName& name, const Replicate& step,
                                    const Image& image) const {
   DiskOwner owner;
-  owner.samples[image.path] = sample_of(image.path);
+  owner.samples[image.path] = fingerprint_image(image.path);
   const std::string& sample = step.layout.image_sample;
   if (!sample.empty() && owner.samples[image.path] != sample) {
     refuse(image.path + " differs from the image on which the disk of " + name.value +
@@ -362,7 +362,7 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
   replica.store(marker);
   auto task =
       std::make_shared<BackgroundTask>([=, this, client = step.address](TaskControl& control) {
-        plant_seeds(replica, seed ? seed->history : CopyHistory{}, control);
+        fill_replica_from_seeds(replica, seed ? seed->history : CopyHistory{}, control);
         hash_disks(digests, hash_rate_, control);
         start_server(replica, marker, image, client);
       });
@@ -555,7 +555,7 @@ bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation, bo
   const ReplicaDirectory replica = directory_of(name, generation);
   if (!replica.marker()) return false;  // An interrupted promotion has moved it.
   const Duration limit = hurries && is_nbd_server_running(replica.path)
-                             ? hurried_check_limit(replica.files(), replica_check_limit)
+                             ? quick_check_time_limit(replica.files(), replica_check_limit)
                              : Duration(replica_check_limit);
   stop(name, generation);
   replica.require_unchanged();
@@ -625,9 +625,9 @@ void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,
   });
 }
 
-void ReplicaStore::lend(const Instance& instance, std::uint64_t generation) {
+void ReplicaStore::lend_files_to_migration(const Instance& instance, std::uint64_t generation) {
   const ReplicaDirectory replica = require_in_sync(instance.name, generation);
-  disks_.link_expected(instance, replica.files(), read_owner(replica.owner_path()));
+  disks_.link_files_for_migration(instance, replica.files(), read_owner(replica.owner_path()));
 }
 
 // The directory goes before the disk counts as arrived, so that no replica ever shares its files

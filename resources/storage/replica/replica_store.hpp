@@ -44,7 +44,7 @@ class ReplicaStore {
   void digest(const InstanceName& name, std::uint64_t generation, std::uint64_t audit);
   // Gives the files of a complete and served replica to the VM that this host expects. The replica
   // stays as it is. (rule 25.13: migration onto a replica)
-  void lend(const Instance& instance, std::uint64_t generation);
+  void lend_files_to_migration(const Instance& instance, std::uint64_t generation);
 
   // These two are for a scrub, and may overlap with other calls. They refuse unless the replica is
   // complete and served.

@@ -83,12 +83,12 @@ void change_replica(const ReplicaDirectory& replica, const std::string& id, bool
           continue;
         }
         const bool returns_space = can_return_space(path, tag);
-        draw_on_reserve(path, SpaceNeed::recovery);
-        if (returns_space) pass_snapshot_discards(replica.path, node, true);
+        release_reserved_space(path, SpaceNeed::recovery);
+        if (returns_space) set_snapshot_discard_passthrough(replica.path, node, true);
         const Outcome deleted = guarded([&] {
           call_nbd_server(replica.path, "blockdev-snapshot-delete-internal-sync", snapshot);
         });
-        if (returns_space) pass_snapshot_discards(replica.path, node, false);
+        if (returns_space) set_snapshot_discard_passthrough(replica.path, node, false);
         require_ok(deleted);
       }
     });

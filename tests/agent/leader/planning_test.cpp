@@ -44,13 +44,13 @@ TEST_F(SlowPlan, LeavesOutAnInstanceWithNews) {
 
 TEST_F(SlowPlan, HoldsRequestsBackOnceCommitsStarveIt) {
   for (int i = 0; i < 3; ++i) {
-    EXPECT_FALSE(leader_->is_planning_starved());
+    EXPECT_FALSE(leader_->are_writes_blocking_plans());
     commit_writes();
     executor_.run_for(1s);
   }
-  EXPECT_TRUE(leader_->is_planning_starved());
+  EXPECT_TRUE(leader_->are_writes_blocking_plans());
   executor_.run_for(1s);
-  EXPECT_FALSE(leader_->is_planning_starved());
+  EXPECT_FALSE(leader_->are_writes_blocking_plans());
 }
 
 TEST_F(LeaderTest, QuarantinesTheResourceThatHasCrashedAnAgent) {

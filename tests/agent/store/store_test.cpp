@@ -396,7 +396,7 @@ TEST_F(StoreTest, the_reserve_outlasts_a_program_that_takes_every_free_byte) {
   bool acknowledged = false;
   {
     const auto store = open();
-    keep_reserve(directory_);
+    refill_space_reserve(directory_);
     int written = 0;
     for (int i = 0; i < 8; ++i) {
       EXPECT_NE(std::system(fill.c_str()), 0);

@@ -78,27 +78,27 @@ TEST(Metrics, CountInstancesByRoleAndState) {
 
 TEST(Metrics, MeasureConvergenceTime) {
   MetricsRegistry registry;
-  registry.seen(10s, {web(ResourceState::running)});
-  registry.seen(20s, {web(ResourceState::converging)});
-  registry.seen(25s, {web(ResourceState::degraded)});
-  registry.seen(32s, {web(ResourceState::running)});
+  registry.record_resource_status(10s, {web(ResourceState::running)});
+  registry.record_resource_status(20s, {web(ResourceState::converging)});
+  registry.record_resource_status(25s, {web(ResourceState::degraded)});
+  registry.record_resource_status(32s, {web(ResourceState::running)});
   EXPECT_EQ(registry.convergence.count, 1U);
   EXPECT_DOUBLE_EQ(registry.convergence.sum, 12);
-  registry.seen(40s, {web(ResourceState::converging)});
-  registry.seen(50s, {});  // It was deleted.
-  registry.seen(60s, {web(ResourceState::running)});
+  registry.record_resource_status(40s, {web(ResourceState::converging)});
+  registry.record_resource_status(50s, {});  // It was deleted.
+  registry.record_resource_status(60s, {web(ResourceState::running)});
   EXPECT_EQ(registry.convergence.count, 1U);
 }
 
 TEST(Metrics, CountRepairsSeparately) {
   MetricsRegistry registry;
   StartVm start;
-  registry.issued({{}, {}, start, ""}, "start");
+  registry.count_issued_action({{}, {}, start, ""}, "start");
   start.replaces = true;
-  registry.issued({{}, {}, start, ""}, "start");
+  registry.count_issued_action({{}, {}, start, ""}, "start");
   RunScript script;
   script.repairs = true;
-  registry.issued({{}, {}, script, ""}, "start-role");
+  registry.count_issued_action({{}, {}, script, ""}, "start-role");
   EXPECT_EQ(registry.actions["start"], 2U);
   EXPECT_EQ(registry.replacements, 1U);
   EXPECT_EQ(registry.restarts, 1U);

@@ -31,7 +31,7 @@ struct BlockedHost : FakeProvider, Replication, NoGuard, ReportTrigger {
 
   Outcome shutdown(const InstanceName&, const Incarnation&) override { return block(); }
   Outcome suspend(const InstanceName&, const Incarnation&) override { return block(); }
-  void shrink_bitmaps(const InstanceName&) override { (void)block(); }
+  void clear_replicated_bits_of_disks(const InstanceName&) override { (void)block(); }
   void refresh(const InstanceName& name) override {
     if (name != healthy) (void)block();
   }

@@ -57,9 +57,10 @@ TEST(BackupPolicy, NeitherRestartsAVmNorRunsAScriptAgain) {
 
 TEST(BackupPolicy, CoversTheStatefulRolesUnlessItNamesOthers) {
   const std::set<RoleName> database{{"database"}};
-  EXPECT_EQ(unprotected_roles(desired_web("")), database);
-  EXPECT_TRUE(unprotected_roles(desired_web("backup: {to: nas}")).empty());
-  EXPECT_EQ(unprotected_roles(desired_web("backup: {to: nas, roles: [server]}")), database);
+  EXPECT_EQ(roles_without_scheduled_backup(desired_web("")), database);
+  EXPECT_TRUE(roles_without_scheduled_backup(desired_web("backup: {to: nas}")).empty());
+  EXPECT_EQ(roles_without_scheduled_backup(desired_web("backup: {to: nas, roles: [server]}")),
+            database);
 }
 
 TEST(BackupPolicy, ErrorsHaveAPositionAndSayWhatIsExpected) {

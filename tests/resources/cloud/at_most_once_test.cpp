@@ -19,7 +19,7 @@ class LaunchAtMostOnce : public testing::Test {
   }
 
   LaunchPhase list_at(Time began) {
-    launch_ = take_listing(launch_, listing_, progress_, began, 1).launch;
+    launch_ = apply_cloud_listing(launch_, listing_, progress_, began, 1).launch;
     return launch_.phase;
   }
 
@@ -33,12 +33,12 @@ class LaunchAtMostOnce : public testing::Test {
 };
 
 TEST_F(LaunchAtMostOnce, OnlyACallWithoutAnEffectIsRepeated) {
-  EXPECT_EQ(needed_call(launch_, progress_), LaunchCall::none);  // It is another leader's.
+  EXPECT_EQ(next_cloud_call(launch_, progress_), LaunchCall::none);  // It is another leader's.
   progress_.may_exist = false;
-  (void)take_launch_reply(launch_, {CloudError::throttled}, progress_, 1);
-  EXPECT_EQ(needed_call(launch_, progress_), LaunchCall::launch);
-  (void)take_launch_reply(launch_, {CloudError::unknown}, progress_, 1);
-  EXPECT_EQ(needed_call(launch_, progress_), LaunchCall::none);
+  (void)apply_launch_reply(launch_, {CloudError::throttled}, progress_, 1);
+  EXPECT_EQ(next_cloud_call(launch_, progress_), LaunchCall::launch);
+  (void)apply_launch_reply(launch_, {CloudError::unknown}, progress_, 1);
+  EXPECT_EQ(next_cloud_call(launch_, progress_), LaunchCall::none);
 }
 
 TEST_F(LaunchAtMostOnce, AbsenceCountsFromTheEndOfTheCall) {

@@ -120,7 +120,7 @@ TEST_F(Ec2Driver, LackOfCapacityAfterAnAcceptedLaunchTriesTheNextTypeAtOnce) {
         page(item("i-1", state, "<stateReason><code>" + reason + "</code></stateReason>"))};
     LaunchProgress progress;
     const LaunchUpdate update =
-        take_listing(accepted, driver.list(cloud, "owner"), progress, Time{}, 1);
+        apply_cloud_listing(accepted, driver.list(cloud, "owner"), progress, Time{}, 1);
     note_launch_end(history, update, order.overflow.types.size(), "subnet", false, Time{});
     return make_launch(order, cloud, {}, history, {}, LaunchMode::idempotent).request.type;
   };
@@ -180,7 +180,7 @@ TEST(CloudLifecycle, AnInstanceThatTheCloudHasForgottenIsCutOffBeforeItCountsAsT
   launch.phase = LaunchPhase::launched;
   LaunchProgress progress;
   const auto phase_after = [&](Duration time) {
-    launch = take_listing(launch, {}, progress, time, 1).launch;
+    launch = apply_cloud_listing(launch, {}, progress, time, 1).launch;
     return launch.phase;
   };
   constexpr Duration second = std::chrono::seconds(1);
@@ -195,8 +195,8 @@ TEST(CloudLifecycle, ARefusalDoesNotSpeakForAnEarlierLeadersCall) {
   const CloudReply refusal{CloudError::refused, "denied"};
   LaunchProgress inherited, own;
   own.may_exist = false;
-  EXPECT_EQ(take_launch_reply({}, refusal, inherited, 1).launch.phase, LaunchPhase::requested);
-  EXPECT_EQ(take_launch_reply({}, refusal, own, 1).launch.phase, LaunchPhase::terminated);
+  EXPECT_EQ(apply_launch_reply({}, refusal, inherited, 1).launch.phase, LaunchPhase::requested);
+  EXPECT_EQ(apply_launch_reply({}, refusal, own, 1).launch.phase, LaunchPhase::terminated);
 }
 
 TEST(CloudLifecycle, ASecondInstanceOfOneTokenIsAnOrphan) {

@@ -140,7 +140,7 @@ TEST(Allowlist, TheImageOfAnImportedVmNeedsAnAdminWhereverItIsNamed) {
   const DesiredResource as_cdrom = resource_with(cdrom_of("/images/wiki-imported.qcow2"));
   EXPECT_TRUE(needs_admin(as_cdrom));
   EXPECT_TRUE(needs_admin(resource_with(cdrom_of("/images/wiki&#45;imported.qcow2"))));
-  EXPECT_FALSE(is_only_import(find_host_access(as_cdrom, nullptr, allowed)));
+  EXPECT_FALSE(has_only_import_accesses(find_host_access(as_cdrom, nullptr, allowed)));
   DesiredResource with_cd = resource_with("");
   with_cd.instances.edit()[0].cdroms = {"wiki-imported-cd1.iso"};
   EXPECT_TRUE(needs_admin(with_cd));
@@ -148,7 +148,7 @@ TEST(Allowlist, TheImageOfAnImportedVmNeedsAnAdminWhereverItIsNamed) {
     DesiredResource desired = resource_with("");
     desired.instances.edit()[0].image = image;
     EXPECT_TRUE(needs_admin(desired)) << image;
-    EXPECT_TRUE(is_only_import(find_host_access(desired, nullptr, allowed))) << image;
+    EXPECT_TRUE(has_only_import_accesses(find_host_access(desired, nullptr, allowed))) << image;
   }
 }
 

@@ -383,7 +383,7 @@ TEST(DomainXml, large_files_get_a_metadata_cache_that_needs_no_grant_and_migrate
   EXPECT_EQ(small.find("metadata_cache"), small.npos);
   input.qcow2_sizes = {{input.disk_path, 2ULL << 40}, {"/images/web.qcow2", 1ULL << 40}};
   const std::string large = domain_xml(input);
-  EXPECT_NO_THROW(require_granted(large, input));
+  EXPECT_NO_THROW(require_granted_host_access(large, input));
   for (const std::string& xml : {large, migrated_xml(small, large, "id")}) {
     EXPECT_NE(xml.find(">402718720</max_size>"), xml.npos) << xml;
     EXPECT_NE(xml.find(">201392128</max_size>"), xml.npos) << xml;

@@ -245,10 +245,10 @@ TEST(ForeignTemplates, AFirstInterfaceThatIsNotMovedNeedsItsNetwork) {
   networks[0].bridge = "br0";
   networks[1].cidr = "10.88.0.0/16";
   networks[1].bridge = "br1";
-  EXPECT_TRUE(first_interface_stays(value, networks));
-  EXPECT_FALSE(first_interface_stays(elsewhere, networks));
-  EXPECT_FALSE(first_interface_stays({Need::first_network, "default"}, networks));
-  EXPECT_TRUE(first_interface_stays({Need::first_network, "default"}, {}));
+  EXPECT_TRUE(keeps_first_interface_source(value, networks));
+  EXPECT_FALSE(keeps_first_interface_source(elsewhere, networks));
+  EXPECT_FALSE(keeps_first_interface_source({Need::first_network, "default"}, networks));
+  EXPECT_TRUE(keeps_first_interface_source({Need::first_network, "default"}, {}));
 }
 
 TEST(ForeignTemplates, ACpuTopologyStaysIfItMatchesTheVcpus) {

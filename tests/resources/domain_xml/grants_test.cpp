@@ -48,7 +48,7 @@ DomainInput admitted(const std::string& domain_template) {
 std::string refusal_of(const std::string& xml, const DomainInput& input,
                        XmlKind kind = XmlKind::domain) {
   try {
-    require_granted(xml, input, kind);
+    require_granted_host_access(xml, input, kind);
     return {};
   } catch (const std::invalid_argument& error) {
     return error.what();

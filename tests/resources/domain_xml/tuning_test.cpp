@@ -91,7 +91,7 @@ TEST(Tuning, LimitsNeedNoTemplateAndNoGrant) {
   for (const char* text :
        {"<total_bytes_sec>2097152<", "<total_iops_sec>500<", "<group_name>", R"(average="1048")"})
     EXPECT_EQ(times(xml, text), 2) << text;
-  EXPECT_NO_THROW(require_granted(xml, input));
+  EXPECT_NO_THROW(require_granted_host_access(xml, input));
   EXPECT_EQ(find_requirements(input.instance),
             (std::vector<Requirement>{{Requirement::Kind::program, "tc"}}));
 }

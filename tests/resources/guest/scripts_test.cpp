@@ -392,7 +392,7 @@ TEST_P(Sandbox, a_guest_gets_its_address_and_names) {
 // The lengths of the serial numbers include the codes of a tab and of a newline.
 TEST_P(Sandbox, a_scsi_volume_is_found_by_its_whole_serial_number) {
   std::string script = "mount --bind " + (directory_ / "block").string() + " /sys/block\n";
-  const std::string part = require_volumes_part({{"data", {1 << 20, "/data"}}});
+  const std::string part = require_volumes_snippet({{"data", {1 << 20, "/data"}}});
   script += part.substr(0, part.find("require_volume()"));
   std::string disk = "block/sda";
   for (const std::string serial : {"vol-data", "vol-data1", "vol-data12", "vol-vol-data"}) {

@@ -8,7 +8,7 @@ namespace {
 constexpr std::uint64_t gib = 1024 * 1024;
 
 std::uint64_t for_vms(const Capacity& capacity, std::uint64_t machine_kib) {
-  return share_of_vms(capacity, machine_kib, 4).memory_kib;
+  return capacity_offered_to_vms(capacity, machine_kib, 4).memory_kib;
 }
 
 TEST(Capacity, a_host_reserves_memory) {
@@ -26,10 +26,10 @@ TEST(Capacity, the_configuration_overrides_the_defaults) {
 }
 
 TEST(Capacity, unreserved_cpus_are_overcommitted) {
-  EXPECT_EQ(share_of_vms({}, gib, 4).cpus, 32);
-  EXPECT_EQ(share_of_vms({{}, {}, {}, 1}, gib, 4).cpus, 24);
-  EXPECT_EQ(share_of_vms({{}, {}, {}, 5}, gib, 4).cpus, 0);
-  EXPECT_EQ(share_of_vms({{}, 3, {}, 1}, gib, 4).cpus, 3);
+  EXPECT_EQ(capacity_offered_to_vms({}, gib, 4).cpus, 32);
+  EXPECT_EQ(capacity_offered_to_vms({{}, {}, {}, 1}, gib, 4).cpus, 24);
+  EXPECT_EQ(capacity_offered_to_vms({{}, {}, {}, 5}, gib, 4).cpus, 0);
+  EXPECT_EQ(capacity_offered_to_vms({{}, 3, {}, 1}, gib, 4).cpus, 3);
 }
 
 }  // namespace

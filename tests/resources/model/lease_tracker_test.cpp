@@ -42,8 +42,8 @@ class LeaseTrackerTest : public testing::Test {
  protected:
   // Returns the address that counts after the reply, if no other system answers for it.
   std::string lease_after(const DhcpFrame& reply, const DhcpFrame& request = {dhcp_request}) {
-    tracker_.see_request(request.bytes());
-    tracker_.see_reply(reply.bytes(), now_);
+    tracker_.handle_dhcp_request(request.bytes());
+    tracker_.handle_dhcp_reply(reply.bytes(), now_);
     tracker_.record_conflict_check(reply.address, "", now_);
     return address();
   }
@@ -57,7 +57,7 @@ TEST_F(LeaseTrackerTest, OnlyThePermittedServersAnswerToTheGuestsRequestCounts) 
   EXPECT_EQ(lease_after({dhcp_offer}), "");
   EXPECT_EQ(lease_after({.source = "10.0.0.66"}), "");
   EXPECT_EQ(lease_after({.transaction = "else"}), "");
-  tracker_.see_request(DhcpFrame{}.bytes());  // The guest sends itself a reply.
+  tracker_.handle_dhcp_request(DhcpFrame{}.bytes());  // The guest sends itself a reply.
   EXPECT_FALSE(tracker_.unchecked());
   EXPECT_EQ(lease_after({}), "10.0.0.50");
 }
@@ -65,8 +65,8 @@ TEST_F(LeaseTrackerTest, OnlyThePermittedServersAnswerToTheGuestsRequestCounts) 
 TEST_F(LeaseTrackerTest, AReplyThatIsNotIpv4DoesNotCount) {
   std::string reply = DhcpFrame{}.bytes();
   reply[14] = 0x55;  // Version 5, which no rule of the packet filter for DHCP matches.
-  tracker_.see_request(DhcpFrame{dhcp_request}.bytes());
-  tracker_.see_reply(reply, now_);
+  tracker_.handle_dhcp_request(DhcpFrame{dhcp_request}.bytes());
+  tracker_.handle_dhcp_reply(reply, now_);
   EXPECT_FALSE(tracker_.unchecked());
 }
 
@@ -75,8 +75,8 @@ TEST_F(LeaseTrackerTest, TheAddressOfAnotherSystemIsRefused) {
     EXPECT_EQ(lease_after({.address = other}), "");
   EXPECT_EQ(lease_after({}, {.type = dhcp_request, .options = "\x3d\x07\x01\x52\x54\0\0\0\x02"s}),
             "");
-  tracker_.see_request(DhcpFrame{dhcp_request}.bytes());
-  tracker_.see_reply(DhcpFrame{}.bytes(), now_);
+  tracker_.handle_dhcp_request(DhcpFrame{dhcp_request}.bytes());
+  tracker_.handle_dhcp_reply(DhcpFrame{}.bytes(), now_);
   EXPECT_EQ(address(), "") << "it has not been checked yet";
   tracker_.record_conflict_check("10.0.0.50", "02:00:00:00:00:09", now_);
   EXPECT_EQ(address(), "");
@@ -104,7 +104,7 @@ TEST_F(LeaseTrackerTest, AnythingThatTheServerMayTakeForAReleaseEndsTheLease) {
        {DhcpFrame{dhcp_release}.bytes(), fragment,
         DhcpFrame{.type = dhcp_request, .options = "\x35\x01\x07"}.bytes()}) {
     ASSERT_EQ(lease_after({}), "10.0.0.50");
-    tracker_.see_request(frame);
+    tracker_.handle_dhcp_request(frame);
     EXPECT_EQ(address(), "");
   }
   lease_after({});
@@ -122,10 +122,10 @@ TEST_F(LeaseTrackerTest, AnAdoptedLeaseCountsAtOnceAndReplacesNoOther) {
 }
 
 TEST_F(LeaseTrackerTest, ATruncatedReplyIsIgnored) {
-  tracker_.see_request(DhcpFrame{dhcp_request}.bytes());
+  tracker_.handle_dhcp_request(DhcpFrame{dhcp_request}.bytes());
   const std::string whole = DhcpFrame{}.bytes();
   for (std::size_t size = 0; size < whole.size(); ++size)
-    tracker_.see_reply(whole.substr(0, size), now_);
+    tracker_.handle_dhcp_reply(whole.substr(0, size), now_);
   EXPECT_FALSE(tracker_.unchecked());
 }
 

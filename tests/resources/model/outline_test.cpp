@@ -14,7 +14,7 @@ TEST(Outline, AVmIsStatefulThroughAnImpliedRole) {
   resource->name = {"shop"};
   resource->roles[{"all"}].slots = {{"10.0.0.1", "a.qcow2"}};
   resource->roles[{"web"}].slots = {{"10.0.0.2", "a.qcow2"}};
-  const DesiredResource outline = make_outline(resource, type, {}, {});
+  const DesiredResource outline = make_quarantine_outline(resource, type, {}, {});
   EXPECT_TRUE(outline.instances.at(0).stateful);
   EXPECT_FALSE(outline.instances.at(1).stateful);
 }

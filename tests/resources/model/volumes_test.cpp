@@ -114,10 +114,10 @@ TEST(PlainVolumes, NeedNoGuestAndKeepTheirExactSize) {
   const DesiredResource desired =
       one_vm("channel: none, volumes: {a: {size: 1049088 B}, b: {size: 500G, thin: true}}");
   const Instance& vm = desired.instances[0];
-  EXPECT_FALSE(needs_guest(desired, vm));
+  EXPECT_FALSE(needs_guest_commands(desired, vm));
   EXPECT_TRUE(vm.stateful);
   EXPECT_EQ(declared_disk_bytes(vm), 1049088U);
-  EXPECT_FALSE(mentions(mount_volumes_part({false, vm.volumes}), "vol-a"));
+  EXPECT_FALSE(mentions(mount_volumes_snippet({false, vm.volumes}), "vol-a"));
 }
 
 TEST(PlainVolumes, KeepTheirOrderWhenTheManifestChanges) {

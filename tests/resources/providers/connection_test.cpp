@@ -65,7 +65,7 @@ TEST(LibvirtLink, shows_concurrent_callers_the_same_test_driver) {
   std::ofstream(node) << "<node/>";
   const Link link("test://" + node, std::make_shared<VmEventSink>());
   const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (link.opened() == 0 && std::chrono::steady_clock::now() < give_up)
+  while (link.connection_count() == 0 && std::chrono::steady_clock::now() < give_up)
     std::this_thread::yield();
   const Connection first = link.get(), second = link.get();
   std::filesystem::remove(node);

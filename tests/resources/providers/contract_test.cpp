@@ -231,7 +231,8 @@ TEST_P(Contract, an_incoming_disk_is_not_listed_until_it_is_complete) {
   const auto expected = std::vector<InstanceName>{name};
   std::string destination;
   for (int i = 0; i < 2; ++i) {  // The first attempt is interrupted.
-    const auto outcome = host_->drivers().migration->expect(start, 64ULL << 20, 0, destination);
+    const auto outcome =
+        host_->drivers().migration->prepare_incoming_migration(start, 64ULL << 20, 0, destination);
     ASSERT_TRUE(outcome.ok()) << outcome.text;
     EXPECT_FALSE(destination.empty());
     EXPECT_FALSE(has_overlay(name));
@@ -241,13 +242,19 @@ TEST_P(Contract, an_incoming_disk_is_not_listed_until_it_is_complete) {
   EXPECT_TRUE(has_overlay(name));
   EXPECT_TRUE(compute().poll().unarrived.empty());
   EXPECT_EQ(seen(name)->arrival, Arrival::no);
-  EXPECT_EQ(host_->drivers().migration->expect(start, 64ULL << 20, 0, destination).kind,
+  EXPECT_EQ(host_->drivers()
+                .migration->prepare_incoming_migration(start, 64ULL << 20, 0, destination)
+                .kind,
             FailureKind::already_exists);
   EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
-  EXPECT_EQ(host_->drivers().migration->expect(start, 64ULL << 20, 0, destination).kind,
+  EXPECT_EQ(host_->drivers()
+                .migration->prepare_incoming_migration(start, 64ULL << 20, 0, destination)
+                .kind,
             FailureKind::already_exists);
   EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
-  ASSERT_TRUE(host_->drivers().migration->expect(start, 64ULL << 20, 0, destination).ok());
+  ASSERT_TRUE(host_->drivers()
+                  .migration->prepare_incoming_migration(start, 64ULL << 20, 0, destination)
+                  .ok());
   EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
   EXPECT_TRUE(compute().poll().unarrived.empty());
 }

@@ -20,11 +20,11 @@ TEST(Convergence, AMigrationIsGivenUpOnlyAfterTenPassesAtTheLowestSpeed) {
   run.observe(90, 1000);
   run.observe(99, 1001);
   run.observe(0, 0);  // libvirt has no figures.
-  EXPECT_FALSE(run.is_hopeless());
+  EXPECT_FALSE(run.cannot_converge());
   run.observe(99, 1010);
-  EXPECT_FALSE(run.is_hopeless());
+  EXPECT_FALSE(run.cannot_converge());
   run.observe(99, 1011);
-  EXPECT_TRUE(run.is_hopeless());
+  EXPECT_TRUE(run.cannot_converge());
 }
 
 }  // namespace

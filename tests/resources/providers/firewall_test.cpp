@@ -61,7 +61,7 @@ TEST_F(FirewallTest, TheRuleOfAReplicaEndsWithItsServer) {
     const auto is_filtered_after_poll = [&](bool serves) {
       std::set<std::uint16_t> ports;
       if (serves) ports.insert(std::uint16_t{7700});
-      firewall.keep_replicas(ports, std::chrono::steady_clock::now());
+      firewall.set_live_replica_ports(ports, std::chrono::steady_clock::now());
       EXPECT_EQ(firewall.maintain({}).error, "");
       return rules_contain("tcp dport 7700 drop");
     };

@@ -61,7 +61,7 @@ class StorageContract : public ::testing::TestWithParam<DriverUnderTest> {
   }
   void remove(Disposal disposal) {
     driver().remove(db_.name, disposal, {"scaled in"});
-    ASSERT_TRUE(driver().remove_pooled(db_.name, {disposal, false, true, next()}, {}).ok());
+    ASSERT_TRUE(driver().remove_ceph_disk(db_.name, {disposal, false, true, next()}, {}).ok());
   }
   std::string restore(const std::string& id) {
     return guarded([&] { driver().restore(db_.name, {id, next()}); }).text;

@@ -8,11 +8,11 @@ namespace {
 TEST(ActionSlots, StartsThatHangDelayNoRecovery) {
   ActionSlots slots;
   for (int i = 0; i < 8; ++i) slots.take({{}, {}, StartVm{}, {}, {"shop"}});
-  EXPECT_EQ(slots.queued_behind(StartVm{}, {"shop"}), 8);
-  EXPECT_FALSE(slots.queued_behind(Resume{}, {"shop"}));
-  EXPECT_FALSE(slots.queued_behind(StopVm{}, {"shop"}));
-  EXPECT_FALSE(slots.queued_behind(Replicate{Replicate::Step::promote}, {"shop"}));
-  EXPECT_FALSE(slots.queued_behind(Replicate{Replicate::Step::detach}, {"shop"}));
+  EXPECT_EQ(slots.count_blocking_actions(StartVm{}, {"shop"}), 8);
+  EXPECT_FALSE(slots.count_blocking_actions(Resume{}, {"shop"}));
+  EXPECT_FALSE(slots.count_blocking_actions(StopVm{}, {"shop"}));
+  EXPECT_FALSE(slots.count_blocking_actions(Replicate{Replicate::Step::promote}, {"shop"}));
+  EXPECT_FALSE(slots.count_blocking_actions(Replicate{Replicate::Step::detach}, {"shop"}));
 }
 
 }  // namespace

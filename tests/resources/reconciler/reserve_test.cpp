@@ -89,8 +89,8 @@ TEST_F(Reserve, covers_the_worst_hosts_or_zone_and_every_standby) {
   EXPECT_EQ(reserve_for(1).total().memory_kib, 107U) << "zone b, and not its own zone";
   EXPECT_EQ(reserve_for(1).total().cpus, 9);
   EXPECT_EQ(reserve_for(2).total().memory_kib, 111U);
-  EXPECT_EQ(reserve_for(2).loss_of(all[2]).memory_kib, 11U);
-  EXPECT_EQ(reserve_for(2).loss_of(all[5]).memory_kib, 7U);
+  EXPECT_EQ(reserve_for(2).needed_after_loss_of(all[2]).memory_kib, 11U);
+  EXPECT_EQ(reserve_for(2).needed_after_loss_of(all[5]).memory_kib, 7U);
 }
 
 TEST_F(Reserve, each_assumed_loss_begins_with_the_real_cluster) {
@@ -99,12 +99,12 @@ TEST_F(Reserve, each_assumed_loss_begins_with_the_real_cluster) {
   ASSERT_EQ(converge(), (Counts{4, 4, 4}));
   ClusterState cluster = fake.cluster();
   std::ptrdiff_t replaced = 0;
-  EXPECT_TRUE(assume_each_lost(cluster, {{HostId{1}}, {HostId{2}}, {HostId{3}}},
-                               [&](const auto&, const std::vector<LossEffect>& effects) {
-                                 replaced += std::ranges::count(effects, LossEffect::Kind::replace,
-                                                                &LossEffect::kind);
-                                 return true;
-                               }));
+  EXPECT_TRUE(simulate_each_host_loss(cluster, {{HostId{1}}, {HostId{2}}, {HostId{3}}},
+                                      [&](const auto&, const std::vector<LossEffect>& effects) {
+                                        replaced += std::ranges::count(
+                                            effects, LossEffect::Kind::replace, &LossEffect::kind);
+                                        return true;
+                                      }));
   EXPECT_EQ(replaced, 12);
   EXPECT_EQ(std::ranges::count(cluster.hosts, HostState::online, &HostView::state), 3);
 }
@@ -154,7 +154,7 @@ generic:
   add_hosts("--", 1);
   ASSERT_EQ(converge(), (Counts{2, 1, 0}));
   EXPECT_NE(warning().find("(shop-server-1)"), std::string::npos) << warning();
-  EXPECT_EQ(assume_lost(fake.cluster(), {HostId{1}}).at(0).to, "node3") << "the balancer";
+  EXPECT_EQ(simulate_host_loss(fake.cluster(), {HostId{1}}).at(0).to, "node3") << "the balancer";
   fake.host("node1").state = HostState::lost;
   EXPECT_EQ(converge(), (Counts{0, 1, 1}));
   EXPECT_NE(fake.find("shop-balancer-1", HostId{3}), nullptr);
@@ -199,7 +199,7 @@ TEST_F(Reserve, yields_to_a_vm_that_is_down) {
   declare(1, replicated, "node1, node2");
   declare(1, stateless);
   ASSERT_EQ(converge(), (Counts{1, 0, 1}));
-  EXPECT_EQ(assume_lost(fake.cluster(), {HostId{3}}).at(0).to, "node2");
+  EXPECT_EQ(simulate_host_loss(fake.cluster(), {HostId{3}}).at(0).to, "node2");
   fake.host("node3").state = HostState::lost;
   EXPECT_EQ(converge(), (Counts{1, 1, 0}));
   EXPECT_NE(warning(), "");
@@ -305,7 +305,7 @@ TEST_F(Spreading, puts_a_role_and_its_replicas_into_other_zones) {
   declare(2, replicated);
   const Counts vms = converge();
   EXPECT_EQ(vms[0] + vms[1], 1);
-  for (const LossEffect& effect : assume_lost(fake.cluster(), {HostId{1}, HostId{2}}))
+  for (const LossEffect& effect : simulate_host_loss(fake.cluster(), {HostId{1}, HostId{2}}))
     EXPECT_NE(effect.kind, LossEffect::Kind::unavailable) << effect.reason;
 }
 

@@ -318,7 +318,7 @@ class Scenario {
     std::set<HostId> lost;
     for (const std::string& name : c.words) lost.insert(cluster_.host(name).id);
     std::string text;
-    for (const LossEffect& effect : assume_lost(cluster_.cluster(), lost)) {
+    for (const LossEffect& effect : simulate_host_loss(cluster_.cluster(), lost)) {
       text += effect.instance.value + " on " + effect.host + ": " +
               kinds[static_cast<int>(effect.kind)] + (effect.to.empty() ? "" : " on " + effect.to) +
               (effect.reason.empty() ? "" : ": " + effect.reason) + "\n";
@@ -516,7 +516,7 @@ class Scenario {
       host.contents[image] = content;
       return;
     }
-    const ImageCopy* known = copy_to(host, image);
+    const ImageCopy* known = find_image_transfer(host, image);
     ImageCopy copy = known ? *known : ImageCopy{image, HostId{1}, 1ULL << 30, 0, true, {}};
     copy.in_progress = what == "copying";
     if (copy.in_progress) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;

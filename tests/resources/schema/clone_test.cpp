@@ -77,10 +77,10 @@ TEST_F(CloneDeclaration, OnlyTheConnectedVmsRunScriptsAndHealthChecks) {
       "web: {ip: 10.0.0.6, image: a.qcow2, start: run, health_check: {tcp: 80}}"));
   for (const Instance& vm : copy.instances) {
     EXPECT_EQ(vm.link_down, vm.name.value == "b-db-1");
-    EXPECT_NE(needs_guest(copy, vm), vm.link_down);
+    EXPECT_NE(needs_guest_commands(copy, vm), vm.link_down);
     EXPECT_NE(has_host_check(copy, vm), vm.link_down);
   }
-  EXPECT_TRUE(describe_disconnection(copy).ends_with("agentctl set b-db-1 link=up"));
+  EXPECT_TRUE(describe_link_down_warning(copy).ends_with("agentctl set b-db-1 link=up"));
 }
 
 TEST_F(CloneDeclaration, OneVmKeepsItsHardwareAndAnExternalDiskIsRefused) {

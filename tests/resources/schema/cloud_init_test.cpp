@@ -42,7 +42,7 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
 }
 
 TEST(Seed, AMissingNetworkIsReported) {
-  EXPECT_EQ(no_network("10.9.0.1"),
+  EXPECT_EQ(describe_missing_network("10.9.0.1"),
             "no network of this host contains 10.9.0.1; see: agentctl network list");
 }
 

@@ -38,7 +38,7 @@ TEST(HostCheckSyntax, EachKindReachesTheHost) {
   for (const auto& [text, expected] : cases) {
     const auto desired = desired_from(read_appliance(std::string("health_check: ") + text));
     EXPECT_EQ(make_set_health_checks(desired, 0, {}).checks.at(0).from_host, expected) << text;
-    EXPECT_FALSE(needs_guest(desired, desired.instances[0]));
+    EXPECT_FALSE(needs_guest_commands(desired, desired.instances[0]));
   }
 }
 
@@ -114,8 +114,8 @@ TEST(CheckRoutes, OnlyANewCheckOnAHostOfThePoolIsAnError) {
     hosts[i].capacity.cpus_total = 8;
   }
   EXPECT_TRUE(find_missing_routes(nullptr, desired, hosts).empty());
-  hosts[1].requirements[*route_questions(desired).begin()] = {RequirementAnswer::Verdict::unmet,
-                                                              "has no route"};
+  hosts[1].requirements[*route_requirements_of(desired).begin()] = {
+      RequirementAnswer::Verdict::unmet, "has no route"};
   const MissingRoute missing = find_missing_routes(nullptr, desired, hosts).at(0);
   EXPECT_TRUE(missing.is_new && missing.text.starts_with("node2 has no route"));
   EXPECT_FALSE(find_missing_routes(&desired, desired, hosts).at(0).is_new);

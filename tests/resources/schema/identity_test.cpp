@@ -234,7 +234,7 @@ TEST_F(Identities, ADeletedResourceHasNoSuccessors) {
   deleted->ensure = Ensure::absent;
   cluster_.desired[0].resource = deleted;
   EXPECT_EQ(admit(data("ips: 10.0.0.12")), Texts{"kv-n-1 10.0.0.12"});
-  EXPECT_TRUE(is_predecessor(vm("kv-n-1"), old.since));
+  EXPECT_TRUE(is_from_deleted_resource(vm("kv-n-1"), old.since));
 }
 
 TEST_F(Identities, ARecoveredClusterFindsTheVmsThatItsCatalogLacks) {
@@ -302,7 +302,7 @@ TEST_F(Identities, ARestoreFindsTheVmOfEachDisk) {
   const DesiredResource saved = last_;
   const auto restored = [&](bool is_same_cluster) {
     auto source = std::make_shared<Resource>(*saved.resource);
-    name_after_target(*source, *last_.resource, is_same_cluster);
+    match_vm_names_to_target(*source, *last_.resource, is_same_cluster);
     Texts names;
     for (const auto& [from, to] : restored_names(saved, make_desired(source, saved.type)))
       names.push_back(to.value);

@@ -140,9 +140,11 @@ TEST(Lab, OnlyAStoppedLabMovesToOtherAddresses) {
 
 TEST(Lab, RenamingAllSeatsAtOnceIsNoticed) {
   const Resource before = *read_class("ana\nben\n").resource;
-  EXPECT_NE(find_renaming(before, *read_class("ana\nben\n", two_roles).resource), "");
-  EXPECT_NE(find_renaming(before, *read_class("carl\n").resource), "");
-  EXPECT_EQ(find_renaming(before, *read_class("ben\n", "    roles: {vm: {}, db: {}}\n").resource),
+  EXPECT_NE(describe_loss_of_all_seat_disks(before, *read_class("ana\nben\n", two_roles).resource),
+            "");
+  EXPECT_NE(describe_loss_of_all_seat_disks(before, *read_class("carl\n").resource), "");
+  EXPECT_EQ(describe_loss_of_all_seat_disks(
+                before, *read_class("ben\n", "    roles: {vm: {}, db: {}}\n").resource),
             "");
 }
 
@@ -174,7 +176,7 @@ TEST(Lab, StartCommandFollowsTheLogin) {
     const Type type = read_class("a\n", block + "\"\n").own_type.value();
     const std::string& script = type.scripts.at(type.roles[0].start->script);
     EXPECT_NE(script.find("chpasswd"), script.npos);
-    EXPECT_EQ(declared_start(type, script), start);
+    EXPECT_EQ(declared_start_script(type, script), start);
   }
 }
 

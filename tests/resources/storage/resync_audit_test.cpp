@@ -179,8 +179,8 @@ TEST(KnownDamage, OutlastsLaterCrashesAndWarnsOfEachCopy) {
   const InstanceName name{"db-1"};
   cluster.disk_records[name].replication.state = ReplicationState::in_sync;
   ScrubRecord& record = cluster.scrubs[name];
-  EXPECT_TRUE(note_findings(record, suspected, "node1"));
-  EXPECT_TRUE(note_findings(record, {9, 1}, "node2"));
+  EXPECT_TRUE(record_resync_findings(record, suspected, "node1"));
+  EXPECT_TRUE(record_resync_findings(record, {9, 1}, "node2"));
   EXPECT_NE(
       advise_on_findings(name, select_resyncs(record).at(0), "node2")
           .find("agentctl migrate db-1 --to node1 && agentctl disk scrub db-1 --saved restore "),
@@ -190,7 +190,7 @@ TEST(KnownDamage, OutlastsLaterCrashesAndWarnsOfEachCopy) {
   EXPECT_NE(damage_warning(cluster, name, Replicate{Replicate::Step::promote}), "");
   EXPECT_EQ(damage_warning(cluster, name, Replicate{Replicate::Step::stop}), "");
   record.resyncs[0].settled = true;
-  EXPECT_FALSE(note_findings(record, suspected, "node1"));
+  EXPECT_FALSE(record_resync_findings(record, suspected, "node1"));
   EXPECT_EQ(damage_warning(cluster, name), "");
   record.disputed = 4;
   EXPECT_NE(damage_warning(cluster, name), "");

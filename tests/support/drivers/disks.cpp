@@ -49,7 +49,7 @@ std::int64_t FakeDisks::wall_time() const {
 
 void FakeDisks::list(DiskInventory& disks) const {
   for (const auto& [name, overlay] : overlays) {
-    if (!is_expected(name)) disks.overlays[name] = overlay.use;
+    if (!has_incoming_migration(name)) disks.overlays[name] = overlay.use;
   }
   for (const Retained& one : retained) {
     if (mounted.at(one.listed.storage_class)) disks.retained.push_back(one.listed);
@@ -89,7 +89,7 @@ std::string FakeDisks::identify(const std::string& source, bool /*mark*/) {
 
 InstanceDisks FakeDisks::describe(const InstanceName& name) const {
   InstanceDisks disks;
-  if (overlays.contains(name) && !is_expected(name))
+  if (overlays.contains(name) && !has_incoming_migration(name))
     disks.current = describe_overlay(overlays.at(name));
   for (const Retained& one : retained) {
     if (one.listed.instance != name) continue;
@@ -286,9 +286,10 @@ void FakeDisks::adopt(const Instance& instance, const std::string& id, const Fet
   retained.back().listed.partial = !overlay.has_root;
 }
 
-void FakeDisks::expect(const Instance& instance, const Image& /*image*/, std::uint64_t bytes) {
+void FakeDisks::prepare_incoming_migration(const Instance& instance, const Image& /*image*/,
+                                           std::uint64_t bytes) {
   const InstanceName& name = instance.name;
-  if (!is_expected(name) && overlays.contains(name))
+  if (!has_incoming_migration(name) && overlays.contains(name))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
   if (bytes > 0 && !storage_traits(instance.disk).replicated) {
     if (full) refuse("no space is left for the disk");

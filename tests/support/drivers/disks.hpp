@@ -79,14 +79,21 @@ struct FakeDisks final : StorageDriver {
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
              const std::string& reason, const std::string& directory,
              TaskControl& control) override;
-  std::uint64_t copied_size(const InstanceName& name) const override {
+  std::uint64_t migrated_disk_size(const InstanceName& name) const override {
     return overlays.contains(name) ? image_bytes : 0;
   }
-  std::string copied_path(const InstanceName& name) const override { return name.value; }
-  void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override;
-  bool is_expected(const InstanceName& name) const override { return arriving.contains(name); }
-  std::vector<InstanceName> expected() const override { return {arriving.begin(), arriving.end()}; }
-  void arrived(const InstanceName& name, const std::string&) override { arriving.erase(name); }
+  std::string migrated_disk_path(const InstanceName& name) const override { return name.value; }
+  void prepare_incoming_migration(const Instance& instance, const Image& image,
+                                  std::uint64_t bytes) override;
+  bool has_incoming_migration(const InstanceName& name) const override {
+    return arriving.contains(name);
+  }
+  std::vector<InstanceName> list_incoming_migrations() const override {
+    return {arriving.begin(), arriving.end()};
+  }
+  void finish_incoming_migration(const InstanceName& name, const std::string&) override {
+    arriving.erase(name);
+  }
 
   [[nodiscard]] std::int64_t wall_time() const;
 

@@ -12,8 +12,8 @@ namespace cierzo {
 
 using What = VmEvent::What;
 
-Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std::uint64_t replica,
-                              std::string& destination) {
+Outcome FakeMigration::prepare_incoming_migration(const StartVm& like, std::uint64_t disk_bytes,
+                                                  std::uint64_t replica, std::string& destination) {
   const Instance& instance = like.instance;
   const Call call(host_, "expect", instance.name.value);
   if (call.failed()) return call.failure();
@@ -25,7 +25,7 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std
   }
   host_.standbys_.erase(instance.name);
   const Outcome outcome = guarded([&] {
-    host_.driver_of(instance.disk).expect(instance, {}, disk_bytes);
+    host_.driver_of(instance.disk).prepare_incoming_migration(instance, {}, disk_bytes);
     if (storage_traits(instance.disk).replicated) host_.replication_->lend(instance.name, replica);
   });
   if (!outcome.ok()) return outcome;
@@ -38,7 +38,7 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std
 Outcome FakeMigration::disk_size(const InstanceName& name, std::uint64_t& bytes) {
   const Call call(host_, "disk_size", name.value);
   if (call.failed()) return call.failure();
-  bytes = host_.disks_.copied_size(name);
+  bytes = host_.disks_.migrated_disk_size(name);
   return {};
 }
 
@@ -84,7 +84,7 @@ void FakeMigration::abort(const InstanceName& name) {
   fail(found->second, {FailureKind::other, "the migration was aborted"});
 }
 
-void FakeMigration::end_for_detach(const InstanceName& name) {
+void FakeMigration::abort_jobs_for_replica_detach(const InstanceName& name) {
   Transfer* migration = find_value(migrations_, name);
   if (migration && *migration->active)
     fail(*migration, {FailureKind::other, "the migration was aborted"});

@@ -13,8 +13,8 @@ class FakeMigration : public Migration {
  public:
   explicit FakeMigration(FakeProvider& host) : host_(host) {}
 
-  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::uint64_t replica,
-                 std::string& destination) override;
+  Outcome prepare_incoming_migration(const StartVm& like, std::uint64_t disk_bytes,
+                                     std::uint64_t replica, std::string& destination) override;
   Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
   Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
                   const MigrationSockets& tunnel, const std::string& destination) override;
@@ -23,7 +23,7 @@ class FakeMigration : public Migration {
 
   // The host calls these two with its mutex held.
   void advance();  // Advances the migrations to the current time.
-  void end_for_detach(const InstanceName& name);
+  void abort_jobs_for_replica_detach(const InstanceName& name);
   void lose_power();
 
  private:
@@ -46,7 +46,8 @@ class FakeMigration : public Migration {
                                     const FakeDisks::Overlay* disk);
 
   FakeProvider& host_;
-  std::map<InstanceName, StartVm> expected_;  // The last expect() of each instance.
+  std::map<InstanceName, StartVm>
+      expected_;  // The last prepare_incoming_migration() of each instance.
   std::map<InstanceName, Transfer> migrations_;
 };
 

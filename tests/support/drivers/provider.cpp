@@ -353,9 +353,9 @@ Outcome FakeProvider::renew(const InstanceName& name, const Resume& resume) {
   if (!renewed) vm = find(name, resume.paused, outcome);
   if (vm == nullptr) return outcome;
   outcome = claim_disks(name, resume.incarnation,
-                        disks_.is_expected(name) ? Claim::arrived : Claim::paused);
+                        disks_.has_incoming_migration(name) ? Claim::arrived : Claim::paused);
   if (!outcome.ok()) return outcome;
-  if (disks_.is_expected(name) && storage_traits(vm->metadata.disk).replicated)
+  if (disks_.has_incoming_migration(name) && storage_traits(vm->metadata.disk).replicated)
     replication_->hand_over(name, resume.replicas);
   vm->metadata.incarnation = resume.incarnation;
   vm->leases.insert(resume.leases.begin(), resume.leases.end());
@@ -513,7 +513,7 @@ Outcome FakeProvider::start_standby(const StartStandby& start) {
   if (!has(instance.image))
     return {FailureKind::not_found, "image " + instance.image + " not found"};
   standbys_.erase(name);
-  if (disks_.overlays.contains(name) || disks_.is_expected(name))
+  if (disks_.overlays.contains(name) || disks_.has_incoming_migration(name))
     return {FailureKind::already_exists, "this host still has a disk of " + name.value};
   if (disks_.full) return {FailureKind::other, "no space is left for the disk"};
   Vm vm;
@@ -608,10 +608,10 @@ Outcome FakeProvider::move_disk(const InstanceName& name, const MoveDisk& move) 
   return guarded([&] { disks_.move(name, move); });
 }
 
-Outcome FakeProvider::remove_pooled(const InstanceName& name, const RemoveDisk& removal,
-                                    const RetentionReason& reason) {
+Outcome FakeProvider::remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
+                                       const RetentionReason& reason) {
   const Call call(*this);
-  return pool_ ? pool_->remove_pooled(name, removal, reason) : Outcome{};
+  return pool_ ? pool_->remove_ceph_disk(name, removal, reason) : Outcome{};
 }
 
 void FakeProvider::set_owner(const StorageOwner& owner) {

@@ -105,14 +105,14 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome mark_booted(const InstanceName& name, const Incarnation& incarnation,
                                     bool booted) override;
   // The fake has no originals of imported VMs, packet filter or requirements.
-  [[nodiscard]] std::vector<OriginalVm> hold_originals(
+  [[nodiscard]] std::vector<OriginalVm> lock_originals_of_imported_vms(
       const std::vector<std::string>& uuids) override {
     std::vector<OriginalVm> absent;
     for (const std::string& uuid : uuids) absent.push_back({uuid});
     return absent;
   }
   std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName&) override { return {}; }
-  void protect_hosts(const ProtectedHosts&) override {}
+  void set_protected_host_addresses(const ProtectedHosts&) override {}
   Outcome pin_address(const InstanceName&, const Incarnation&, const std::string&) override {
     return {};
   }
@@ -315,8 +315,8 @@ class FakeProvider : public ComputeDriver,
   void store_retention_ages(const RetentionAges& ages) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
   void set_owner(const StorageOwner& owner) override;
-  [[nodiscard]] Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
-                                      const RetentionReason& reason) override;
+  [[nodiscard]] Outcome remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
+                                         const RetentionReason& reason) override;
   [[nodiscard]] std::shared_ptr<void> open_disks(const StartVm& start);
   [[nodiscard]] Outcome claim_disks(const InstanceName& name, const Incarnation& incarnation,
                                     Claim claim);

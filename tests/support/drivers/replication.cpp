@@ -113,7 +113,7 @@ void FakeReplication::detach(const InstanceName& name, Vm& vm, const Replicate& 
   const auto leaves = [&](const auto& one) { return is_detached_by(step, one.first); };
   const auto holds = [](const auto& one) { return one.second.holds_writes; };
   if (std::ranges::none_of(vm.links, leaves)) return;
-  if (!ignores(13)) host_.migration_->end_for_detach(name);
+  if (!ignores(13)) host_.migration_->abort_jobs_for_replica_detach(name);
   const bool pauses = std::ranges::any_of(vm.links, holds);
   if (halfway && pauses) return leave_parked(name, vm);
   FakeDisks::Overlay* const disk = find_value(host_.disks_.overlays, name);
@@ -302,7 +302,7 @@ void FakeReplication::refresh(const InstanceName& name) {
   if (!call.failed() && vm != nullptr && !vm->stopped) remember(name, *vm);
 }
 
-void FakeReplication::shrink_bitmaps(const InstanceName& name) {
+void FakeReplication::clear_replicated_bits_of_disks(const InstanceName& name) {
   const Call call(host_);
   Vm* const vm = host_.find(name);
   FakeDisks::Overlay* const disk = find_value(host_.disks_.overlays, name);
@@ -375,7 +375,7 @@ void FakeReplication::fill(HostPoll& poll) {
 bool FakeReplication::reuse_copy(const InstanceName& name, const Replicate& step, Stored& into) {
   const FakeDisks::Overlay* copy = nullptr;
   const Stored* const old = find_value(replicas_, {name, step.reuses});
-  if (step.reuses_disk && !host_.disks_.is_expected(name)) {
+  if (step.reuses_disk && !host_.disks_.has_incoming_migration(name)) {
     copy = find_value(host_.disks_.overlays, name);
     if (copy && copy->bitmaps.contains(step.reuses)) {
       into.listed.base = step.reuses;

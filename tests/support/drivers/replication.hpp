@@ -28,7 +28,7 @@ class FakeReplication : public Replication {
   Outcome perform(const InstanceName& name, const Replicate& step) override;
   void disconnect(const InstanceName& name, const Replicate& detach) override;
   void refresh(const InstanceName& name) override;
-  void shrink_bitmaps(const InstanceName& name) override;
+  void clear_replicated_bits_of_disks(const InstanceName& name) override;
 
   // ---- Fault injection
 

@@ -135,7 +135,7 @@ class Capturer::Capture final : public DiskCapture {
     if (domain) {
       begin_running(*domain, scripts, source.root_file);
     } else {
-      for (const auto& [volume, path] : storage.files_to_read(own))
+      for (const auto& [volume, path] : storage.files_of_stopped_vm(own))
         readers_[volume] = read_stopped_disk(volume, path, tracking_, control_);
       if (readers_.empty()) refuse(name_.value + " has neither a VM nor a disk on this host");
       frozen = true;
@@ -148,8 +148,8 @@ class Capturer::Capture final : public DiskCapture {
     shared_format = source.shared_format;
   }
 
-  void hold_still(bool running, const BackupScripts& scripts,
-                  const std::function<void(const DomainFound*)>& work) {
+  void run_with_guest_frozen(bool running, const BackupScripts& scripts,
+                             const std::function<void(const DomainFound*)>& work) {
     const auto domain = find_vm(running);
     if (domain && !running) refuse(name_.value + " was started meanwhile; try again");
     frozen = !domain;
@@ -196,7 +196,8 @@ class Capturer::Capture final : public DiskCapture {
     const std::string job = prepare_job(domain, targets);
     with_guest_frozen(domain, scripts, [&] {
       if (!BlockJobs::begin_backup(domain.handle.get(), job))
-        hypervisor_.refuse_last(domain.connection, "starting the backup of " + name_.value);
+        hypervisor_.throw_last_libvirt_error(domain.connection,
+                                             "starting the backup of " + name_.value);
     });
     // After an external snapshot, the job would read another file than the bitmaps describe.
     if (find_targets(domain, root_file) != targets)
@@ -287,7 +288,8 @@ class Capturer::Capture final : public DiskCapture {
 
   BackupTargets find_targets(const DomainFound& domain, const std::string& root_file) {
     const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
-    if (!xml) hypervisor_.refuse_last(domain.connection, "reading the XML of " + name_.value);
+    if (!xml)
+      hypervisor_.throw_last_libvirt_error(domain.connection, "reading the XML of " + name_.value);
     return backup_targets(xml.get(), *domain.metadata, root_file);
   }
 
@@ -308,7 +310,8 @@ class Capturer::Capture final : public DiskCapture {
     for (const auto& [volume, target] : targets) {
       virDomainBlockInfo info{};
       if (virDomainGetBlockInfo(domain.handle.get(), target.device.c_str(), &info, 0) != 0)
-        hypervisor_.refuse_last(domain.connection, "reading the size of a disk of " + name_.value);
+        hypervisor_.throw_last_libvirt_error(domain.connection,
+                                             "reading the size of a disk of " + name_.value);
       const BitmapState previous =
           begin_tracking(domain.handle.get(), volume, target, tracking_, persistent);
       readers_[volume] = read_running_disk(
@@ -348,7 +351,7 @@ Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor,
       storage_(storage),
       guests_(guests),
       markers_(config.state_directory + "/backup/captures") {
-  hypervisor.block_jobs.set_unfinished_check([markers = markers_](const InstanceName& name) {
+  hypervisor.block_jobs.set_unfinished_backup_check([markers = markers_](const InstanceName& name) {
     const std::string path = markers + "/" + name.value;
     std::error_code error;
     const auto written = std::filesystem::last_write_time(path, error);
@@ -374,12 +377,13 @@ std::unique_ptr<DiskCapture> Capturer::capture(const Instance& instance, bool ru
   return made;
 }
 
-bool Capturer::hold_still(const InstanceName& name, bool running, const BackupScripts& scripts,
-                          const std::string& directory, TaskControl& control,
-                          const std::function<void(const DomainFound*)>& work) {
+bool Capturer::run_with_guest_frozen(const InstanceName& name, bool running,
+                                     const BackupScripts& scripts, const std::string& directory,
+                                     TaskControl& control,
+                                     const std::function<void(const DomainFound*)>& work) {
   make_qemu_directory(markers_);
   Capture held(*this, name, directory, control, "snapshot");
-  held.hold_still(running, scripts, work);
+  held.run_with_guest_frozen(running, scripts, work);
   return held.frozen;
 }
 

@@ -29,10 +29,10 @@ class Capturer {
   // Calls `work` at the instant at which capture() would begin its job, with the same scripts,
   // freeze and guarantees. It gets the VM, or null if there is none, and that must agree with
   // `running`. Returns false if the guest could not be frozen.
-  [[nodiscard]] bool hold_still(const InstanceName& name, bool running,
-                                const BackupScripts& scripts, const std::string& directory,
-                                TaskControl& control,
-                                const std::function<void(const DomainFound*)>& work);
+  [[nodiscard]] bool run_with_guest_frozen(const InstanceName& name, bool running,
+                                           const BackupScripts& scripts,
+                                           const std::string& directory, TaskControl& control,
+                                           const std::function<void(const DomainFound*)>& work);
   void recover();
 
  private:

@@ -92,7 +92,7 @@ void Departure::relay(const std::string& tunnel, const TaskControl& control) {
     std::array<pollfd, 2> ends{{{source.get(), POLLIN, 0}, {destination.get(), POLLIN, 0}}};
     if (::poll(ends.data(), ends.size(), relay_poll_ms) <= 0) continue;
     if (ends[1].revents != 0) {
-      if (std::exchange(holds_next_reply, false)) hold_reply(control);
+      if (std::exchange(holds_next_reply, false)) delay_migration_reply(control);
       if (relay_bytes(destination, source) == 0) return;
     }
     if (ends[0].revents == 0) continue;
@@ -105,7 +105,7 @@ void Departure::relay(const std::string& tunnel, const TaskControl& control) {
   }
 }
 
-void Departure::hold_reply(const TaskControl& control) {
+void Departure::delay_migration_reply(const TaskControl& control) {
   const auto until = std::chrono::steady_clock::now() + reply_hold_limit;
   while (!result() && !reading_->outcome() && std::chrono::steady_clock::now() < until)
     control.pause(std::chrono::milliseconds(1));

@@ -43,7 +43,7 @@ class Departure {
 
  private:
   void relay(const std::string& tunnel, const TaskControl& control);
-  void hold_reply(const TaskControl& control);
+  void delay_migration_reply(const TaskControl& control);
   void read_if_migrated(DepartingBitmaps& bitmaps, const TaskControl& control);
 
   const DomainFound domain_;

@@ -72,7 +72,7 @@ class LibvirtSandbox final : public Sandbox {
       if (volume.name != firmware_volume) isolation.disks.insert(volume.path);
     }
     const std::string xml = isolated_xml(domain_xml(input), isolation);
-    require_granted(xml, input, XmlKind::sandbox);
+    require_granted_host_access(xml, input, XmlKind::sandbox);
     if (const auto file = disks.files.find(firmware_volume); file != disks.files.end())
       tpm_homes_.push_back(provide_test_firmware(xml, file->second, input.nvram_path));
     assign_address(instance);
@@ -80,7 +80,8 @@ class LibvirtSandbox final : public Sandbox {
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
     Domain made(virDomainCreateXML(connection_.get(), xml.c_str(), VIR_DOMAIN_START_AUTODESTROY));
     if (!made)
-      hypervisor_.refuse_last(connection_, "starting the test VM of " + instance.name.value);
+      hypervisor_.throw_last_libvirt_error(connection_,
+                                           "starting the test VM of " + instance.name.value);
     domains_.push_back(std::move(made));
   }
 

@@ -86,7 +86,7 @@ std::vector<DiskReading> LinuxDiskWatch::read_probe(const std::string& directory
         !probe.process && time >= probe.next_start) {
       probe.next_start = time + disk_probe_restart_delay;
       // In the agent's unit, systemd would wait for a probe that hangs.
-      std::vector<std::string> words = own_scope_prefix("Cierzo disk probe");
+      std::vector<std::string> words = systemd_scope_prefix("Cierzo disk probe");
       words.insert(words.end(), {config_.keeper_program, disk_probe_option, directory});
       probe.process.emplace(words, ChildOptions{.low_priority = false});
     }

@@ -11,13 +11,13 @@ namespace {
 
 SpaceReading measure_class(const Disks& disks, const std::string& storage_class,
                            const std::string& directory) {
-  keep_reserve(directory);
+  refill_space_reserve(directory);
   SpaceReading reading{directory};
   for (const std::filesystem::path& file : list_directory(directory)) {
     const InstanceName name{file.stem()};
     // The leader cancels a live migration whose disk no longer fits.
     if (file.extension() != ".owner" || disks.classes().locate(name) != storage_class ||
-        disks.is_expected(name))
+        disks.has_incoming_migration(name))
       continue;
     const SpaceUse use = measure_space_use(read_owner(file), disks.files(name));
     reading.promised += use.promised;
@@ -34,7 +34,7 @@ SpaceReading measure_class(const Disks& disks, const std::string& storage_class,
 }  // namespace
 
 std::optional<SpaceReadings> FileSpaceWatch::measure_space() {
-  keep_reserve(config_.state_directory);
+  refill_space_reserve(config_.state_directory);
   SpaceReadings readings;
   const Outcome outcome = guarded([&] {
     for (const auto& [name, directory] : disks_.classes().available())

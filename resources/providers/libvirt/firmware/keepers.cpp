@@ -94,7 +94,7 @@ firmware::Stored FirmwareKeepers::provide(const StartVm& start, const std::strin
   }
   const firmware::WorkingFiles files = working_files_of(devices, variables_path(instance.name));
   claim_tpm_home(files, instance.name.value);
-  close_ended_orders(instance.name);
+  collect_variables_of_ended_vms(instance.name);
   firmware::State state = *stored.state;
   if (const auto variables = state.find(firmware::variables_part); variables != state.end()) {
     std::vector<std::string> patches = start.unsaved_variables;
@@ -130,24 +130,25 @@ void FirmwareKeepers::attach(const DomainFound& domain, const HypervisorProcess&
     claim_tpm_home(files, vm.instance.value);
     make_private_directory(orders_);
     const std::lock_guard lock(closing_);  // The file that is being written has no order yet.
-    firmware::write_order(path, {.slot = stored->slot,
-                                 .is_booting = is_booting,
-                                 .instance = vm.instance.value,
-                                 .uuid = devices.uuid,
-                                 .qemu = process.pid,
-                                 .swtpm = find_swtpm(config_, domain.name),
-                                 .qemu_started = process.started,
-                                 .monitor = monitor_path(vm.instance),
-                                 .record_file = path_for_qemu(config_, "state", vm.instance),
-                                 .files = files,
-                                 .state = stored->state.value_or(firmware::State{})});
+    firmware::write_keeper_order(path, {.slot = stored->slot,
+                                        .is_booting = is_booting,
+                                        .instance = vm.instance.value,
+                                        .uuid = devices.uuid,
+                                        .qemu = process.pid,
+                                        .swtpm = find_swtpm(config_, domain.name),
+                                        .qemu_started = process.started,
+                                        .monitor = monitor_path(vm.instance),
+                                        .record_file = path_for_qemu(config_, "state", vm.instance),
+                                        .files = files,
+                                        .state = stored->state.value_or(firmware::State{})});
   }
   // Only a running VM lets the keeper try again, so each failure stops one resume.
   if (const std::string text = file_text(path + firmware::failure_suffix); !text.empty()) {
     remove_file(path + firmware::failure_suffix);
     refuse(std::string(keeper_failure) + ": " + text.substr(text.find('\n') + 1));
   }
-  if (!firmware::find_unkept_vm(path).empty()) start_keeper(path, keeper_start_limit);
+  if (!firmware::find_vm_without_firmware_keeper(path).empty())
+    start_keeper(path, keeper_start_limit);
 }
 
 std::string FirmwareKeepers::variables_path(const InstanceName& name) const {
@@ -159,7 +160,7 @@ std::string FirmwareKeepers::patch_path(const InstanceName& name) const {
 }
 
 void FirmwareKeepers::start_keeper(const std::string& order, Duration limit) const {
-  std::vector<std::string> words = own_scope_prefix("Cierzo firmware keeper");
+  std::vector<std::string> words = systemd_scope_prefix("Cierzo firmware keeper");
   words.insert(words.end(), {config_.keeper_program, firmware::keeper_option, order});
   run_checked(words, limit, keeper_failure);
 }
@@ -178,7 +179,7 @@ std::map<InstanceName, std::string> FirmwareKeepers::maintain() {
     }
     InstanceName unkept;
     if (!file.has_extension())
-      (void)guarded([&] { unkept.value = firmware::find_unkept_vm(file); });
+      (void)guarded([&] { unkept.value = firmware::find_vm_without_firmware_keeper(file); });
     if (unkept.value.empty()) continue;
     if (!failures_.contains(file)) {
       const Outcome outcome = guarded([&] { start_keeper(file, keeper_restart_limit); });
@@ -190,7 +191,7 @@ std::map<InstanceName, std::string> FirmwareKeepers::maintain() {
   return problems;
 }
 
-void FirmwareKeepers::close_ended_orders(const InstanceName& name) const {
+void FirmwareKeepers::collect_variables_of_ended_vms(const InstanceName& name) const {
   const std::lock_guard lock(closing_);
   for (const std::filesystem::path& file : try_list_directory(orders_)) {
     std::optional<firmware::EndedVm> ended;
@@ -205,7 +206,7 @@ void FirmwareKeepers::close_ended_orders(const InstanceName& name) const {
         const std::string path = patch_path({ended->instance});
         patch->empty() ? remove_file(path) : write_whole_file(path, *patch);
       }
-      firmware::remove_order(file);
+      firmware::remove_keeper_order(file);
     });
     if (ended && ended->instance == name.value) require_ok(outcome);
   }
@@ -213,7 +214,7 @@ void FirmwareKeepers::close_ended_orders(const InstanceName& name) const {
 
 std::map<std::string, std::string> FirmwareKeepers::list_unsaved_variables(
     const std::vector<PolledVm>& vms) const {
-  close_ended_orders();
+  collect_variables_of_ended_vms();
   std::map<std::string, std::string> patches;
   for (const PolledVm& vm : vms) {
     if (vm.metadata.volumes.contains(firmware_volume)) patches[vm.metadata.instance.value];
@@ -230,7 +231,7 @@ std::map<std::string, std::string> FirmwareKeepers::list_unsaved_variables(
 }
 
 void FirmwareKeepers::forget_unsaved_variables(const InstanceName& name) const {
-  close_ended_orders();
+  collect_variables_of_ended_vms();
   remove_file(patch_path(name));
 }
 

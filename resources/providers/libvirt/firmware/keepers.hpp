@@ -42,7 +42,7 @@ class FirmwareKeepers {
 
   // Keeps the variables that ended VMs have left unsaved, and removes their orders. It must precede
   // any change of the working files of the instance `name`, and refuses only for that one.
-  void close_ended_orders(const InstanceName& name = {}) const;
+  void collect_variables_of_ended_vms(const InstanceName& name = {}) const;
   // Returns HostInventory::unsaved_variables for these VMs of the host. It does not throw.
   [[nodiscard]] std::map<std::string, std::string> list_unsaved_variables(
       const std::vector<PolledVm>& vms) const;

@@ -27,7 +27,7 @@ bool has_lost_monitor(const Domain& domain) {
 // its requests complete.
 bool is_storage_stalled(const Domain& domain, std::int64_t pid) {
   if (!has_blocked_thread(pid)) return false;
-  if (is_occupied(domain)) return true;
+  if (is_domain_busy(domain)) return true;
   const std::optional<std::uint64_t> before = count_disk_requests(domain);
   return has_blocked_thread(pid) && count_disk_requests(domain) == before;
 }
@@ -55,7 +55,7 @@ std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const I
     }
     // A hung process makes no disk request. An earlier call of this function may be what waits.
     const bool hangs = monitor_hangs(domain->handle) || has_lost_monitor(domain->handle);
-    if (!hangs && is_occupied(domain->handle)) return;
+    if (!hangs && is_domain_busy(domain->handle)) return;
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
     const auto requests =
         hangs ? std::optional<std::uint64_t>(0) : count_disk_requests(domain->handle);

@@ -114,7 +114,8 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
     if (const auto error = command_error(command)) refuse(*error);
     const std::string token = random_hex(command_token_digits);
     const auto answer = ask_despite_pause(domain, exec_request(command, token), start_seconds);
-    if (!answer) hypervisor_.refuse_last(domain.connection, "starting a command in the guest");
+    if (!answer)
+      hypervisor_.throw_last_libvirt_error(domain.connection, "starting a command in the guest");
     const auto pid = read_exec(answer.get());
     if (!pid) refuse("the guest agent sent an invalid response");
     handle = {*pid, token, command.log.empty(), command.separate_streams};

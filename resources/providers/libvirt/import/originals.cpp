@@ -48,7 +48,7 @@ std::vector<OriginalVm> Originals::hold(Link& link, const std::vector<std::strin
   std::vector<OriginalVm> found;
   for (const std::string& uuid : uuids) {
     (void)guarded([&] {
-      if (const auto original = hold_one(link.get(), uuid)) found.push_back(*original);
+      if (const auto original = lock_original_vm(link.get(), uuid)) found.push_back(*original);
     });
   }
   return found;
@@ -66,8 +66,8 @@ void Originals::lock_files(const Connection& connection, const std::string& xml,
   held = std::move(locks);
 }
 
-std::optional<OriginalVm> Originals::hold_one(const Connection& connection,
-                                              const std::string& uuid) {
+std::optional<OriginalVm> Originals::lock_original_vm(const Connection& connection,
+                                                      const std::string& uuid) {
   const Domain domain(virDomainLookupByUUIDString(connection.get(), uuid.c_str()));
   if (!domain) {
     if (last_error().code != VIR_ERR_NO_DOMAIN) return std::nullopt;

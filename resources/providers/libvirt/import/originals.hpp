@@ -14,12 +14,12 @@ namespace cierzo::libvirt {
 
 class Originals {
  public:
-  // See ComputeDriver::hold_originals().
+  // See ComputeDriver::lock_originals_of_imported_vms().
   [[nodiscard]] std::vector<OriginalVm> hold(Link& link, const std::vector<std::string>& uuids);
 
  private:
-  [[nodiscard]] std::optional<OriginalVm> hold_one(const Connection& connection,
-                                                   const std::string& uuid);
+  [[nodiscard]] std::optional<OriginalVm> lock_original_vm(const Connection& connection,
+                                                           const std::string& uuid);
 
   struct Locks {
     std::map<std::string, UniqueFd> by_path;

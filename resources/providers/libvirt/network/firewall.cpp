@@ -77,7 +77,8 @@ void Firewall::set_leases(Leases leases) {
   input_.leases = std::move(leases);
 }
 
-void Firewall::keep_replicas(const std::set<std::uint16_t>& ports, Clock::time_point listed_after) {
+void Firewall::set_live_replica_ports(const std::set<std::uint16_t>& ports,
+                                      Clock::time_point listed_after) {
   const std::lock_guard lock(input_mutex_);
   std::erase_if(admitted_ports_, [&](const auto& entry) {
     // The rule of a listed server ends with it, because a live migration may take the port next.

@@ -37,8 +37,8 @@ class Firewall {
   void set_hosts(ProtectedHosts cluster);
   void set_leases(Leases leases);
   // `ports` are those of the servers in a listing that was made after `listed_after`.
-  void keep_replicas(const std::set<std::uint16_t>& ports,
-                     std::chrono::steady_clock::time_point listed_after);
+  void set_live_replica_ports(const std::set<std::uint16_t>& ports,
+                              std::chrono::steady_clock::time_point listed_after);
 
   struct State {
     std::string error{};                   // Why the rules are not in force; empty if they are.

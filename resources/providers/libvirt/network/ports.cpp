@@ -27,7 +27,7 @@ void find_attachments(const std::vector<NetworkConfig>& networks, DomainInput& i
   if (const NetworkConfig* network = network_of(networks, instance.address)) {
     input.attachments.push_back(attachment_to(*network, {}));
   } else if (instance.network == NetworkBy::cloud_init || !instance.isolation.allowed.empty()) {
-    refuse(no_network(instance.address));
+    refuse(describe_missing_network(instance.address));
   }
 }
 

@@ -380,7 +380,7 @@ void BlockGraph::attach(std::uint64_t generation, const std::function<void()>& f
   require_ok(secured);
 }
 
-void BlockGraph::without_quorums(const std::function<void()>& work) {
+void BlockGraph::run_without_quorum_nodes(const std::function<void()>& work) {
   const Outcome worked = guarded([&] {
     (void)impl_->dismantle(true);
     work();
@@ -432,7 +432,7 @@ void BlockGraph::detach(const std::set<std::uint64_t>& generations, std::uint64_
     // The bitmaps of an unfinished sync are of no use, because its replica is reverted or erased.
     if (!impl_->is_attached(generation)) {
       remove_bitmap(*impl_, generation);
-      forget_writes(*impl_);
+      stop_tracking_writes(*impl_);
     }
     impl_->remove(link_node_prefix(attached_prefix, generation));
   }

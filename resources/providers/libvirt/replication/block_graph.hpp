@@ -63,7 +63,7 @@ class BlockGraph {
 
   // Calls `work` while no device and no quorum uses the disks, as QEMU requires for a change of
   // their internal snapshots. Precondition: all links are attached, and the VM is paused.
-  void without_quorums(const std::function<void()>& work);
+  void run_without_quorum_nodes(const std::function<void()>& work);
 
   // Calls `work` while the guest cannot reach its disks, and others can write to the quorums.
   // Precondition: the VM is paused, and all links are attached.

@@ -111,7 +111,7 @@ std::map<std::uint64_t, std::uint64_t> find_valid_bitmaps(const BlockNodes& node
 
 void track_writes(BlockNodes& nodes) { restart_bitmap(nodes, tracked_bitmap); }
 
-void forget_writes(BlockNodes& nodes) {
+void stop_tracking_writes(BlockNodes& nodes) {
   remove_marks(nodes);
   for (GraphDisk& disk : nodes.disks) drop_bitmap(nodes, disk, tracked_bitmap);
 }
@@ -211,8 +211,8 @@ void remove_inconsistent_bitmaps(BlockNodes& nodes) {
   }
 }
 
-void shrink_bitmap(BlockNodes& nodes, std::uint64_t generation,
-                   const std::function<void()>& secure) {
+void clear_replicated_dirty_bits(BlockNodes& nodes, std::uint64_t generation,
+                                 const std::function<void()>& secure) {
   const std::string name = replica_bitmap(generation);
   restart_bitmap(nodes, recent_bitmap);
   const Outcome shrunk = guarded([&] {

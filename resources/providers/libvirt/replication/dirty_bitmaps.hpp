@@ -22,9 +22,10 @@ inline constexpr const char *tracked_bitmap = "cz-tracked", *since_start_bitmap 
 // Returns the dirty bytes of each generation that has a valid bitmap on all disks.
 [[nodiscard]] std::map<std::uint64_t, std::uint64_t> find_valid_bitmaps(const BlockNodes& nodes);
 
-// Records the writes from now on, until begin_bitmap() takes them or forget_writes() is called.
+// Records the writes from now on, until begin_bitmap() takes them or stop_tracking_writes() is
+// called.
 void track_writes(BlockNodes& nodes);
-void forget_writes(BlockNodes& nodes);
+void stop_tracking_writes(BlockNodes& nodes);
 // Records all writes of a VM that has not written yet, in finer steps than a block.
 // (rule 25.15: saved blocks)
 void track_writes_since_start(BlockNodes& nodes);
@@ -56,8 +57,8 @@ void remove_inconsistent_bitmaps(BlockNodes& nodes);
 
 // Clears the bits of all writes so far. `secure` runs after those writes have ended. It must make
 // sure that the replica has them on its disk, or throw.
-void shrink_bitmap(BlockNodes& nodes, std::uint64_t generation,
-                   const std::function<void()>& secure);
+void clear_replicated_dirty_bits(BlockNodes& nodes, std::uint64_t generation,
+                                 const std::function<void()>& secure);
 
 // Gives the root disk of a standby the replicas' bitmaps that its volumes have, in place of the
 // bitmap `written`. They mark its differences from an empty root disk.

@@ -35,7 +35,8 @@ constexpr std::uint64_t bytes_per_timeout_second = 100ULL << 30;
 constexpr const char* replica_write_error =
     "a write to the replica failed; check the free space on its host";
 constexpr std::size_t probe_bytes = 1 << 20;
-constexpr std::uint64_t unwritable_below_bytes = 4 << 20;  // More than draw_on_reserve() frees.
+constexpr std::uint64_t unwritable_below_bytes =
+    4 << 20;  // More than release_reserved_space() frees.
 constexpr auto step_wait_limit = std::chrono::seconds(2);
 // A catch-up that ends within this time is attached by the same step.
 constexpr auto quick_catch_up = std::chrono::milliseconds(700);
@@ -116,17 +117,17 @@ void LibvirtReplication::note_start(const DomainFound& domain) const {
   });
 }
 
-NamedLock LibvirtReplication::exclude_steps(const InstanceName& name) {
+NamedLock LibvirtReplication::lock_replication_steps(const InstanceName& name) {
   NamedLock lock(links_directory(name), step_wait_limit);
   if (!lock.is_held())
     refuse(FailureKind::timeout, "a replica of " + name.value + " is changing; try again");
   return lock;
 }
 
-void LibvirtReplication::without_quorums(const DomainFound& domain,
-                                         const std::set<std::uint64_t>& replicas,
-                                         const std::function<void(BlockNodes&)>& work) {
-  const auto no_step = exclude_steps(domain.metadata->instance);
+void LibvirtReplication::run_without_quorum_nodes(const DomainFound& domain,
+                                                  const std::set<std::uint64_t>& replicas,
+                                                  const std::function<void(BlockNodes&)>& work) {
+  const auto no_step = lock_replication_steps(domain.metadata->instance);
   const VolumePaths paths = paths_of(*domain.metadata);
   BlockGraph graph(domain.handle.get(), paths);
   const PrimaryState state = graph.state().primary;
@@ -135,16 +136,16 @@ void LibvirtReplication::without_quorums(const DomainFound& domain,
     refuse("the replicas of " + domain.name.domain + " have changed; try again");
   if (state.links.empty()) return work(graph.nodes());
   const Outcome outcome = guarded([&] {
-    with_vm_paused(domain, [&] { graph.without_quorums([&] { work(graph.nodes()); }); });
+    with_vm_paused(domain, [&] { graph.run_without_quorum_nodes([&] { work(graph.nodes()); }); });
   });
   // After a failure only QEMU knows whether the quorums are back.
-  if (!outcome.ok()) remember(domain, BlockGraph(domain.handle.get(), paths).state());
+  if (!outcome.ok()) cache_graph_state(domain, BlockGraph(domain.handle.get(), paths).state());
   require_ok(outcome);
 }
 
 void LibvirtReplication::resize_files(const DomainFound& domain,
                                       const std::function<void()>& work) {
-  const auto no_step = exclude_steps(domain.metadata->instance);
+  const auto no_step = lock_replication_steps(domain.metadata->instance);
   const VolumePaths paths = paths_of(*domain.metadata);
   BlockGraph graph(domain.handle.get(), paths);
   if (!graph.state().primary.links.empty())
@@ -160,7 +161,7 @@ void LibvirtReplication::resize_files(const DomainFound& domain,
     }
   });
   if (storage_traits(domain.metadata->disk).replicated)
-    remember(domain, BlockGraph(domain.handle.get(), paths).state());
+    cache_graph_state(domain, BlockGraph(domain.handle.get(), paths).state());
   require_ok(outcome);
 }
 
@@ -199,7 +200,7 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
         // (rule 25.10: damaged or outdated disks)
         const bool is_checked = replicas_.verify(name, step.generation, step.hurries);
         replicas_.promote(name, step.generation, step.incarnation);
-        if (is_checked) note_checked(disks_, name);
+        if (is_checked) skip_next_structure_check(disks_, name);
     }
   });
 }
@@ -217,8 +218,8 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
   const VolumePaths paths = paths_of(*domain->metadata);
   const bool adds_nodes =
       step.step == Replicate::Step::copy || step.step == Replicate::Step::attach;
-  BlockGraph graph =
-      adds_nodes ? jobs.graph_to_change(*domain, paths) : BlockGraph(domain->handle.get(), paths);
+  BlockGraph graph = adds_nodes ? jobs.abort_backup_and_read_graph(*domain, paths)
+                                : BlockGraph(domain->handle.get(), paths);
   const PrimaryState before = graph.state().primary;
   const ReplicaLink* link = before.link(step.generation);
   const Outcome outcome = guarded([&] {
@@ -241,7 +242,7 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
   for (ReplicaLink& one : after.primary.links) {
     if (!outcome.ok() && one.state == LinkIs::failed) one.error = outcome.text;
   }
-  remember(*domain, std::move(after));
+  cache_graph_state(*domain, std::move(after));
   require_ok(outcome);
 }
 
@@ -280,7 +281,7 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
     if (!hashed || !hashed->ok()) refuse("the disk has not been hashed");
   }
   std::ofstream(connection->directory() + receiver_file) << replica_host(step.address);
-  const auto rate = [&] { return account(domain, {LinkIs::copying, generation}); };
+  const auto rate = [&] { return update_transfer_progress(domain, {LinkIs::copying, generation}); };
   (void)rate();  // The replica's host grants a rate while QEMU connects.
   graph.add_link(generation, step.key.reveal());
   connection->store(probe_replica_server(replica_host(step.address), step.port), step.port,
@@ -306,7 +307,7 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
   *find_by(joining.primary.links, &ReplicaLink::generation, generation) = {LinkIs::copying,
                                                                            generation};
   joining.in_quorum.insert(generation);
-  remember(domain, std::move(joining));
+  cache_graph_state(domain, std::move(joining));
   if (!compares && step.base == 0) refuse("no bitmap covers the replica");
   const InstanceName& name = domain.metadata->instance;
   ResyncAuditor auditor(graph.nodes(), step, audits_of(name), was_changed_at_rest(disks_, name));
@@ -322,7 +323,7 @@ void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, cons
                  connection->control());
     remove_file(connection->own_digests(disk.volume));
   }
-  forget_writes(graph.nodes());
+  stop_tracking_writes(graph.nodes());
   hypervisor_.block_jobs.abort_backup_for_replica(domain);
   with_vm_paused(domain, [&] { graph.join(generation, server); });
   tune_sockets();
@@ -357,15 +358,15 @@ void LibvirtReplication::detach(const DomainFound& domain, BlockGraph& graph,
   std::vector<std::shared_ptr<BackgroundTask>> hashing;
   {
     const std::lock_guard lock(mutex_);
-    for (auto& [generation, peer] : known_of(domain).peers) {
+    for (auto& [generation, peer] : cached_state_of(domain).peers) {
       if (peer.hashing && is_detached_by(step, generation))
         hashing.push_back(std::move(peer.hashing));
     }
   }
-  if (!hashing.empty()) forget_writes(graph.nodes());
+  if (!hashing.empty()) stop_tracking_writes(graph.nodes());
   if (leaving.empty()) return;
   graph.yank(leaving);
-  hypervisor_.block_jobs.end_for_detach(domain);
+  hypervisor_.block_jobs.abort_jobs_for_replica_detach(domain);
   const auto detach_all = [&] { graph.detach(leaving, starting_rate); };  // Until refresh().
   if (!graph.needs_pause_to_detach()) return detach_all();
   with_vm_paused(domain, detach_all);
@@ -377,7 +378,7 @@ void LibvirtReplication::with_vm_paused(const DomainFound& domain,
                                         const std::function<void()>& work) {
   const auto hide_until = [&](Clock::time_point until) {
     const std::lock_guard lock(mutex_);
-    known_of(domain).paused_until = until;
+    cached_state_of(domain).paused_until = until;
   };
   wake_if_suspended(domain.handle);
   int state = 0, reason = 0;
@@ -398,7 +399,7 @@ void LibvirtReplication::with_vm_paused(const DomainFound& domain,
   if (!outcome.ok()) throw Refused{outcome};
 }
 
-LibvirtReplication::Known& LibvirtReplication::known_of(const DomainFound& domain) {
+LibvirtReplication::Known& LibvirtReplication::cached_state_of(const DomainFound& domain) {
   const HypervisorProcess process = hypervisor_.processes.process(domain.name);
   Known& known = known_[domain.metadata->instance];
   if (known.process != process) known = {process, {{.unknown = true}}, {}};
@@ -408,7 +409,7 @@ LibvirtReplication::Known& LibvirtReplication::known_of(const DomainFound& domai
 
 LibvirtReplication::Peer& LibvirtReplication::peer_of(const DomainFound& domain,
                                                       std::uint64_t generation) {
-  Peer& peer = known_of(domain).peers[generation];
+  Peer& peer = cached_state_of(domain).peers[generation];
   if (peer.connection) return peer;
   const std::string directory = links_directory(domain.metadata->instance);
   peer.connection =
@@ -427,7 +428,8 @@ std::shared_ptr<ReplicaConnection> LibvirtReplication::connection_to(const Domai
   return connection;
 }
 
-std::uint64_t LibvirtReplication::account(const DomainFound& domain, const ReplicaLink& link) {
+std::uint64_t LibvirtReplication::update_transfer_progress(const DomainFound& domain,
+                                                           const ReplicaLink& link) {
   const std::string receiver =
       file_text(connection_to(domain, link.generation)->directory() + receiver_file);
   const std::lock_guard lock(mutex_);
@@ -438,13 +440,13 @@ std::uint64_t LibvirtReplication::account(const DomainFound& domain, const Repli
   return peer.transfer->rate;
 }
 
-void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
+void LibvirtReplication::cache_graph_state(const DomainFound& domain, GraphState graph) {
   const InstanceName& name = domain.metadata->instance;
   graph.primary.layout.id = disks_.disk_id(name);
   graph.primary.layout.image_sample = disks_.image_sample(name);
   graph.primary.findings = audits_of(name).newest();
   const std::lock_guard lock(mutex_);
-  Known& known = known_of(domain);
+  Known& known = cached_state_of(domain);
   for (const ReplicaLink& link : graph.primary.links) {
     Peer& peer = peer_of(domain, link.generation);
     peer.hashing.reset();
@@ -467,21 +469,21 @@ void LibvirtReplication::refresh(const InstanceName& name) {
   const NamedLock no_snapshot(links_directory(name));
   (void)guarded([&] {
     const auto domain = hypervisor_.find(name);
-    if (!domain || !domain->metadata || is_occupied(domain->handle)) return;
+    if (!domain || !domain->metadata || is_domain_busy(domain->handle)) return;
     BlockGraph graph(domain->handle.get(), paths_of(*domain->metadata));
     const GraphState state = graph.state();
-    remember(*domain, state);
+    cache_graph_state(*domain, state);
     for (const ReplicaLink& link : state.primary.links) {
-      if (link.state == LinkIs::copying) graph.set_rate(account(*domain, link));
+      if (link.state == LinkIs::copying) graph.set_rate(update_transfer_progress(*domain, link));
     }
   });
 }
 
 // The flush comes from a connection of the agent, so the guest does not wait for it.
-void LibvirtReplication::shrink_bitmaps(const InstanceName& name) {
+void LibvirtReplication::clear_replicated_bits_of_disks(const InstanceName& name) {
   (void)guarded([&] {
     const auto domain = hypervisor_.find(name);
-    if (!domain || !domain->metadata || is_occupied(domain->handle)) return;
+    if (!domain || !domain->metadata || is_domain_busy(domain->handle)) return;
     if (run_state(domain->handle) != RunState::running) return;
     BlockGraph graph(domain->handle.get(), paths_of(*domain->metadata));
     const PrimaryState state = graph.state().primary;
@@ -490,7 +492,7 @@ void LibvirtReplication::shrink_bitmaps(const InstanceName& name) {
       const ReplicaLink* link = state.link(generation);
       if (dirty == 0 || !link || link->state != LinkIs::attached) continue;
       std::unique_lock lock(mutex_);
-      Peer* peer = find_value(known_of(*domain).peers, generation);
+      Peer* peer = find_value(cached_state_of(*domain).peers, generation);
       if (!peer || !peer->error.empty()) continue;
       const bool grows = std::exchange(peer->dirty_bytes, dirty) != dirty;
       if (grows && dirty < shrink_above_bytes &&
@@ -500,7 +502,7 @@ void LibvirtReplication::shrink_bitmaps(const InstanceName& name) {
       peer->shrunk_at = Clock::now();
       const auto connection = peer->connection;
       lock.unlock();
-      shrink_bitmap(graph.nodes(), generation, [&] {
+      clear_replicated_dirty_bits(graph.nodes(), generation, [&] {
         connection->flush(state.layout.sizes);
         if (!graph.has_every_write(generation)) refuse("a write has not reached the replica");
         flush_counts_of(disks_, name).store(generation, connection->count_flush());
@@ -625,7 +627,7 @@ LibvirtReplication::PolledFiles LibvirtReplication::read_files(HostPoll& poll) {
 void LibvirtReplication::fill(HostPoll& poll, const PolledFiles& files, Clock::time_point began) {
   std::set<std::uint16_t> ports;
   for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
-  firewall_.keep_replicas(ports, began);
+  firewall_.set_live_replica_ports(ports, began);
   poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
   const std::lock_guard lock(mutex_);

@@ -32,7 +32,7 @@ class LibvirtReplication : public Replication {
   Outcome perform(const InstanceName& name, const Replicate& step) override;
   void disconnect(const InstanceName& name, const Replicate& detach) override;
   void refresh(const InstanceName& name) override;
-  void shrink_bitmaps(const InstanceName& name) override;
+  void clear_replicated_bits_of_disks(const InstanceName& name) override;
 
   [[nodiscard]] const Disks& disks() const { return disks_; }
   [[nodiscard]] ReplicaStore& replicas() { return replicas_; }
@@ -48,11 +48,11 @@ class LibvirtReplication : public Replication {
 
   // These two are for snapshots and scrubs, and throw Refused. No step of the instance runs while
   // the lock is held. A guest may be frozen, so it does not wait long for one that is running.
-  [[nodiscard]] NamedLock exclude_steps(const InstanceName& name);
+  [[nodiscard]] NamedLock lock_replication_steps(const InstanceName& name);
   // Calls `work` with the nodes of a VM's local disks while no quorum uses them. A VM with replicas
   // is paused meanwhile. Refuses unless it has these, and all that it has are attached.
-  void without_quorums(const DomainFound& domain, const std::set<std::uint64_t>& replicas,
-                       const std::function<void(BlockNodes&)>& work);
+  void run_without_quorum_nodes(const DomainFound& domain, const std::set<std::uint64_t>& replicas,
+                                const std::function<void(BlockNodes&)>& work);
 
   // Calls `work`, which may grow the files of a VM's local disks. Refuses while the VM has a
   // replica, because neither a quorum nor an NBD export can change its size.
@@ -101,13 +101,13 @@ class LibvirtReplication : public Replication {
   void attach(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
   void detach(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
   // The next two need `mutex_`. They add the entry if it is missing.
-  Known& known_of(const DomainFound& domain);
+  Known& cached_state_of(const DomainFound& domain);
   Peer& peer_of(const DomainFound& domain, std::uint64_t generation);
   std::shared_ptr<ReplicaConnection> connection_to(const DomainFound& domain,
                                                    std::uint64_t generation);
   // Counts the progress of the link's copy, and returns the rate that it may take now.
-  std::uint64_t account(const DomainFound& domain, const ReplicaLink& link);
-  void remember(const DomainFound& domain, GraphState graph);
+  std::uint64_t update_transfer_progress(const DomainFound& domain, const ReplicaLink& link);
+  void cache_graph_state(const DomainFound& domain, GraphState graph);
   void check_links(const PolledVm& vm, Known& known, const PolledFiles& files);
   [[nodiscard]] std::set<InstanceName> probe_own_disks(const HostPoll& poll);
   [[nodiscard]] static PrimaryState describe(const Known& known);

@@ -90,7 +90,7 @@ std::optional<std::uint64_t> LinkSockets::received_while_waiting() const {
 void LinkSockets::tune() const {
   for (const UniqueFd& socket : sockets_) {
     limit_tcp_backoff(socket);
-    keep_queues_short(socket);
+    use_bbr_congestion_control(socket);
   }
 }
 

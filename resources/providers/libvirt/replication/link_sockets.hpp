@@ -22,7 +22,7 @@ class LinkSockets {
   // For the connections that have sent a request since their last reply, the bytes that they have
   // received in all. None if no request is open. The same value twice means that none was answered.
   [[nodiscard]] std::optional<std::uint64_t> received_while_waiting() const;
-  // Calls limit_tcp_backoff() and keep_queues_short() for each connection.
+  // Calls limit_tcp_backoff() and use_bbr_congestion_control() for each connection.
   void tune() const;
   // Makes all open and later requests fail.
   void shut_down() const;

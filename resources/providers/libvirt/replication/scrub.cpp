@@ -241,7 +241,8 @@ class LibvirtScrub::LiveCopies final : public DiskCopies {
     pace_.await_turn(0);
     flush_in_advance();
     NamedLock lock;
-    while (!guarded([&] { lock = driver_.replication_.exclude_steps(order_.instance); }).ok())
+    while (
+        !guarded([&] { lock = driver_.replication_.lock_replication_steps(order_.instance); }).ok())
       control_.pause(scrub_yield_interval);
     control_.check();
     if (driver_.hypervisor_.block_jobs.is_migrating(order_.instance))

@@ -14,8 +14,11 @@ std::string device_to_grow(Hypervisor& hypervisor, const StorageDriver& storage,
                            const DomainFound& domain, const std::string& volume) {
   const VmMetadata& vm = *domain.metadata;
   const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
-  if (!xml) hypervisor.refuse_last(domain.connection, "reading the XML of " + vm.instance.value);
-  const std::string root = storage_traits(vm.disk).pooled ? "" : storage.copied_path(vm.instance);
+  if (!xml)
+    hypervisor.throw_last_libvirt_error(domain.connection,
+                                        "reading the XML of " + vm.instance.value);
+  const std::string root =
+      storage_traits(vm.disk).pooled ? "" : storage.migrated_disk_path(vm.instance);
   const BackupTargets targets = backup_targets(xml.get(), vm, root);
   if (!targets.contains(volume)) refuse(vm.instance.value + " has no volume " + volume);
   return targets.at(volume).device;
@@ -26,7 +29,7 @@ void grow_device(Hypervisor& hypervisor, LibvirtReplication& replication, const 
                  const std::string& device, std::uint64_t bytes, bool is_first_size) {
   virDomainBlockInfo info{};
   if (virDomainGetBlockInfo(domain.handle.get(), device.c_str(), &info, 0) != 0)
-    hypervisor.refuse_last(domain.connection, "reading the size of " + device);
+    hypervisor.throw_last_libvirt_error(domain.connection, "reading the size of " + device);
   if (is_first_size && info.capacity > bytes) {
     refuse("disk_size is " + print_disk_size(bytes) + ", but the root disk has " +
            print_disk_space(info.capacity) + " and cannot shrink; raise or remove disk_size");
@@ -35,7 +38,7 @@ void grow_device(Hypervisor& hypervisor, LibvirtReplication& replication, const 
   const auto resize = [&] {
     if (virDomainBlockResize(domain.handle.get(), device.c_str(), bytes,
                              VIR_DOMAIN_BLOCK_RESIZE_BYTES) != 0) {
-      hypervisor.refuse_last(domain.connection, "resizing " + device);
+      hypervisor.throw_last_libvirt_error(domain.connection, "resizing " + device);
     }
   };
   if (storage_traits(domain.metadata->disk).pooled) return resize();
@@ -46,23 +49,24 @@ void grow_device(Hypervisor& hypervisor, LibvirtReplication& replication, const 
 
 void grow_memory(Hypervisor& hypervisor, const DomainFound& domain, std::uint64_t kib) {
   const std::uint64_t present = virDomainGetMaxMemory(domain.handle.get());
-  if (present == 0) hypervisor.refuse_last(domain.connection, "reading the size of its memory");
+  if (present == 0)
+    hypervisor.throw_last_libvirt_error(domain.connection, "reading the size of its memory");
   if (present >= kib) return;
   // libvirt has rounded the size at the start up to a whole MiB.
   const std::string xml = memory_module_xml((kib - present + 1023) / 1024 * 1024);
   if (virDomainAttachDeviceFlags(domain.handle.get(), xml.c_str(), VIR_DOMAIN_AFFECT_LIVE) != 0)
-    hypervisor.refuse_last(domain.connection, "adding memory");
+    hypervisor.throw_last_libvirt_error(domain.connection, "adding memory");
   hypervisor.domains.forget(domain.name);  // The next poll counts the new size.
 }
 
 void grow_vcpus(Hypervisor& hypervisor, const DomainFound& domain, int count) {
   const int present = virDomainGetVcpusFlags(domain.handle.get(), VIR_DOMAIN_AFFECT_LIVE);
-  if (present < 0) hypervisor.refuse_last(domain.connection, "counting its vCPUs");
+  if (present < 0) hypervisor.throw_last_libvirt_error(domain.connection, "counting its vCPUs");
   if (present >= count) return;
   const int result = virDomainSetVcpusFlags(domain.handle.get(), static_cast<unsigned>(count),
                                             VIR_DOMAIN_AFFECT_LIVE);
   hypervisor.domains.forget(domain.name);  // Even a failure may have added some.
-  if (result != 0) hypervisor.refuse_last(domain.connection, "adding vCPUs");
+  if (result != 0) hypervisor.throw_last_libvirt_error(domain.connection, "adding vCPUs");
 }
 
 void grow_disk_in_use(Hypervisor& hypervisor, LibvirtReplication& replication,
@@ -81,7 +85,7 @@ void grow_disk_in_use(Hypervisor& hypervisor, LibvirtReplication& replication,
     hypervisor.block_jobs.unregister_backup(vm.instance);
     require_ok(grown);
   }
-  if (volume.empty()) storage.promise_root_size(vm.instance, bytes != 0);
+  if (volume.empty()) storage.set_root_size_reserved(vm.instance, bytes != 0);
 }
 
 }  // namespace cierzo::libvirt

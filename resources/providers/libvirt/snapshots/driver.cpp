@@ -83,12 +83,14 @@ bool LibvirtSnapshots::create_local(const SnapshotOrder& order, TaskControl& con
   const auto work = [&](const DomainFound* vm) {
     if (vm != nullptr && run_state(vm->handle) != RunState::running)
       refuse(name.value + " is paused; try again");
-    if (vm != nullptr) return replication_.without_quorums(*vm, order.replicas, snapshot_vm);
+    if (vm != nullptr)
+      return replication_.run_without_quorum_nodes(*vm, order.replicas, snapshot_vm);
     order.signal_replicas();
     snapshot_disk(disks_, name, order.id);
     order.await_replicas();
   };
-  return capturer_.hold_still(name, order.running, order.scripts, order.directory, control, work);
+  return capturer_.run_with_guest_frozen(name, order.running, order.scripts, order.directory,
+                                         control, work);
 }
 
 bool LibvirtSnapshots::create_pooled(const SnapshotOrder& order, TaskControl& control) {
@@ -98,7 +100,8 @@ bool LibvirtSnapshots::create_pooled(const SnapshotOrder& order, TaskControl& co
     if (vm == nullptr) return pooled_.create(name, order.id);
     snapshot_nodes(vm->handle.get(), find_rbd_nodes(vm->handle.get(), images), order.id);
   };
-  return capturer_.hold_still(name, order.running, order.scripts, order.directory, control, work);
+  return capturer_.run_with_guest_frozen(name, order.running, order.scripts, order.directory,
+                                         control, work);
 }
 
 void LibvirtSnapshots::create_on_replica(const InstanceName& name, std::uint64_t generation,
@@ -110,7 +113,7 @@ void LibvirtSnapshots::create_on_replica(const InstanceName& name, std::uint64_t
   SnapshotChange change(replica.file(""));
   if (running) change.announce();
   await_instant();
-  const auto no_step = replication_.exclude_steps(name);
+  const auto no_step = replication_.lock_replication_steps(name);
   snapshot_replica(replica, id, running, change);
 }
 
@@ -146,13 +149,14 @@ void LibvirtSnapshots::remove_from_vm(const DomainFound& vm, const std::string& 
   std::map<std::string, bool> returns_space;
   for (const auto& [volume, path] : files)
     returns_space[volume] = can_return_space(path, snapshot_tag(id));
-  draw_on_reserve(files.begin()->second, SpaceNeed::recovery);  // The pause flushes the files.
+  release_reserved_space(files.begin()->second,
+                         SpaceNeed::recovery);  // The pause flushes the files.
   change.announce();
-  replication_.without_quorums(vm, {}, [&](BlockNodes& graph) {
+  replication_.run_without_quorum_nodes(vm, {}, [&](BlockNodes& graph) {
     change.run([&] {
       for (const GraphDisk& disk : graph.disks) {
         if (!files.contains(disk.volume)) continue;
-        draw_on_reserve(files.at(disk.volume), SpaceNeed::recovery);
+        release_reserved_space(files.at(disk.volume), SpaceNeed::recovery);
         graph.set_option(disk.top, returns_space.at(disk.volume) ? "pass-discard-snapshot=on"
                                                                  : "pass-discard-snapshot=off");
         graph.call("blockdev-snapshot-delete-internal-sync",
@@ -167,7 +171,7 @@ Outcome LibvirtSnapshots::remove(const InstanceName& name, const DeleteSnapshot&
     check_snapshot_names(name, work.id);
     if (work.pooled) return pooled_.remove(name, work.id);
     if (work.replica != 0) {
-      const auto no_step = replication_.exclude_steps(name);
+      const auto no_step = replication_.lock_replication_steps(name);
       return delete_replica_snapshot(replication_.replicas().directory_of(name, work.replica),
                                      work.id);
     }

@@ -50,10 +50,11 @@ VmMetadata Standbys::start(const StartStandby& start, const Image& image,
     write_whole_file(directory + addresses_file, instance.mac + "\n" + instance.address + "\n");
     const auto connection = hypervisor_.link.get();
     const std::string xml = standby_xml(whole, instance.volumes);
-    require_granted(xml, input);
+    require_granted_host_access(xml, input);
     // libvirt takes the links down before it starts the CPUs.
     if (!Domain(virDomainCreateXML(connection.get(), xml.c_str(), 0)))
-      hypervisor_.refuse_last(connection, "starting the standby of " + instance.name.value);
+      hypervisor_.throw_last_libvirt_error(connection,
+                                           "starting the standby of " + instance.name.value);
   };
   std::string replica_id;  // The newest is last.
   for (const Replica& replica : replicas) {
@@ -102,13 +103,13 @@ void Standbys::connect(const DomainFound& domain, const std::string& whole,
                        const DomainInput& input) {
   const virDomainPtr handle = domain.handle.get();
   const auto require = [&](bool succeeded, const char* what) {
-    if (!succeeded) hypervisor_.refuse_last(domain.connection, what);
+    if (!succeeded) hypervisor_.throw_last_libvirt_error(domain.connection, what);
   };
   const Text running(virDomainGetXMLDesc(handle, 0));
   require(running != nullptr, "reading its XML");
   require(virDomainSuspend(handle) == 0, "pausing it");
   for (const std::string& disk : volume_devices(whole, domain.metadata->volumes)) {
-    require_granted(disk, input, XmlKind::device);
+    require_granted_host_access(disk, input, XmlKind::device);
     require(virDomainAttachDeviceFlags(handle, disk.c_str(), VIR_DOMAIN_AFFECT_LIVE) == 0,
             "attaching a volume");
   }
@@ -119,7 +120,8 @@ void Standbys::connect(const DomainFound& domain, const std::string& whole,
 }
 
 // The metadata is the commit point. Until it is written, an interruption leaves a failed standby.
-void Standbys::convert(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps) {
+void Standbys::convert_to_instance_vm(const StartVm& start,
+                                      const std::vector<DeferredBitmap>& bitmaps) {
   const Instance& instance = start.instance;
   const DomainFound domain = require_usable(start);
   const std::string whole = file_text(disks_.directory(instance.name) + whole_xml_file);
@@ -158,7 +160,7 @@ bool Standbys::take_over(const StartVm& start, const std::vector<DeferredBitmap>
     return false;
   }
   const std::string former_disk = storage_.disk_id(name);
-  const Outcome outcome = guarded([&] { convert(start, bitmaps); });
+  const Outcome outcome = guarded([&] { convert_to_instance_vm(start, bitmaps); });
   if (outcome.ok()) return true;
   remove(name);
   disks_.undo_takeover(name, former_disk);  // The standby's own root disk may be the cause.

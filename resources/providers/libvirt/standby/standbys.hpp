@@ -45,7 +45,7 @@ class Standbys {
   [[nodiscard]] std::optional<DomainFound> find(const InstanceName& name);
   [[nodiscard]] DomainFound require_usable(const StartVm& start);
   void connect(const DomainFound& domain, const std::string& whole, const DomainInput& input);
-  void convert(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps);
+  void convert_to_instance_vm(const StartVm& start, const std::vector<DeferredBitmap>& bitmaps);
 
   Hypervisor& hypervisor_;
   const StandbyDisks disks_;

@@ -24,7 +24,7 @@ constexpr const char* probed_paths[] = {"/usr/bin", "/usr/bin/qemu-system-x86_64
                                         "/usr/lib/x86_64-linux-gnu/qemu", "/dev/kvm"};
 
 std::vector<std::int64_t> identify_installation(const Link& link) {
-  std::vector<std::int64_t> identity{link.opened()};
+  std::vector<std::int64_t> identity{link.connection_count()};
   for (const char* path : probed_paths) {
     struct stat status {};
     (void)::stat(path, &status);  // A missing file has the time 0.

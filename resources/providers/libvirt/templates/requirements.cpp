@@ -268,7 +268,7 @@ RequirementAnswer RequirementChecker::evaluate(Requirement need) {
   if (need.kind == Need::route) return check_route(need, networks);
   if (need.kind == Need::first_interface || need.kind == Need::first_network) {
     const bool is_network = need.kind == Need::first_network;
-    if (!first_interface_stays(need, networks)) {
+    if (!keeps_first_interface_source(need, networks)) {
       if (!is_network && std::ranges::count(networks, need.name, &NetworkConfig::bridge) > 0)
         return {};
       return {Verdict::warning, "attaches the VM to the bridge of its address, not to the " +

@@ -37,7 +37,7 @@ UsageReading LibvirtUsage::read_disks(const InstanceName& vm) {
     const HypervisorProcess process = hypervisor_.processes.process(domain->name);
     // The call would block on a QEMU that the guard has stopped, or that waits for its storage.
     const char state = process_state("/proc/" + std::to_string(process.pid));
-    if ((state != 'R' && state != 'S') || is_occupied(domain->handle)) return;
+    if ((state != 'R' && state != 'S') || is_domain_busy(domain->handle)) return;
     virDomainBlockStatsStruct disks{};
     if (virDomainBlockStats(domain->handle.get(), "", &disks, sizeof disks) != 0) return;
     reading = {time_of_reading(), process.started};

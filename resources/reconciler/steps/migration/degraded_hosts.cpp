@@ -44,7 +44,7 @@ std::string why_vm_stays_degraded(const Context& ctx, const Subject& s) {
 // A guest gets no commands during a live migration, so its services would be down for all of it.
 bool is_starting_services(const Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
-  if (!needs_guest(s.desired, s.instance) || vm.readiness == Readiness::unresponsive ||
+  if (!needs_guest_commands(s.desired, s.instance) || vm.readiness == Readiness::unresponsive ||
       ctx.cluster.now >= vm.since + usual_boot_time || vm.configure.count > 0)
     return false;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {

@@ -42,7 +42,7 @@ bool reserve_evacuation(Context& ctx, const Subject& s) {
   // The ledger already counts a start in flight.
   if (command && std::holds_alternative<StartVm>(command->action.work)) return true;
   if (const HostView* host = place(placement_request(ctx, s), ctx.ledger()).host) {
-    ctx.reservations.reserve_destination(host->id, s.instance);
+    ctx.reservations.reserve_for_evacuation(host->id, s.instance);
   }
   return true;
 }
@@ -103,7 +103,9 @@ bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk
   if (evacuation_reason(ctx, s, disk).empty() || !why_disk_prevents_move(ctx, s, disk).empty())
     return false;
   const Placement there = place(placement_request(ctx, s), ctx.ledger());
-  const bool can_return = cannot_take(for_return(*ctx.ledger().of(disk.host)), s.instance).empty();
+  const bool can_return =
+      why_host_cannot_run(capacity_for_local_restart(*ctx.ledger().of(disk.host)), s.instance)
+          .empty();
   return there.host != nullptr && !(keeps_failing(s, there) && can_return);
 }
 
@@ -138,7 +140,7 @@ void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
   if (migrate) {
     leaving.reason = describe_migration(ctx, s, *migrate);
   } else if (!ends_service(command.work)) {
-    leaving.reason = ctx.ledger().why_storage_binds(s.instance, s.vm->host);
+    leaving.reason = ctx.ledger().why_storage_pins_to_host(s.instance, s.vm->host);
     if (leaving.reason.empty() && !storage.redundant) {
       leaving.reason = why_disk_prevents_move(ctx, s, *s.vm);
     }
@@ -212,7 +214,7 @@ Decision Evacuation::evacuate(const Subject& s) {
   } else if (!leaving.reason.empty()) {
     if (!live.obstacle.empty()) leaving.reason += ", and " + why_not_live;
     if (live.lacks_capacity) leaving.code = ReasonCode::insufficient_capacity;
-  } else if (!ctx_.reservations.has_destination(s.name)) {
+  } else if (!ctx_.reservations.has_evacuation_reservation(s.name)) {
     decision = prepare_restart(s, leaving);
   }
   if (leaving.reason.empty()) {

@@ -34,7 +34,7 @@ std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& home = *ctx.index.host(vm.host);
   if (!home.supports(Capability::live_migration)) {
-    const std::string why = home.problem_with(Capability::live_migration);
+    const std::string why = home.why_capability_is_missing(Capability::live_migration);
     return why.empty() ? why : home.name + " does not support it: " + why;
   }
   if (is_taken_down(vm)) return "its services are being stopped";
@@ -62,7 +62,7 @@ std::string pending_report(const Context& ctx, const Subject& s, const HostView&
     const bool counts = host.id == home.id ||
                         (host.supports(Capability::live_migration) && host.drain == HostDrain::no);
     if (!counts || !StateIndex::answers(host)) continue;
-    if (const ExternalDisk* disk = find_unreported(s.instance, host)) {
+    if (const ExternalDisk* disk = find_unreported_external_disk(s.instance, host)) {
       return host.name + " has not reported on " + disk->source + " yet";
     }
     if (host.id != home.id) {
@@ -260,8 +260,9 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   }
   const bool whole = arrival.arrival == Arrival::whole;
   if (whole && storage_traits(arrival.disk).replicated) {
-    if (confirmed && !ignores_clause(ctx.cluster, 9)) accept_replica(ctx, s, arrival);
-    const bool is_mutated = ignores_clause(ctx.cluster, 9) || ignores_clause(ctx.cluster, 13);
+    if (confirmed && !is_clause_disabled_for_test(ctx.cluster, 9)) accept_replica(ctx, s, arrival);
+    const bool is_mutated =
+        is_clause_disabled_for_test(ctx.cluster, 9) || is_clause_disabled_for_test(ctx.cluster, 13);
     if (!replicas_handed_over(ctx.disk_record(s), arrival.host).empty() ||
         (confirmed && is_mutated))
       return resume("live-migrated from " + ctx.index.host_name(ctx.disk_record(s).host));
@@ -289,7 +290,7 @@ std::map<HostId, InstanceName>& LiveMigration::migrations_by_host() {
   migrating_.emplace();
   for (const InFlight& command : ctx_.cluster.in_flight) {
     const auto* work = std::get_if<MigrateVm>(&command.action.work);
-    if (!work || !reports_progress(ctx_.index.host(command.action.on))) continue;
+    if (!work || !will_report_command_results(ctx_.index.host(command.action.on))) continue;
     migrating_->emplace(command.action.on, command.action.instance);
     migrating_->emplace(work->to, command.action.instance);
   }
@@ -358,7 +359,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     leaving.state = Leaving::State::in_progress;
     leaving.reason = "live migration to " + to.name;
     leaving.has_turn = true;
-    if (may_be_released(ctx_, vm) && !ignores_clause(ctx_.cluster, 5, 35)) {
+    if (may_be_released(ctx_, vm) && !is_clause_disabled_for_test(ctx_.cluster, 5, 35)) {
       ctx_.plan.leaving.push_back(std::move(leaving));
       return {ctx_.wait(s.name, ReasonCode::live_migration,
                         progress_of(SetGuarding{}, request.live_from->name))};

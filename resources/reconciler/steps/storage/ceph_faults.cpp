@@ -15,7 +15,7 @@ Placement place_away_from(Context& ctx, ImageDistribution& images, const Subject
   request.leaves = from;
   Placement there = place(request, ctx.ledger());
   if (!there.host && may_copy_image(s.instance) && images.has_source(s.instance.image))
-    there.host = place_copy(request, ctx.ledger());
+    there.host = choose_host_for_image_copy(request, ctx.ledger());
   return there;
 }
 
@@ -59,7 +59,7 @@ bool waits_for_ceph(const StateIndex& index, const Observed& vm) {
 
 void reserve_ceph_failovers(Context& ctx, ImageDistribution& images) {
   if (ctx.cluster.cut_from_ceph.empty()) return;
-  for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
+  for (const std::size_t resource : resource_indexes_by_priority(ctx.cluster.desired)) {
     const DesiredResource& desired = ctx.cluster.desired[resource];
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
@@ -70,9 +70,9 @@ void reserve_ceph_failovers(Context& ctx, ImageDistribution& images) {
       const bool is_moving = s.vm ? ctx.index.in_flight<StopVm>(s.name) != nullptr
                                   : ctx.index.in_flight<StartVm>(s.name) == nullptr;
       if (!is_moving || !ctx.cluster.cut_from_ceph.contains(from)) continue;
-      ctx.reservations.release_destination(s.instance);  // Its host may be drained too.
+      ctx.reservations.release_evacuation_reservation(s.instance);  // Its host may be drained too.
       if (const HostView* to = place_away_from(ctx, images, s, from).host)
-        ctx.reservations.reserve_destination(to->id, s.instance);
+        ctx.reservations.reserve_for_evacuation(to->id, s.instance);
     }
   }
 }

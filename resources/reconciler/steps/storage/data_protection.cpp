@@ -74,7 +74,7 @@ Decision add_unsaved_variables(Context& ctx, const Subject& s, HostId on, StartV
 
 std::string storage_advice(const Instance& instance, const Reason& refusal) {
   if (refusal.code != ReasonCode::storage_mismatch) return {};
-  const bool only_pool = uses_pool(instance) && instance.external_disks.size() == 1;
+  const bool only_pool = uses_ceph_pool(instance) && instance.external_disks.size() == 1;
   return std::string(
              only_pool ? ". Give all hosts the same ceph.pool and ceph.prefix"
                        : ". If it is the same storage, list it under storage.shared on all hosts") +
@@ -156,7 +156,7 @@ Decision await_storage_reports(Context& ctx, const Subject& s) {
   if (s.instance.external_disks.empty() && requirements.empty()) return Decision::pass();
   for (const HostView& host : ctx.cluster.hosts) {
     if (!StateIndex::answers(host) || !pool_rank(s.instance, host)) continue;
-    const ExternalDisk* disk = find_unreported(s.instance, host);
+    const ExternalDisk* disk = find_unreported_external_disk(s.instance, host);
     const auto unchecked = std::ranges::find_if(
         requirements, [&](const Requirement& one) { return !host.requirements.contains(one); });
     if (disk == nullptr && unchecked == requirements.end()) continue;

@@ -64,13 +64,14 @@ Decision FailoverImages::copy_image_for_failover(const Subject& s) {
   const std::uint64_t bytes =
       images_.size_of(image) +
       (s.instance.storage_class.empty() ? declared_disk_bytes(s.instance) : 0);
-  const HostView* to = place_copy(request, ctx_.ledger(), [&](const HostView& host) {
-    const FreeCapacity& left = capacity_after_loss(own, host.id);
-    const std::uint64_t kept_free = host.capacity.disk_total_bytes / disk_share_kept_free;
-    return has_memory_and_cpus(left, s.instance) && !host.images.contains(image) &&
-           disk_space_problem(left, {}, bytes + kept_free).empty() &&
-           !images_.check_transfer(image, host);
-  });
+  const HostView* to =
+      choose_host_for_image_copy(request, ctx_.ledger(), [&](const HostView& host) {
+        const FreeCapacity& left = capacity_after_loss(own, host.id);
+        const std::uint64_t kept_free = host.capacity.disk_total_bytes / disk_share_kept_free;
+        return has_memory_and_cpus(left, s.instance) && !host.images.contains(image) &&
+               disk_space_problem(left, {}, bytes + kept_free).empty() &&
+               !images_.check_transfer(image, host);
+      });
   if (!to) return Decision::pass();
   return images_.transfer(s, image, *to, "needed for the failover of " + s.name.value);
 }

@@ -34,7 +34,8 @@ bool has_other_user(const Context& ctx, const Instance& instance, HostId host) {
 // wait for `to` do not count, or half of all would start on `chosen`.
 bool piles_up(Context& ctx, const Instance& instance, const HostView& chosen, const HostView& to) {
   return pool_rank(instance, to) <= pool_rank(instance, chosen) &&
-         to.capacity.memory_free_kib > ctx.ledger().of(chosen.id)->holding({}).memory_free_kib &&
+         to.capacity.memory_free_kib >
+             ctx.ledger().of(chosen.id)->with_promotion_reserve({}).memory_free_kib &&
          has_other_user(ctx, instance, chosen.id);
 }
 
@@ -42,7 +43,7 @@ bool piles_up(Context& ctx, const Instance& instance, const HostView& chosen, co
 
 bool has_transfer_failed(const Context& ctx, const Subject& s, const std::string& image,
                          const HostView& to) {
-  const ImageCopy* copy = copy_to(to, image);
+  const ImageCopy* copy = find_image_transfer(to, image);
   return (copy && copy->failure.count > 0) ||
          ctx.cluster.failure_of(s.name, to.id, CopyImage{image, {}, {}, {}});
 }
@@ -51,7 +52,7 @@ ImageDistribution::Transfers& ImageDistribution::transfers() {
   if (transfers_) return *transfers_;
   Transfers& all = transfers_.emplace(Transfers{});
   for (const HostView& host : ctx_.cluster.hosts) {
-    if (!reports_progress(&host)) continue;
+    if (!will_report_command_results(&host)) continue;
     for (const ImageCopy& copy : host.copies) {
       if (!copy.in_progress) continue;
       ++all.sending[copy.from];
@@ -61,7 +62,7 @@ ImageDistribution::Transfers& ImageDistribution::transfers() {
   for (const InFlight& command : ctx_.cluster.in_flight) {
     const auto* copy = std::get_if<CopyImage>(&command.action.work);
     if (!copy || all.receiving.contains(command.action.on)) continue;
-    if (!reports_progress(ctx_.index.host(command.action.on))) continue;
+    if (!will_report_command_results(ctx_.index.host(command.action.on))) continue;
     ++all.sending[copy->from];
     all.receiving[command.action.on] = copy->image;
   }
@@ -112,7 +113,7 @@ const HostView& ImageDistribution::least_busy_source(const Sources& from) {
 
 std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const std::string& image,
                                                                           const HostView& to) {
-  const ImageCopy* copy = copy_to(to, image);
+  const ImageCopy* copy = find_image_transfer(to, image);
   if (is_receiving(to.id, image)) {
     const bool begun = copy && copy->in_progress;
     return Delay{true, image + " is being copied to " + to.name +
@@ -151,7 +152,7 @@ Decision ImageDistribution::transfer(const Subject& s, const std::string& image,
 
 Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementRequest& request,
                                             const Reason& unplaced) {
-  const HostView* to = place_copy(request, ctx_.ledger());
+  const HostView* to = choose_host_for_image_copy(request, ctx_.ledger());
   if (!to) return Decision::pass();
   const std::string image = next_image_to_copy(*to, s.instance);
   Decision decision = Decision::pass();
@@ -165,7 +166,8 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
     for (const HostView* host : sources(image).hosts) {
       std::string lacks =
           pool_rank(s.instance, *host)
-              ? cannot_take(*ctx_.ledger().of(host->id), s.instance, request.beside_kept).text
+              ? why_host_cannot_run(*ctx_.ledger().of(host->id), s.instance, request.beside_kept)
+                    .text
               : "is not in its pool";
       if (lacks.empty()) lacks = iso_problem(*host, s.instance).text;
       why += (why.empty() ? "" : "; ") + host->name + " " + lacks;
@@ -184,7 +186,7 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
   if (!(has_local_data(s.instance) || is_new_single_vm) || !s.copies.disks.empty() ||
       request.towards == chosen.id)
     return Decision::pass();
-  const HostView* to = place_copy(request, ctx_.ledger());
+  const HostView* to = choose_host_for_image_copy(request, ctx_.ledger());
   if (!to || to->degraded) return Decision::pass();
   const RoleSpread siblings(*request.siblings, ctx_.ledger());
   const bool spreads_role = siblings.at(*to) < siblings.at(chosen);
@@ -206,15 +208,15 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
 }
 
 Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to) {
-  const FreeCapacity capacity = for_return(*ctx_.ledger().of(to.id));
+  const FreeCapacity capacity = capacity_for_local_restart(*ctx_.ledger().of(to.id));
   const std::string image = next_image_to_copy(to, s.instance);
-  Reason lack = cannot_take(capacity, s.instance);
+  Reason lack = why_host_cannot_run(capacity, s.instance);
   // A VM that has been in service waits for no ISO image after a host loss or a failed transfer.
   const bool is_urgent = ctx_.disk_record(s).host != HostId{} &&
                          (s.copies.lost_seen || has_transfer_failed(ctx_, s, image, to));
   if (lack.empty() && !is_urgent) lack = iso_problem(to, s.instance);
   const bool lacks_only_image = lack.code == ReasonCode::image_missing &&
-                                cannot_take_with_image(capacity, s.instance).empty() &&
+                                why_host_cannot_run_given_image(capacity, s.instance).empty() &&
                                 !to.maintenance && pool_rank(s.instance, to) &&
                                 ctx_.ledger().storage_problem(s.instance, to).empty();
   if (!lacks_only_image || image.empty()) return Decision::pass();
@@ -226,7 +228,7 @@ Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to)
 
 Decision ImageDistribution::fetch_for_evacuation(const Subject& s, const PlacementRequest& request,
                                                  Leaving& leaving) {
-  const HostView* to = place_copy(request, ctx_.ledger());
+  const HostView* to = choose_host_for_image_copy(request, ctx_.ledger());
   if (!to) return Decision::pass();
   const std::string image = next_image_to_copy(*to, s.instance);
   const auto delay = check_transfer(image, *to);
@@ -241,7 +243,7 @@ Decision ImageDistribution::fetch_for_evacuation(const Subject& s, const Placeme
 }
 
 Decision ImageDistribution::ensure_second_copy(const Subject& s) {
-  for (const std::string& image : copied_images(s.instance)) {
+  for (const std::string& image : copyable_images(s.instance)) {
     if (const Decision decision = ensure_second_copy(s, image)) return decision;
   }
   return Decision::pass();
@@ -253,7 +255,7 @@ Decision ImageDistribution::ensure_second_copy(const Subject& s, const std::stri
     for (const RecordedReplica& replica : ctx_.disk_record(s).replication.replicas) {
       const HostView* to = ctx_.index.host(replica.host);
       if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
-          unusable_image(*to, image).empty() && !check_transfer(image, *to)) {
+          why_image_is_unusable(*to, image).empty() && !check_transfer(image, *to)) {
         return transfer(s, image, *to, "needed for the failover of " + s.name.value);
       }
     }
@@ -274,10 +276,10 @@ Decision ImageDistribution::ensure_second_copy(const Subject& s, const std::stri
   for (const HostView& host : ctx_.cluster.hosts) {
     if (is_receiving(host.id, image)) return Decision::pass();
     const bool open = host.drain == HostDrain::no && !host.maintenance && !host.degraded;
-    const bool useful = open && pool_rank(s.instance, host) && could_ever_take(host, s.instance);
+    const bool useful = open && pool_rank(s.instance, host) && could_run_if_empty(host, s.instance);
     if (!useful || host.images.contains(image) || transfers().receiving.contains(host.id)) continue;
-    if (!unusable_image(host, image).empty()) continue;  // A copy never replaces a file.
-    const ImageCopy* copy = copy_to(host, image);
+    if (!why_image_is_unusable(host, image).empty()) continue;  // A copy never replaces a file.
+    const ImageCopy* copy = find_image_transfer(host, image);
     if (copy && ctx_.requeue_retry(copy->failure)) continue;
     // A host whose disks have no room for the image comes later. It may keep its images elsewhere.
     const bool is_full =

@@ -43,7 +43,7 @@ bool may_use_pooled_disk(const Context& ctx, const Instance& instance) {
 void remove_pooled_disks(Context& ctx) {
   const auto current = find_pooled_disks(ctx.cluster, false);
   const auto reusable = find_pooled_disks(ctx.cluster, true);
-  const bool is_unknown = is_pool_unknown(ctx.cluster);
+  const bool is_unknown = is_ceph_pool_unreadable(ctx.cluster);
   if (reusable.empty() && !is_unknown) return;
   for (const DesiredResource& desired : ctx.cluster.desired) {
     const bool deleted = desired.resource->ensure == Ensure::absent;
@@ -76,7 +76,7 @@ void remove_pooled_disks(Context& ctx) {
 std::set<InstanceName> find_left_in_pool(const ClusterState& cluster,
                                          const DesiredResource& desired) {
   const auto listed = find_pooled_disks(cluster, desired.resource->ensure == Ensure::absent);
-  const bool is_unknown = is_pool_unknown(cluster);
+  const bool is_unknown = is_ceph_pool_unreadable(cluster);
   std::set<InstanceName> left;
   const auto add = [&](const Instance& instance) {
     if (listed.contains(instance.name) || (is_unknown && storage_traits(instance.disk).pooled))

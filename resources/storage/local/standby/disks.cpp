@@ -34,7 +34,8 @@ void StandbyDisks::create(
   disks_.classes().choose(name, start.instance.storage_class);
   RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name)};
   const std::string root = disks_.directory_of(name) + "/standbys";
-  if (path_exists(disk.path) || path_exists(disks_.owner_path(name)) || disks_.is_expected(name))
+  if (path_exists(disk.path) || path_exists(disks_.owner_path(name)) ||
+      disks_.has_incoming_migration(name))
     refuse(FailureKind::already_exists, "this host still has a disk of " + name.value);
   disk.backing = image.chain();
   for (const auto& [volume, declared] : start.instance.volumes)
@@ -42,7 +43,7 @@ void StandbyDisks::create(
 
   DiskOwner owner;
   owner.id = continue_lineage(replica_id, new_disk_id());
-  owner.samples[image.path] = sample_of(image.path);
+  owner.samples[image.path] = fingerprint_image(image.path);
   owner.last = start.incarnation;
   make_private_directory(root);
   make_private_directory(directory(name));

@@ -34,7 +34,7 @@ class ImporterTest : public testing::Test {
     return guarded([&] {
              const std::string path = directory_ + "/" + file;
              const HashedFile disk = importer_.to_qcow2(importer_.copy(path));
-             importer_.install(disk.file, name, kernel_beside(path));
+             importer_.install(disk.file, name, read_sidecar_kernel(path));
              EXPECT_EQ(disk.sha256, sha256(file_text(directory_ + "/images/" + name)));
            })
         .text;

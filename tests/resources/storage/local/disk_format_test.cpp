@@ -154,8 +154,8 @@ TEST_F(DiskFormatTest, a_tool_gets_a_cache_for_all_tables_of_a_large_file) {
 }
 
 TEST(MetadataCache, only_that_of_a_file_with_much_data_is_counted) {
-  EXPECT_EQ(counted_cache_kib(255ULL << 30), 0U);
-  EXPECT_EQ(counted_cache_kib(2049ULL << 30), 384U << 10);
+  EXPECT_EQ(metadata_cache_overhead_kib(255ULL << 30), 0U);
+  EXPECT_EQ(metadata_cache_overhead_kib(2049ULL << 30), 384U << 10);
 }
 
 }  // namespace

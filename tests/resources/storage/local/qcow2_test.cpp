@@ -71,11 +71,11 @@ TEST_F(DisksTest, an_overlay_is_kept_until_a_new_one_is_requested) {
   EXPECT_EQ(backing_file(overlay), path("a.qcow2"));
   const auto first = fs::last_write_time(overlay);
   EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
-  EXPECT_FALSE(disks_->is_fresh(name_)) << "the first one replaces nothing";
+  EXPECT_FALSE(disks_->is_replacement_disk(name_)) << "the first one replaces nothing";
   EXPECT_EQ(fs::last_write_time(overlay), first);
   EXPECT_TRUE(disks_->prepare(name_, image, true, incarnation_));
   EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
-  EXPECT_TRUE(disks_->is_fresh(name_)) << "it stays marked for later starts";
+  EXPECT_TRUE(disks_->is_replacement_disk(name_)) << "it stays marked for later starts";
   EXPECT_TRUE(disks_->retention().list().empty()) << "no VM has run on the old one";
   EXPECT_EQ(names(disks_->overlays()), std::vector<InstanceName>{name_});
 }
@@ -84,7 +84,7 @@ TEST_F(DisksTest, an_overlay_of_another_image_is_retained) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
   disks_->note_use(name_, incarnation_);
   EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_));
-  EXPECT_TRUE(disks_->is_fresh(name_));
+  EXPECT_TRUE(disks_->is_replacement_disk(name_));
   EXPECT_EQ(backing_file(disks_->overlay_path(name_)), path("b.qcow2"));
   EXPECT_EQ(backing_file(retained()), path("a.qcow2"));
   EXPECT_EQ(disks_->overlays().size(), 1U);
@@ -129,12 +129,12 @@ TEST_F(DisksTest, a_rollback_reuses_the_earlier_disk) {
   const auto first = inode(overlay);
   disks_->note_use(name_, incarnation_);
   EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_));
-  EXPECT_TRUE(disks_->is_fresh(name_));
+  EXPECT_TRUE(disks_->is_replacement_disk(name_));
   const auto second = inode(overlay);
   EXPECT_FALSE(disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_));
   EXPECT_EQ(inode(overlay), first);
   EXPECT_EQ(inode(retained()), second);
-  EXPECT_FALSE(disks_->is_fresh(name_));
+  EXPECT_FALSE(disks_->is_replacement_disk(name_));
 }
 
 TEST_F(DisksTest, partial_files_are_deleted_at_startup) {
@@ -279,7 +279,7 @@ TEST_F(DisksTest, a_disk_follows_its_image_to_another_directory) {
   EXPECT_FALSE(next.prepare(name_, image, false, incarnation_));
   EXPECT_EQ(backing_file(next.overlay_path(name_)), image.path);
   EXPECT_EQ(next.disk_id(name_), id);
-  EXPECT_FALSE(next.is_fresh(name_));
+  EXPECT_FALSE(next.is_replacement_disk(name_));
 }
 
 // The VM stops between `virsh snapshot-create-as --disk-only` and `blockcommit`, so its latest
@@ -358,7 +358,7 @@ TEST_F(DisksTest, a_failed_replacement_keeps_the_old_disk) {
   EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, incarnation_), Refused);
   EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_EQ(disks_->disk_id(name_), id);
-  EXPECT_FALSE(disks_->is_fresh(name_));
+  EXPECT_FALSE(disks_->is_replacement_disk(name_));
 }
 
 TEST_F(DisksTest, a_seed_is_labeled_and_private) {
@@ -396,40 +396,41 @@ TEST_F(DisksTest, console_logs_are_removed_without_an_overlay) {
 TEST_F(DisksTest, an_incoming_disk_is_not_listed_until_it_has_arrived) {
   const auto image = disks_->find("a.qcow2");
   const auto names = std::vector<InstanceName>{name_};
-  disks_->expect(name_, image, 3 << 20);
+  disks_->prepare_incoming_migration(name_, image, 3 << 20);
   EXPECT_EQ(disks_->size(name_), 3U << 20) << "it has the size of the source's disk";
   EXPECT_EQ(backing_file(disks_->overlay_path(name_)), path("a.qcow2"));
   EXPECT_TRUE(disks_->overlays().empty());
-  EXPECT_EQ(disks_->expected(), names);
+  EXPECT_EQ(disks_->list_incoming_migrations(), names);
   const TestDisks next(directory_ / "images", directory_ / "state");  // The agent restarts.
   EXPECT_TRUE(next.overlays().empty());
-  EXPECT_EQ(next.expected(), names);
+  EXPECT_EQ(next.list_incoming_migrations(), names);
 
-  next.expect(name_, image, 2 << 20);  // The next attempt.
+  next.prepare_incoming_migration(name_, image, 2 << 20);  // The next attempt.
   EXPECT_EQ(next.size(name_), 2U << 20);
   const std::string id = "web-server-1-0123456789abcdef";
   const std::string seed = next.make_seed(name_, {{"meta-data", "id: " + next.disk_id(name_)}});
-  next.arrived(name_, id);
+  next.finish_incoming_migration(name_, id);
   EXPECT_EQ(next.disk_id(name_), id);
   EXPECT_EQ(run_program({"mtype", "-i", seed, "::meta-data"}, std::chrono::seconds(10)).output,
             "id: " + id);
   EXPECT_TRUE(next.overlays().contains(name_));
-  EXPECT_TRUE(next.expected().empty());
+  EXPECT_TRUE(next.list_incoming_migrations().empty());
   EXPECT_FALSE(next.prepare(name_, image, false, incarnation_)) << "it is now a regular disk";
-  EXPECT_THROW(next.expect(name_, image, 2 << 20), Refused) << "a migration cannot replace it";
+  EXPECT_THROW(next.prepare_incoming_migration(name_, image, 2 << 20), Refused)
+      << "a migration cannot replace it";
 }
 
 TEST_F(DisksTest, an_incomplete_disk_is_never_used_and_can_be_removed) {
   const auto image = disks_->find("a.qcow2");
-  disks_->expect(name_, image, 3 << 20);
+  disks_->prepare_incoming_migration(name_, image, 3 << 20);
   EXPECT_TRUE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_EQ(disks_->size(name_), 1U << 20) << "a new one, of the image's size";
   EXPECT_EQ(disks_->overlays().size(), 1U);
   disks_->remove(name_);
-  disks_->expect(name_, image, std::nullopt);  // A shared disk.
-  EXPECT_EQ(disks_->expected().size(), 1U);
+  disks_->prepare_incoming_migration(name_, image, std::nullopt);  // A shared disk.
+  EXPECT_EQ(disks_->list_incoming_migrations().size(), 1U);
   disks_->remove(name_);
-  EXPECT_TRUE(disks_->expected().empty());
+  EXPECT_TRUE(disks_->list_incoming_migrations().empty());
   EXPECT_TRUE(fs::is_empty(directory_ / "state/disks"));
 }
 

@@ -13,9 +13,9 @@ class TestDisks : public Disks {
                const Incarnation& incarnation) const {
     return prepare({instance(name, image), incarnation, fresh}, image);
   }
-  void expect(const InstanceName& name, const Image& image,
-              std::optional<std::uint64_t> bytes) const {
-    Disks::expect(instance(name, image), image, bytes);
+  void prepare_incoming_migration(const InstanceName& name, const Image& image,
+                                  std::optional<std::uint64_t> bytes) const {
+    Disks::prepare_incoming_migration(instance(name, image), image, bytes);
   }
 
   static Instance instance(const InstanceName& name, const Image& image) {

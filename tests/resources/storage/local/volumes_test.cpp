@@ -259,7 +259,7 @@ TEST_F(LocalVolumes, an_old_root_disk_is_not_restored_without_them) {
 }
 
 TEST_F(LocalVolumes, those_of_an_unfinished_migration_are_discarded) {
-  disks_->Disks::expect(instance_, disks_->find("a.qcow2"), 64 * mib);
+  disks_->Disks::prepare_incoming_migration(instance_, disks_->find("a.qcow2"), 64 * mib);
   ASSERT_TRUE(access("write", 1));
   EXPECT_EQ(boot(), "");
   EXPECT_TRUE(holds(0));

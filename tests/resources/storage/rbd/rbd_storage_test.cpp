@@ -64,7 +64,7 @@ class Rbd : public ::testing::Test {
   RemoveDisk removal(Disposal disposal) { return {disposal, false, true, next()}; }
 
   void remove(RbdHost& host, Disposal disposal) {
-    EXPECT_TRUE(host.driver.remove_pooled(db.name, removal(disposal), {}).ok());
+    EXPECT_TRUE(host.driver.remove_ceph_disk(db.name, removal(disposal), {}).ok());
   }
 
   // Opens the disks as QEMU would, and returns their images.
@@ -145,7 +145,7 @@ TEST_F(Rbd, AnInterruptedImportLeavesNoVolumeBehind) {
       EXPECT_TRUE(volumes_in_pool().empty() || !listed.pool.importing.empty() ||
                   std::ranges::count(listed.pool.disks, db.name) > 0);
       if (is_deleted) {
-        EXPECT_TRUE(driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+        EXPECT_TRUE(driver.remove_ceph_disk(db.name, removal(Disposal::erase), {}).ok());
       } else if (failed) {
         import();
       }
@@ -218,7 +218,7 @@ TEST_F(Rbd, LateStartDoesNotFenceANewerVm) {
 
 TEST_F(Rbd, MigratedVmIsFencedOnItsNewHost) {
   const auto images = start(a);
-  b.driver.expect(db, b.driver.find_image(db.image), 0);
+  b.driver.prepare_incoming_migration(db, b.driver.find_image(db.image), 0);
   EXPECT_EQ(open(b, {db, next()}), images);
   EXPECT_EQ(a.driver.disk_id(db.name), b.driver.disk_id(db.name));
   const Clients migrated = last_clients;
@@ -267,7 +267,7 @@ TEST_F(Rbd, TooLittleSpaceChangesNothing) {
 TEST_F(Rbd, ScaledInInstanceGetsItsDataBack) {
   const auto images = start(a);
   EXPECT_TRUE(
-      b.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {"scaled in"}).ok());
+      b.driver.remove_ceph_disk(db.name, removal(Disposal::retain_stateful), {"scaled in"}).ok());
   EXPECT_EQ(retained(b).size(), 1U);
   EXPECT_EQ(start(b), images);
   EXPECT_TRUE(retained(b).empty());
@@ -275,7 +275,7 @@ TEST_F(Rbd, ScaledInInstanceGetsItsDataBack) {
 
 TEST_F(Rbd, DeletionRemovesAllImagesOfTheInstance) {
   const auto images = start(a);
-  EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+  EXPECT_TRUE(b.driver.remove_ceph_disk(db.name, removal(Disposal::erase), {}).ok());
   for (const std::string& image : images) EXPECT_TRUE(disappears(image));
 }
 
@@ -303,7 +303,7 @@ TEST_F(Rbd, RemovedVolumeComesBackOnlyByARestore) {
 
 TEST_F(Rbd, MigratedVmSurvivesARestartOfItsNewAgent) {
   start(a);
-  b.driver.expect(db, b.driver.find_image(db.image), 0);
+  b.driver.prepare_incoming_migration(db, b.driver.find_image(db.image), 0);
   open(b, {db, next()});
   const Clients migrated = last_clients;
   RbdHost restarted(ceph, directory, {"cluster", "b"});
@@ -315,14 +315,14 @@ TEST_F(Rbd, MigratedVmSurvivesARestartOfItsNewAgent) {
 TEST_F(Rbd, ScaleInBlocklistsNothing) {
   start(a);
   a.driver.remove(db.name, Disposal::retain, {});
-  EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::retain), {}).ok());
+  EXPECT_TRUE(b.driver.remove_ceph_disk(db.name, removal(Disposal::retain), {}).ok());
   EXPECT_TRUE(ceph.blocklist.empty());
 }
 
 TEST_F(Rbd, LateRemovalDoesNotFenceANewerVm) {
   const RemoveDisk late = removal(Disposal::erase);
   const auto images = start(a);
-  EXPECT_FALSE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_FALSE(b.driver.remove_ceph_disk(db.name, late, {}).ok());
   EXPECT_TRUE(ceph.blocklist.empty());
   EXPECT_EQ(start(a), images);
 }
@@ -331,7 +331,7 @@ TEST_F(Rbd, StartDuringASlowRemovalKeepsItsDisks) {
   for (const Disposal disposal : {Disposal::retain_stateful, Disposal::erase}) {
     const auto images = start(a);
     ceph.after_blocklist = [&] { start(a); };
-    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(disposal), {}).ok());
+    EXPECT_TRUE(b.driver.remove_ceph_disk(db.name, removal(disposal), {}).ok());
     EXPECT_TRUE(retained(b).empty()) << "the disks would expire while they are in use";
     EXPECT_EQ(start(a), images);
   }
@@ -339,8 +339,8 @@ TEST_F(Rbd, StartDuringASlowRemovalKeepsItsDisks) {
 
 TEST_F(Rbd, NewResourceDoesNotGetTheRetainedDiskOfADeletedOne) {
   const auto images = start(a);
-  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
-  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+  EXPECT_TRUE(a.driver.remove_ceph_disk(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_TRUE(a.driver.remove_ceph_disk(db.name, removal(Disposal::erase), {}).ok());
   EXPECT_NE(start(a), images);
   EXPECT_EQ(retained(a).size(), 1U);
 }
@@ -349,7 +349,7 @@ TEST_F(Rbd, LateRemovalYieldsToAStartThatHasNoVmYet) {
   const auto images = start(a);
   const RemoveDisk late = removal(Disposal::erase);
   a.driver.prepare({db, next()}, a.driver.find_image(db.image));
-  EXPECT_FALSE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_FALSE(b.driver.remove_ceph_disk(db.name, late, {}).ok());
   EXPECT_EQ(start(a), images);
 }
 
@@ -358,7 +358,7 @@ TEST_F(Rbd, LateRestartDoesNotBringBackDeletedDisks) {
   start(a, true);
   std::vector<std::string> with_data;
   ceph.before_set = [&] {
-    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+    EXPECT_TRUE(b.driver.remove_ceph_disk(db.name, removal(Disposal::erase), {}).ok());
     with_data = start(b);
   };
   a.driver.prepare({db, next()}, a.driver.find_image(db.image));
@@ -394,7 +394,7 @@ TEST_F(Rbd, VolumesAreNotRestoredInPlaceOfTheDisksOfAScaledInInstance) {
   db.volumes.clear();
   const auto images = start(a);
   const std::string id = retained(a).at(0).id;
-  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_TRUE(a.driver.remove_ceph_disk(db.name, removal(Disposal::retain_stateful), {}).ok());
   EXPECT_THROW(a.driver.restore(db.name, {id, next()}), Refused);
   EXPECT_EQ(start(a), images);
 }
@@ -402,17 +402,17 @@ TEST_F(Rbd, VolumesAreNotRestoredInPlaceOfTheDisksOfAScaledInInstance) {
 TEST_F(Rbd, LateDeletionLeavesANewResourceItsScaledInDisk) {
   const RemoveDisk late = removal(Disposal::erase);
   const auto images = start(a);
-  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
-  EXPECT_FALSE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_TRUE(a.driver.remove_ceph_disk(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_FALSE(b.driver.remove_ceph_disk(db.name, late, {}).ok());
   EXPECT_EQ(start(a), images);
 }
 
 TEST_F(Rbd, LateScaleInOffersANewResourceNoDeletedDisk) {
   const auto images = start(a);
   ceph.before_set = [&] {
-    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+    EXPECT_TRUE(b.driver.remove_ceph_disk(db.name, removal(Disposal::erase), {}).ok());
   };
-  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_TRUE(a.driver.remove_ceph_disk(db.name, removal(Disposal::retain_stateful), {}).ok());
   EXPECT_NE(start(b), images);
 }
 
@@ -420,7 +420,7 @@ TEST_F(Rbd, LateFirstStartDoesNotTakeThePlaceOfAScaledInDisk) {
   std::vector<std::string> with_data;
   ceph.after_clone = [&] {
     with_data = start(b);
-    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+    EXPECT_TRUE(b.driver.remove_ceph_disk(db.name, removal(Disposal::retain_stateful), {}).ok());
   };
   a.driver.prepare({db, next()}, a.driver.find_image(db.image));
   EXPECT_EQ(start(b), with_data);
@@ -550,7 +550,7 @@ TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   RbdHost rival(ceph, directory, {"other", "c"}), neighbor(ceph, directory, {"other", "d"}, "lab");
   EXPECT_NE(rival.identity.find("belongs to another cluster"), std::string::npos);
   EXPECT_THROW(start(rival), Refused);
-  EXPECT_FALSE(rival.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+  EXPECT_FALSE(rival.driver.remove_ceph_disk(db.name, removal(Disposal::erase), {}).ok());
   EXPECT_TRUE(retained(rival).empty());
   EXPECT_NE(start(neighbor), images);
   EXPECT_NE(neighbor.identity, a.identity);

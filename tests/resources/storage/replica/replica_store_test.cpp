@@ -56,7 +56,10 @@ class ReplicaStoreTest : public testing::Test {
             generation,
             ResourceName{"db"},
             "a.qcow2",
-            {"db-main-1-0123", sample_of(image()), {{"", 4 << 20}, {"data", 8 << 20}}, 1 << 30}};
+            {"db-main-1-0123",
+             fingerprint_image(image()),
+             {{"", 4 << 20}, {"data", 8 << 20}},
+             1 << 30}};
   }
   // Runs a qemu-io command on an export. An empty key means no TLS.
   ProgramResult through_server(const std::string& volume, const std::string& key,
@@ -447,7 +450,7 @@ TEST_F(ReplicaStoreTest, the_disk_of_a_former_primary_lists_its_own_changes) {
 TEST_F(ReplicaStoreTest, the_disk_of_a_crashed_primary_is_used_up_only_for_lack_of_space) {
   make_closed_replica();
   store_->promote(name_, 2, incarnation_);
-  ASSERT_TRUE(disown_bitmaps(disks_->overlay_path(name_)));
+  ASSERT_TRUE(make_qemu_ignore_bitmaps(disks_->overlay_path(name_)));
   Replicate step = reusing(2, 4);
   step.reuses_disk = true;
   store_->serve(name_, step);

@@ -39,9 +39,9 @@ struct Wanted {
 class InterruptibleRbd final : public rbd::RbdStorage {
  public:
   using RbdStorage::RbdStorage;
-  Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
-                        const RetentionReason& reason) override {
-    const auto remove = [=, this] { return RbdStorage::remove_pooled(name, removal, reason); };
+  Outcome remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
+                           const RetentionReason& reason) override {
+    const auto remove = [=, this] { return RbdStorage::remove_ceph_disk(name, removal, reason); };
     return holds(remove) ? Outcome{FailureKind::timeout, "the host is frozen"} : remove();
   }
   // Returns true if it has taken the call, to make it later.
