@@ -116,7 +116,8 @@ class DrillJobs final : public JobKind {
       if (deps_.executor.now() < seen_.since + seen_.progress.limit()) return;
       if (seen_.progress.stage >= Stage::settling) return succeed(round, job);
     }
-    jobs_.live(job).canceled = why;  // No VM is killed while the failure is being stored.
+    // No VM is killed while the failure is being stored.
+    jobs_.transient_state(job).canceled = why;
     job.set_hint("see: agentctl describe " + job.resource());
     round.finish(job, jobs::FAILED, job.resource() + ": " + why);
   }

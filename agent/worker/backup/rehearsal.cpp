@@ -92,7 +92,8 @@ Image fetch_rehearsed_image(FileFetcher& fetcher, const jobs::Task& task,
   return driver.find_image(name);
 }
 
-// H2: the client cannot check an overlay or an absolute path, for which hosts report no checksum.
+// The client cannot check an overlay or an absolute path, for which hosts report no checksum.
+// (rule H2: rehearsed revision)
 std::string identify_image_files(const Image& image) {
   const DirectKernel boot = image.kernel.value_or(DirectKernel{});
   std::string identity = file_identity(boot.kernel) + " " + file_identity(boot.initrd);
