@@ -21,6 +21,7 @@ enum class RecoveryPart {
 };
 
 // One start of an instance, from the leader's first command until the instance serves.
+// A failover has only the parts before `boot` while its guest has not answered.
 struct MeasuredStart {
   Time began{}, ended{};                     // On the leader's clock.
   std::map<RecoveryPart, Duration> parts{};  // Without the wait for dependencies.

@@ -15,7 +15,9 @@ namespace cierzo {
 class StartStopwatch {
  public:
   // Call it for each plan. Returns the starts that have just ended with a serving instance. A start
-  // is not measured if it fails, is interrupted, or began before the first call.
+  // is not measured if it fails, is interrupted, or began before the first call. If a VM serves
+  // after a failover before its guest has answered, the parts before `boot` are returned at once.
+  // The start is returned again with all parts if an answer follows.
   [[nodiscard]] std::map<InstanceName, MeasuredStart> update(
       const ClusterState& cluster, const Plan& plan, const std::vector<ResourceStatus>& status);
 
