@@ -128,7 +128,7 @@ def cluster():
         manifest = created.prepare()
         created.start_agents()
         created.leader()
-        created.agentctl(created.host(1), "--types", created.directory / "type", "list", "apply",
+        created.agentctl(created.host(1), "--types", created.directory / "types", "apply",
                          "--no-wait", manifest)
         yield created
 
