@@ -143,8 +143,7 @@ class RecordWriter(Writer):
 
     def __init__(self, cluster, address, file=RECORDS):
         super().__init__(cluster)
-        self._numbers = self._numbers_of_files.setdefault((cluster.directory, address, file),
-                                                          self._numbers)
+        self._numbers = self._numbers_of_files.setdefault((cluster, address, file), self._numbers)
         self._address, self._file = address, file
 
     def connect(self):
