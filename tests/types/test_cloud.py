@@ -25,7 +25,6 @@ generic:
     server:
       ip: 10.77.3.30
       image: cloud.qcow2
-      stateful: false
       stateful: true
       start: |
         cat /srv/page
