@@ -135,27 +135,8 @@ def test_vms_are_paused_while_libvirtd_hangs_and_the_agent_is_dead(
     wait_resumed(running, pids["stay-node-1"])
 
 
-@pytest.mark.parametrize("who", ["a monitoring program", "another libvirtd"])
-def test_a_pending_libvirt_query_does_not_prevent_a_resume(running, victim, pids, who):
-    """libvirtd blocks all changes to a VM while it waits for a reply from QEMU."""
-    disconnect(running, victim)
-    try:
-        wait_paused(running, pids["stay-node-1"])
-        if who == "another libvirtd":
-            victim.stop("libvirtd")
-            victim.start_libvirtd()
-        else:
-            subprocess.Popen([*victim.enter, "virsh", "domstats", "stay-node-1"])
-        running.wait_until(lambda: "occupied" in victim.virsh("domcontrol", "stay-node-1"),
-                           TIMEOUT, f"{who} is blocked")
-    finally:
-        reconnect(running, victim)
-    wait_resumed(running, pids["stay-node-1"])
-    wait_for_state(running, "stay", "running")
-    assert "ok" in victim.virsh("domcontrol", "stay-node-1")
-
-
 def test_a_thawed_host_pauses_a_failed_over_vm_at_once(running, victim, pids):
+    """It precedes the third outage, after which the victim is flapping and gets only pinned VMs."""
     apply(running, running.leader(), manifest("bare", "thaw", {"node": "10.77.20.9"},
                                               pool=[victim.name, running.host(2).name]))
     old = qemu_pids_on(victim)["thaw-node-1"]
@@ -177,6 +158,26 @@ def test_a_thawed_host_pauses_a_failed_over_vm_at_once(running, victim, pids):
     wait_resumed(running, pids["stay-node-1"])
     assert qemu_pids_on(victim)["stay-node-1"] == pids["stay-node-1"]
     running.agentctl(running.leader(), "delete", "--yes", "thaw")
+
+
+@pytest.mark.parametrize("who", ["a monitoring program", "another libvirtd"])
+def test_a_pending_libvirt_query_does_not_prevent_a_resume(running, victim, pids, who):
+    """libvirtd blocks all changes to a VM while it waits for a reply from QEMU."""
+    disconnect(running, victim)
+    try:
+        wait_paused(running, pids["stay-node-1"])
+        if who == "another libvirtd":
+            victim.stop("libvirtd")
+            victim.start_libvirtd()
+        else:
+            subprocess.Popen([*victim.enter, "virsh", "domstats", "stay-node-1"])
+        running.wait_until(lambda: "occupied" in victim.virsh("domcontrol", "stay-node-1"),
+                           TIMEOUT, f"{who} is blocked")
+    finally:
+        reconnect(running, victim)
+    wait_resumed(running, pids["stay-node-1"])
+    wait_for_state(running, "stay", "running")
+    assert "ok" in victim.virsh("domcontrol", "stay-node-1")
 
 
 def test_a_host_under_cpu_load_pauses_its_vms_in_time(running, victim, pids):

@@ -1,5 +1,7 @@
 """Bridges that are recreated or missing on a host. A guest cannot notice that it is detached."""
 
+import signal
+
 import pytest
 
 from harness import samples
@@ -49,8 +51,14 @@ def test_a_vm_is_reattached_to_a_recreated_bridge(cluster):
     host = cluster.host(1)
     assert len(on_bridge(host, "br0")) == 1
     before = qemu_pids_on(host)[NAME]
-    host.run("sh", "-c", RECREATE_BRIDGE)
-    assert not on_bridge(host, "br0")
+    agent = host.daemons["agentd"]
+    agent.signal(signal.SIGSTOP)  # Its repair must not precede the check of the fault.
+    try:
+        host.run("sh", "-c", RECREATE_BRIDGE)
+        assert not on_bridge(host, "br0")
+    finally:
+        agent.signal(signal.SIGCONT)
+        agent.wake_launcher()
     cluster.wait_until(lambda: on_bridge(host, "br0"), 30, "the VM is attached to the bridge")
     assert qemu_pids_on(host)[NAME] == before
 
