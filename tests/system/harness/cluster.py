@@ -136,8 +136,11 @@ class Cluster:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, failure=None, *_):
         try:
+            # The hook in fixtures.py comes too late for a cluster that a test makes itself.
+            if failure and (test := os.environ.get("PYTEST_CURRENT_TEST")):
+                self.save_logs(BUILD / "logs" / test.rpartition("::")[2].rpartition(" ")[0])
             undescribed = [line for log in self.directory.glob("*/log/agentd*.log")
                            for line in log.read_bytes().splitlines()
                            if b"differs from the OpenAPI document" in line]
