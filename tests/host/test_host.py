@@ -279,6 +279,7 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
              "Stopping cierzo-guard.service", "Stopping libvirtd.service"]
     assert "the agent has died during the shutdown" in journal, journal
     assert not [text for text in order if text not in journal], journal
+    assert journal.rindex("Stopping cierzo-filter") > journal.rindex("can be powered off"), journal
     assert sorted(order, key=journal.rindex) == order, journal
     assert journal.rindex("Cierzo replica") > journal.rindex("can be powered off"), journal
     wait_until(lambda: host.short(f"virsh domstate {VM}") == "running", REPLICATION_SECONDS,
