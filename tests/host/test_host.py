@@ -67,14 +67,19 @@ class DebianHost(EmulatedHost):
 
 
 @pytest.fixture(scope="module", name="host")
-def booted_host():
-    """The booted host, without Cierzo."""
+def booted_host(request):
+    """The booted host, without Cierzo. Its journal is saved in build/logs."""
     directory = pathlib.Path(enclosure.scratch())
     host = DebianHost(BUILD / "host", directory, payload(directory))
     host.up()
     yield host
-    host.process.kill()
-    host.process.wait()
+    try:
+        (BUILD / "logs").mkdir(exist_ok=True)
+        (BUILD / "logs" / f"{request.module.__name__}.journal").write_text(
+            host.shell("journalctl --no-pager")[1], encoding="utf-8")
+    finally:
+        host.process.kill()
+        host.process.wait()
 
 
 def test_the_units_stay_inactive_until_a_cluster_is_created(host):
@@ -96,7 +101,8 @@ def test_cluster_init_starts_the_units(host):
 
 
 # The replica needs a second host. It is a copy of the packaged unit with a libvirtd of its own, so
-# it has the restrictions of a real agent. It runs no VMs and therefore needs no guard.
+# it has the restrictions of a real agent. It runs no VMs and therefore needs no guard. It gets no
+# nft, because the two agents would keep replacing each other's packet filter.
 ADD_NODE2 = r"""
 set -e
 mkdir -p /run/libvirt2 /etc/cierzo2 /etc/systemd/system/agentd2.service.d
@@ -121,7 +127,7 @@ $(grep ^timing: /etc/cierzo/agentd.yaml)
 END
 sed 's|/usr/bin/agentd|& --config /etc/cierzo2/agentd.yaml|' /lib/systemd/system/agentd.service \
   >/etc/systemd/system/agentd2.service
-printf '[Service]\nBindPaths=/run/libvirt2:/run/libvirt\n' \
+printf '[Service]\nBindPaths=/run/libvirt2:/run/libvirt /bin/true:/usr/sbin/nft\n' \
   >/etc/systemd/system/agentd2.service.d/libvirt.conf
 systemctl daemon-reload
 agentctl host add node2 --id 2 --address 10.0.2.15:7402 --key="$key"
@@ -140,6 +146,7 @@ generic:
     ensure: running
     vm_mem: 128 MiB
     pool: [node1, node2]
+    hang_timeout: "off"
     vm: {ip: 192.168.122.10, image: blank.qcow2, network: image, stateful: true, disk: replicated}
 END
 agentctl apply --no-wait /root/safe.yaml
@@ -160,6 +167,12 @@ def wait_for_driver(host, driver):
     """Waits until the VM's disk uses a block driver: `quorum` with a replica, `qcow2` without."""
     wait_until(lambda: disk_device(host)["inserted"]["drv"] == driver, REPLICATION_SECONDS,
                f"the disk of {VM} uses {driver}", host.log, poll=3)
+
+
+def wait_until_in_sync(host):
+    """Waits until a leader sees both hosts online, and the replica in sync."""
+    wait_until(lambda: re.search(r"(?s) 2 online.*in sync", host.short("agentctl status")),
+               REPLICATION_SECONDS, "the replica is in sync", host.log, poll=3)
 
 
 def write(host, pattern):
@@ -207,6 +220,7 @@ def test_the_package_raises_the_limit_on_native_aio(host):
 
 
 def test_the_packet_filter_outlasts_a_flush_while_the_agent_is_stopped(host):
+    wait_until_in_sync(host)
     host.type("iptables-save >/root/libvirt-rules; systemctl stop agentd2 && systemctl stop agentd")
     try:
         host.type("nft flush ruleset")
@@ -217,10 +231,10 @@ def test_the_packet_filter_outlasts_a_flush_while_the_agent_is_stopped(host):
 
 
 def test_the_replica_survives_a_restart_of_both_agents(host):
+    wait_until_in_sync(host)  # Only a leader can record the stop of an agent.
     before = host.type(QEMU_PID), host.type(SERVER_PID)
     host.type("systemctl restart agentd2 && systemctl restart agentd")
-    wait_until(lambda: host.short("agentctl host list").count(" online ") == 2, REPLICATION_SECONDS,
-               "both hosts are online", host.log, poll=3)
+    wait_until_in_sync(host)
     write(host, 2)
     assert_written(host, f"{REPLICA}/disk.qcow2", 2)
     assert (host.type(QEMU_PID), host.type(SERVER_PID)) == before
@@ -244,8 +258,7 @@ def test_the_vm_is_detached_from_a_dead_replica_and_gets_a_new_one(host):
 
 def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
     """The second backup begins after libvirt has rewritten the VM's profile."""
-    wait_until(lambda: "in sync" in host.short("agentctl status"), REPLICATION_SECONDS,
-               "the replica is in sync", host.log, poll=3)
+    wait_until_in_sync(host)
     host.type("agentctl backup repo add local /var/backups/cierzo")
     for pattern in (4, 5):
         write(host, pattern)
@@ -260,8 +273,7 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
     The agent is killed in that time."""
     host.type("sed -i 's/network: image/&, shutdown_timeout: 20s/' /root/safe.yaml\n"
               "agentctl apply --no-wait /root/safe.yaml")
-    wait_until(lambda: "in sync" in host.short("agentctl status"), REPLICATION_SECONDS,
-               "the replica is in sync", host.log, poll=3)
+    wait_until_in_sync(host)
     qemu = host.type(QEMU_PID)
     host.type("systemctl restart cierzo-shutdown")
     assert host.type(QEMU_PID) == qemu, "stopping only the unit must leave the VM alone"
