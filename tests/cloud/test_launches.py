@@ -130,9 +130,10 @@ def test_the_leader_is_killed(cluster, ec2, action, step):
     start, goal = (1, 2) if action == "RunInstances" else (2, 1)
     scale(cluster, start)
     wait_for_nodes(cluster, ec2, start)
-    leader, killed = cluster.leader(), threading.Event()
+    leader, scaled, killed = cluster.leader(), threading.Event(), threading.Event()
 
     def kill():
+        scaled.wait(30)  # agentctl would fail if its agent died first.
         leader.daemons["agentd"].signal(signal.SIGKILL)
         killed.set()
 
@@ -147,6 +148,7 @@ def test_the_leader_is_killed(cluster, ec2, action, step):
     if step != "stored":
         setattr(ec2, "before" if step == "before" else "after", kill_at_call)
     cluster.agentctl(leader, "scale", "farm", f"node={goal}", "--no-wait")
+    scaled.set()
     if step == "stored":
         kill()
     assert killed.wait(30)
