@@ -71,8 +71,9 @@ def unmanaged_copy(cluster, host, text, prefix, image):
     tree = xml.fromstring(text)
     for element in tree.findall("metadata"):
         tree.remove(element)
-    for interface in tree.findall("devices/interface"):  # A seat's tap device would be filtered.
-        for element in interface.findall("target"):
+    # Cierzo would filter the tap device, and may be probing the original at its MAC address.
+    for interface in tree.findall("devices/interface"):
+        for element in interface.findall("target") + interface.findall("mac"):
             interface.remove(element)
     name = f"{prefix}-{tree.findtext('name')}"
     tree.find("name").text = name
@@ -122,7 +123,8 @@ class StartComparison:
 
     def clear(self):
         """Deletes the resource that `with_cierzo` has applied."""
-        self.cluster.agentctl(self.cluster.leader(), "delete", "--yes", PLAIN, seconds=120)
+        # All guests must boot before they can shut down.
+        self.cluster.agentctl(self.cluster.leader(), "delete", "--yes", PLAIN, seconds=360)
         self.wait_until_empty()
 
     def wait_until_empty(self):
