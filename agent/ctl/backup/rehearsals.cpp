@@ -17,6 +17,7 @@ constexpr int image_report_polls = 5;  // 2.5 s, because hosts look at their ima
 // Returns the images with their present checksums. Waits until the online hosts have computed them.
 RehearsedImages read_image_checksums(Context& context, RehearsedImages images) {
   if (images.empty()) return images;
+  // Until its next look, a host still reports the old checksum of a file that was just replaced.
   std::this_thread::sleep_for(image_report_polls * context.poll);
   Waiting waiting(context, std::chrono::hours(1));
   do {
