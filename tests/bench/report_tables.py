@@ -114,7 +114,7 @@ def recovery(result):
               "debian": "Debian with PostgreSQL, without a standby"}
     rows = [[title, *cells(result.get(name, {}))] for name, title in titles.items()]
     return table(["", "predicted", "outage", "error", "goal"],
-                 [*rows, ["median of the services", *cells(result)]])
+                 [*rows, ["all cuts", *cells(result)]])
 
 
 FAILOVER = (  # A row's label, and the (section, name) of each column's result.
