@@ -1,4 +1,4 @@
-// The shell code that keeps the services of a standby's image away from clients until each role's
+// The shell code that keeps the services of a new root disk away from clients until each role's
 // `start` has succeeded on that root disk. With the image's settings, they could acknowledge writes
 // that the configured service will not find. It is part of the scripts in scripts.hpp. Pure.
 // (docs/design/STANDBY.md, "Held services")
@@ -10,8 +10,7 @@
 
 namespace cierzo {
 
-// Holds the systemd units that prepare_mount_points_snippet() has stopped. The hold outlasts a
-// reboot.
+// Holds the systemd units that the code of volumes.hpp has stopped. The hold outlasts a reboot.
 [[nodiscard]] std::string hold_services_snippet();
 
 // Records the roles whose `start` the held services wait for. Without any, it starts the services.

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "resources/common/shell.hpp"
+#include "resources/guest/held_services.hpp"
 #include "resources/model/vm_metadata.hpp"
 
 namespace cierzo {
@@ -100,7 +101,8 @@ format() {
 
 // A service that the guest has started by itself would keep writing below the mount point. It is
 // stopped, and started again once all volumes are mounted. Later boots mount them from /etc/fstab
-// before any service starts. A standby holds such a service instead (held_services.hpp).
+// before any service starts. If a volume has data from another root disk, as in a standby or after
+// a change of the image, the service is held instead (held_services.hpp).
 constexpr std::string_view mount_functions = R"sh(
 # systemd also stops the services that depend on the unit. A socket or a timer would start it.
 note_unit() {
@@ -158,6 +160,8 @@ mount_volume() {
     if ! { [ -n "$taking_over" ] && was_in_use; } && is_new; then
       ! is_mounted cierzo-standby || umount -l "$directory"
       format
+    else
+      : >/run/cierzo/found-data
     fi
     error=$(mount -t ext4 -o noatime "$device" "$directory" 2>&1) ||
       volume_fails "$device is not empty and cannot be mounted; repair it with e2fsck: $error"
@@ -259,6 +263,8 @@ std::string mount_volumes_snippet(const GuestDisks& disks) {
   text.append(locate_functions).append(format_functions).append(mount_functions);
   if (disks.grows_root) text.append("[ -n \"$taking_over\" ] || ").append(grow_root_part);
   text += for_each_volume("mount_volume", disks.volumes);
+  // The hold comes first, because with /etc/fstab a reboot starts the services on the volumes.
+  text += "if [ -e /run/cierzo/found-data ]; then\n" + hold_services_snippet() + "fi\n";
   return text.append(fstab_part).append(mounted_part);
 }
 

@@ -1,6 +1,7 @@
-"""The PostgreSQL that a standby's image starts by itself serves no client before `start` has run."""
+"""The PostgreSQL that a new root disk starts by itself serves no client before `start` has run."""
 
 import os
+import shutil
 import signal
 import socket
 
@@ -65,3 +66,16 @@ def test_the_service_waits_for_start_after_a_takeover_and_after_a_reboot(cluster
     cluster.wait_until(lambda: db.row()["state"] == "running", samples.BOOT_SECONDS, "it runs")
     assert query("SELECT * FROM numbers") == [(7,)]
     assert db.shell("find /etc/systemd /run/systemd/system -name 'cierzo-*.conf'") == ""
+
+
+def test_the_service_waits_for_start_after_a_change_of_the_image(cluster):
+    db = WithStandby(cluster, "new", "10.77.6.11", image="postgres.qcow2", vm_mem="384M",
+                     standby=False, disk="local", scsi_disks="none",
+                     start=f"echo $(systemctl is-active {UNIT}) >{DATA}/state",
+                     volumes={"data": {"size": "256M", "mount": DATA}}).apply()
+    db.shell(f"rm {DATA}/state; touch {DATA}/kept")
+    newer = cluster.directory / "newer.qcow2"
+    shutil.copy(disks.DIRECTORY / "postgres.qcow2", newer)
+    db.apply(image=str(newer))
+    assert db.shell(f"cat {DATA}/kept {DATA}/state").split() == ["inactive"]
+    cluster.wait_until(lambda: socket.create_connection(("10.77.6.11", 5432), 2), 60, "it serves")

@@ -443,6 +443,24 @@ TEST_P(Sandbox, the_services_of_a_standby_wait_until_all_roles_have_started) {
   EXPECT_EQ(read("run/started"), "db.service\nother.service\n");
 }
 
+TEST_P(Sandbox, the_services_of_a_new_image_wait_for_start_if_a_volume_has_data) {
+  const std::string fakes = R"sh(mount -t tmpfs none /sys/block && mkdir /sys/block/vdzz || exit 9
+echo vol-data >/sys/block/vdzz/serial; echo 4096 >/sys/block/vdzz/size
+mount() { :; }; sync() { :; }; od() { echo 256; }; ls() { :; }; grep() { false; }
+systemctl() { [ $1 != start ] || echo $3 >>/run/started; }
+)sh";
+  Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1", NetworkBy::image};
+  configure.roles_with_start = {{"server"}};
+  GuestDisks disks;
+  disks.volumes["data"].mount = "/run/data";
+  fs::create_directories(directory_ / "run/cierzo");
+  write("run/cierzo/stopped-units", "db.service\n");
+  EXPECT_EQ(run(fakes + configure_script(configure, {}, disks)), 0) << printed_;
+  EXPECT_EQ(read("run/started"), "");
+  EXPECT_EQ(run(fakes + role_script(start("true", "d1"))), 0) << printed_;
+  EXPECT_EQ(read("run/started"), "db.service\n");
+}
+
 TEST_P(Sandbox, only_a_takeover_restarts_the_dhcp_client_of_the_guest) {
   const Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1", NetworkBy::image};
   // The pipe ends only with the background process.
