@@ -148,16 +148,18 @@ void move_boot_cdroms_to_usb(xml_node domain) {
   int moved = 0;
   for (const xml_node disk : devices.children("disk")) {
     const xml_node target = disk.child("target");
-    // libvirt accepts no other name on SCSI.
-    if (!value_of(target, "dev").starts_with("sd")) continue;
-    if (!has_value(disk, "device", "cdrom") || !has_value(target, "bus", "sata") ||
-        !(all_boot || disk.child("boot"))) {
+    const std::string name = value_of(target, "dev"), bus = value_of(target, "bus");
+    const bool has_ide_name = name.size() == 3 && name.starts_with("hd");
+    if (!has_ide_name && !name.starts_with("sd")) continue;
+    const bool is_atapi = bus == "sata" || bus == "ide" || (bus.empty() && has_ide_name);
+    if (!has_value(disk, "device", "cdrom") || !is_atapi || !(all_boot || disk.child("boot")))
       continue;
-    }
     // libvirt does not know that the drive takes a port, so each one gets its own controller.
     const int usb = add_usb_controller(devices);
     const std::string id = "ua-cierzo-cdrom-bus" + std::to_string(moved++);
     connect_only_drive(disk, add_usb_storage(domain, id, usb));
+    // libvirt accepts only "sd" on SCSI. These names are far behind those of the disks.
+    if (has_ide_name) set_attribute(target, "dev", "sdzy" + name.substr(2));
   }
 }
 

@@ -21,7 +21,7 @@ void set_firmware(pugi::xml_node domain, const VmSettings& vm);
 // directory with the domain. Both are only working copies.
 void set_firmware_working_files(pugi::xml_node domain, const std::string& variables_file);
 
-// Moves the SATA CD-ROM drives that UEFI firmware boots from to USB, where its reads cannot
+// Moves the ATAPI CD-ROM drives that UEFI firmware boots from to USB, where its reads cannot
 // deadlock QEMU. They keep their target names. Call it after tune_disks().
 // (pitfall L35: SATA CD deadlock)
 void move_boot_cdroms_to_usb(pugi::xml_node domain);

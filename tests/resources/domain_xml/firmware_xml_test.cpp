@@ -165,6 +165,15 @@ TEST_F(FirmwareXml, uefi_boots_from_no_sata_cdrom) {
   }
 }
 
+TEST_F(FirmwareXml, uefi_boots_from_no_ide_cdrom) {
+  input_.cdroms = {"/images/setup.iso"};
+  vm_.domain_template = "<domain><os><type machine='pc'>hvm</type></os><devices/></domain>";
+  EXPECT_TRUE(has(R"("hda" bus="ide")"));
+  vm_.firmware = Firmware::uefi;
+  EXPECT_TRUE(has(R"("sdzya" bus="scsi")"));
+  EXPECT_TRUE(has("cdrom-bus0"));
+}
+
 TEST_F(FirmwareXml, stateless_uefi_boots_from_usb_too) {
   input_.cdroms = {"/images/setup.iso"};
   vm_.domain_template =

@@ -1,6 +1,7 @@
 """Starts with damaged state, with other firmware, and without swtpm. The last test must be last."""
 
 import os
+import re
 
 import pytest
 
@@ -55,6 +56,16 @@ def test_the_firmware_of_other_machines_starts(cluster, machine, fields):
     cluster.wait_until(lambda: expected in samples.console(cluster, vault.name),
                        samples.BOOT_SECONDS, "the firmware has tried the disk")
     vault.agentctl("delete", machine, "--yes")
+
+
+def test_uefi_boots_from_a_cd_on_i440fx(cluster):
+    vault = Vault(cluster, "setup", "10.77.3.6", disk="local", shutdown_timeout="5s", tpm=False,
+                  image="blank", disk_size="64M", cdrom=disks.INSTALLER,
+                  vm_domain="<domain><os><type machine='pc'>hvm</type></os></domain>")
+    samples.apply(cluster, cluster.leader(), vault.manifest())
+    cluster.wait_until(lambda: re.search("BdsDxe: starting.*USB", samples.console(cluster, vault.name)),
+                       samples.BOOT_SECONDS, "the firmware has started the CD")
+    vault.agentctl("delete", "setup", "--yes")
 
 
 def test_a_missing_swtpm_counts_in_placement_and_is_an_error_if_no_host_has_it(cluster):
