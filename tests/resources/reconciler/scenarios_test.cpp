@@ -467,6 +467,8 @@ class Scenario {
       else if (name == "ceph")
         host.storage[pool_source] =
             value == "down" ? unavailable_identity + std::string("it is down") : value;
+      else if (name == "filter-error")
+        host.filter.error = value;
       else if (name == "uplink")
         host.network_states = {{"10.0.0.0/8", value == "down" ? "the uplink is down" : "",
                                 GatewayState::not_probed, value != "up"}};
