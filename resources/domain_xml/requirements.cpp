@@ -111,14 +111,18 @@ class RequirementList {
     const std::string check = cpu.attribute("check").as_string(type == "kvm" ? "partial" : "none");
     const std::string model = cpu.child_value("model");
     const bool is_custom = mode == "custom" && !model.empty();
-    if (check != "partial" || (!is_custom && mode != "host-model")) return;
+    const bool is_checked = check == "partial" && (is_custom || mode == "host-model");
     std::vector<std::string> required, unneeded;
     for (const xml_node feature : cpu.children("feature")) {
       const bool is_required =
           !feature.attribute("policy") || has_value(feature, "policy", "require");
-      (is_required ? required : unneeded).push_back(value_of(feature, "name"));
+      (is_checked && is_required ? required : unneeded).push_back(value_of(feature, "name"));
     }
-    if (is_custom) all_.insert({Need::cpu_model, model, type, unneeded});
+    if (is_checked && is_custom) {
+      all_.insert({Need::cpu_model, model, type, unneeded});
+    } else if (!unneeded.empty()) {
+      all_.insert({Need::cpu_model, {}, type, unneeded});  // libvirt must still know their names.
+    }
     if (!required.empty()) all_.insert({Need::cpu_features, {}, type, required});
   }
 
@@ -280,7 +284,7 @@ bool keeps_first_interface_source(const Requirement& first,
 }
 
 std::string required_cpu_xml(const Requirement& model) {
-  return custom_cpu_xml(model.name, model.names, {});
+  return custom_cpu_xml(model.name.empty() ? "486" : model.name, model.names, {});
 }
 
 std::string missing_cpu_feature(const std::vector<std::string>& names,

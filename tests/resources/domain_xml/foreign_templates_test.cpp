@@ -48,6 +48,7 @@ const std::string bridges = "source bridge=\"(\\w+)", macs = "mac address=\"([^\
 using Need = Requirement::Kind;
 using Needs = std::vector<Requirement>;
 const Requirement haswell{Need::cpu_model, "Haswell", "qemu", {"hle"}};
+const Requirement knows_hle{Need::cpu_model, "", "qemu", {"hle"}};
 
 TEST(ForeignTemplates, TheUuidAndAllMacsLastAsLongAsTheDisk) {
   const std::string identifiers = "((<uuid>|mac address=\")[^<\"]+)";
@@ -268,7 +269,7 @@ TEST(ForeignTemplates, UefiAndACheckedCpuModelAreRequirements) {
   const std::string model = "><model>Haswell</model><feature policy='disable' name='hle'/></cpu>";
   EXPECT_EQ(needs("<cpu check='full'" + model), Needs{haswell});
   for (const char* start : {"<cpu", "<cpu check='none'", "<cpu mode='host-model' check='full'"}) {
-    EXPECT_EQ(needs(start + model), Needs{}) << start;
+    EXPECT_EQ(needs(start + model), Needs{knows_hle}) << start;
   }
   EXPECT_NE(required_cpu_xml(haswell).find(R"("disable" name="hle")"), std::string::npos);
 }
@@ -282,10 +283,11 @@ TEST(ForeignTemplates, CheckedCpuFeaturesAreRequirements) {
   };
   const Requirement features = {Need::cpu_features, "", "qemu", {"vmx", "aes"}};
   EXPECT_EQ(needs("<cpu check='partial'><model>Haswell</model>"), (Needs{features, haswell}));
-  EXPECT_EQ(needs("<cpu mode='host-model' check='full'>"), Needs{features});
-  EXPECT_EQ(needs("<cpu mode='host-model' check='none'>"), Needs{});
-  EXPECT_EQ(needs("<cpu mode='host-passthrough' check='partial'>"), Needs{});
-  EXPECT_EQ(needs("<cpu><model>Haswell</model>"), Needs{});  // Unchecked with TCG.
+  EXPECT_EQ(needs("<cpu mode='host-model' check='full'>"), (Needs{features, knows_hle}));
+  const Needs knows_all{{Need::cpu_model, "", "qemu", {"vmx", "aes", "hle"}}};
+  EXPECT_EQ(needs("<cpu mode='host-model' check='none'>"), knows_all);
+  EXPECT_EQ(needs("<cpu mode='host-passthrough' check='partial'>"), knows_all);
+  EXPECT_EQ(needs("<cpu><model>Haswell</model>"), knows_all);  // Unchecked with TCG.
 }
 
 TEST(ForeignTemplates, ACpuFeatureIsMissingOnlyIfItAloneIsRejected) {

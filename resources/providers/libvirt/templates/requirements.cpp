@@ -140,7 +140,7 @@ RequirementAnswer check_cpu_model(const Connection& connection, const Requiremen
       connection.get(), nullptr, "x86_64", nullptr, virtualization.c_str(), cpu.c_str(), 0);
   if (is_unknown_feature(comparison))
     return {Verdict::unmet, "lacks a newer libvirt (" + last_error().text + ")"};
-  if (!lacks_cpu_model(xml.get(), model)) return {};
+  if (model.empty() || !lacks_cpu_model(xml.get(), model)) return {};
   const auto is_refused = [](int result) {
     return result == VIR_CPU_COMPARE_INCOMPATIBLE ||
            (result == VIR_CPU_COMPARE_ERROR &&
