@@ -102,8 +102,12 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
   for (const auto& [cidr, found] : result.networks) {
     Network& network = networks_[cidr];
     network.name = found.name;
-    // A mistyped gateway must not count as one that has stopped answering, which suspends repairs.
-    if (std::exchange(network.gateway_address, found.gateway) != found.gateway) {
+    if (found.gateway.empty() && !network.gateway_address.empty()) {
+      network.gateway_probed = network.gateway_has_answered =
+          false;  // It may be a VM of this host.
+    } else if (std::exchange(network.gateway_address, found.gateway) != found.gateway) {
+      // A mistyped gateway must not count as one that has stopped answering, which suspends
+      // repairs.
       network.gateway = {};
       network.gateway_probed = network.gateway_has_answered = false;
     }
@@ -132,6 +136,8 @@ std::vector<NetworkState> NetworkHealth::networks(Time now) const {
     if (network.uplink.has_failed_for(uplink_timeout)) state.fault = network.uplink.fault;
     state.suspect = network.uplink.is_suspect(now) ||
                     (network.gateway_has_answered && network.gateway.is_suspect(now));
+    // The other hosts need time to notice that a gateway on this host is back. (gateway_vm.hpp)
+    if (network.gateway.is_suspect(now)) state.gateway = GatewayState::unconfirmed;
     if (!network.gateway_probed) continue;
     state.gateway = network.gateway.fault.empty()                     ? GatewayState::answers
                     : network.gateway.has_failed_for(gateway_timeout) ? GatewayState::silent

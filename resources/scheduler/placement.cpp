@@ -7,6 +7,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/network/gateway_vm.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/scheduler/platforms.hpp"
 #include "resources/scheduler/replica_placement.hpp"
@@ -90,6 +91,8 @@ std::string uplink_problem(const PlacementRequest& request, const HostView& host
   // A VM may restart where it was, so that a fault of all hosts does not keep it down.
   if (request.home == host.id && !request.live_from) return {};
   if (!state.fault.empty()) return "has a network fault: " + state.fault;
+  // All other hosts are suspect for as long as they miss this very VM.
+  if (request.live_from && is_cut_off_gateway(*request.live_from, *request.instance)) return {};
   // When a switch restarts, its ports return one by one. That is no reason to move VMs.
   const bool flees =
       request.live_from && !network_state(*request.live_from, *request.instance).fault.empty();

@@ -129,6 +129,18 @@ TEST_F(NetworkHealthTest, AChangedGatewayAndARemovedNetworkLoseTheirHistory) {
   EXPECT_FALSE(network().suspect);
 }
 
+TEST_F(NetworkHealthTest, AGatewayThatReturnsOnThisHostIsUnconfirmedAtFirst) {
+  (void)health_.begin_probe(now_);
+  for (const bool answers : {true, false})
+    health_.take({{{cidr_, {"", answers, "lan", "10.0.0.1"}}}}, now_);
+  health_.take({{{cidr_, {"", std::nullopt, "lan", ""}}}}, now_);
+  EXPECT_EQ(network().gateway, GatewayState::unconfirmed);
+  now_ += 20s;
+  EXPECT_EQ(network().gateway, GatewayState::not_probed);
+  health_.take({{{cidr_, {"", false, "lan", "10.0.0.1"}}}}, now_);
+  EXPECT_FALSE(network().suspect) << "it has not answered since it has left this host";
+}
+
 TEST_F(NetworkHealthTest, AGatewayThatNeverAnsweredDoesNotSuspendRepairs) {
   gateway_ = false;
   run(30s);

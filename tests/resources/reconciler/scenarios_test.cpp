@@ -5,6 +5,7 @@
 
 #include "monitor/status/failover_capacity.hpp"
 #include "monitor/status/status.hpp"
+#include "resources/model/network/gateway_vm.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -469,7 +470,12 @@ class Scenario {
             value == "down" ? unavailable_identity + std::string("it is down") : value;
       else if (name == "filter-error")
         host.filter.error = value;
-      else if (name == "uplink")
+      else if (name == "gateway") {
+        host.network_states = {{"10.0.0.0/8", "", GatewayState::silent, value == "lost"}};
+        std::vector<HostView> all = cluster_.cluster().hosts;
+        mark_cut_off_gateways(all, {{"lan", "10.0.0.0/8", "br0", "10.0.0.1", {}}});
+        for (const HostView& one : all) cluster_.host(one.name).network_states = one.network_states;
+      } else if (name == "uplink")
         host.network_states = {{"10.0.0.0/8", value == "down" ? "the uplink is down" : "",
                                 GatewayState::not_probed, value != "up"}};
       else if (name == "cdrom")
