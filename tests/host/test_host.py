@@ -147,6 +147,7 @@ generic:
     vm_mem: 128 MiB
     pool: [node1, node2]
     hang_timeout: "off"
+    shutdown_timeout: 20s
     vm: {ip: 192.168.122.10, image: blank.qcow2, network: image, stateful: true, disk: replicated}
 END
 agentctl apply --no-wait /root/safe.yaml
@@ -271,8 +272,6 @@ def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
 def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
     """The blank disk has no guest that would shut down, so the VM lasts for its whole timeout.
     The agent is killed in that time."""
-    host.type("sed -i 's/network: image/&, shutdown_timeout: 20s/' /root/safe.yaml\n"
-              "agentctl apply --no-wait /root/safe.yaml")
     wait_until_in_sync(host)
     qemu = host.type(QEMU_PID)
     host.type("systemctl restart cierzo-shutdown")
