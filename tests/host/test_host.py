@@ -312,7 +312,7 @@ def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
                    REPLICATION_SECONDS, "the host has found the pool",
                    lambda: host.short("agentctl plan /root/safe.yaml"), poll=3)
         wait_until(lambda: host.short(f"virsh domstate {VM}") == "running", REPLICATION_SECONDS,
-                   f"{VM} runs", host.log, poll=3)
+                   f"{VM} runs", host.log, poll=20)  # Ceph's tools need the only CPU.
         assert_confined(host)
         write(host, 7)
         [image] = [name for name in ceph.images() if VM in name]
