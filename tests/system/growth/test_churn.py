@@ -7,6 +7,7 @@ rules and replicas. -s shows the figures.
 
 import collections
 import contextlib
+import hashlib
 import json
 import os
 import pathlib
@@ -26,6 +27,8 @@ KIB, MIB = 1 << 10, 1 << 20
 # These fill up slowly to a fixed limit. A log of SQLite starts over after 4 MiB.
 LIMITS = {"events.db rows": 10_000, "audit.db rows": 10_000, "history bytes": MIB,
           "log bytes": 3 * 6 * MIB}
+# A VM's filter rules stay for five minutes after its start, and its metrics until the next sample.
+FILTER_SECONDS, METRICS_SECONDS = 300 + 10, 10 + 5
 
 
 @pytest.fixture(name="cluster", params=["test-driver", "qemu"])
@@ -70,25 +73,39 @@ def query(host, database, statement):
         return [row[0] for row in connection.execute(statement)]
 
 
-def listings(host):
-    """Maps each kind of object to those that the host has."""
+def recent_vms(deleted, seconds):
+    """The VMs that were deleted that recently. `deleted` maps their names to monotonic times."""
+    return [name for name, when in deleted.items() if time.monotonic() - when < seconds]
+
+
+def lines_without(text, words):
+    """The lines without any of these words. A chain or counter of nft goes with its first line."""
+    parts = re.findall(r"(?m)^\t\w.*\{\n(?:\t\t.*\n)*\t\}|^.+", text)
+    return [line for part in parts if not any(word in part.split("\n")[0] for word in words)
+            for line in part.splitlines() if not any(word in line for word in words)]
+
+
+def listings(host, deleted):
+    """Maps each kind of object to those that the host has, unless they have yet to expire."""
+    taps = [hashlib.sha256(name.encode()).hexdigest()[:10]
+            for name in recent_vms(deleted, FILTER_SECONDS)]
+    metrics = host.run("curl", "-fsS", "--unix-socket", SOCKET, "http://agent/metrics")
     return {
         "files": files_of(host),
         "catalog keys": query(host, "state.db",
                               "SELECT key FROM catalog WHERE key NOT LIKE 'history/%'"),
         "state keys": query(host, "state.db", "SELECT key FROM meta"),
         "commands": query(host, "state.db", "SELECT number FROM unfinished"),
-        "filter lines": host.run("nft", "list", "ruleset").splitlines(),
+        "filter lines": lines_without(host.run("nft", "list", "ruleset"), taps),
         "interfaces": json.loads(host.run("ip", "-json", "link")),
         "secrets": host.virsh("secret-list").splitlines(),
-        "metrics": host.run("curl", "-fsS", "--unix-socket", SOCKET,
-                            "http://agent/metrics").splitlines(),
+        "metrics": lines_without(metrics, recent_vms(deleted, METRICS_SECONDS)),
         "processes": host.processes(),
     }
 
 
-def measure(host):
-    sizes = {kind: len(found) for kind, found in listings(host).items()}
+def measure(host, deleted):
+    sizes = {kind: len(found) for kind, found in listings(host, deleted).items()}
     for name in ("agentd", "guard"):
         assert not host.daemons[name].ended(), f"{name} has ended on {host.name}"
         process = pathlib.Path(f"/proc/{host.daemons[name].pid}")
@@ -137,20 +154,22 @@ def find_growth(host, samples):
 
 
 def test_nothing_grows_with_new_resources(cluster):
-    samples = collections.defaultdict(list)
+    samples, deleted = collections.defaultdict(list), {}
     end, rounds = time.monotonic() + SECONDS, 0
     while time.monotonic() < end or rounds < ROUNDS_MIN:
         rounds += 1
         apply(cluster, rounds, "running", 160)
         apply(cluster, rounds, "running", 128)  # Less memory needs a restart.
+        names = [row["name"] for one in cluster.status()["resources"] for row in one["instances"]]
         apply(cluster, rounds, "absent", 128)
         cluster.wait_until(lambda: not cluster.status()["resources"], 120, "all are deleted")
+        deleted.update(dict.fromkeys(names, time.monotonic()))
         for host in cluster.hosts:
-            samples[host.name].append(measure(host))
+            samples[host.name].append(measure(host, deleted))
     print(f"{rounds} rounds")
     grown = [line for host in cluster.hosts for line in find_growth(host, samples[host.name])]
     # A name shows even a leak that happened only once. The first half had time to be cleaned up.
     left = [(host.name, kind, one) for host in cluster.hosts
-            for kind, found in listings(host).items() for one in found
+            for kind, found in listings(host, deleted).items() for one in found
             if (name := re.search(r"churn(\d{5})x", str(one))) and int(name[1]) <= rounds // 2]
     assert not grown + left, "\n".join(map(str, grown + left))
