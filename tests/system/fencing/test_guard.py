@@ -6,6 +6,7 @@ dead. When the host returns, VMs that have failed over are destroyed, and the ot
 The tests read the state of the QEMU processes in /proc, and use generous timeouts.
 """
 
+import re
 import signal
 import subprocess
 import sys
@@ -98,10 +99,16 @@ def test_an_isolated_host_pauses_its_vms_and_resumes_those_that_did_not_fail_ove
         finally:
             reconnect(running, victim)
         wait_resumed(running, pids["stay-node-1"])
+        renewed = ".".join(re.search(r'term="(\d+)" owner="(\d+)" sequence="(\d+)"',
+                                     victim.virsh("dumpxml", "stay-node-1")).groups())
+        assert renewed != incarnation, "the VM runs with its old incarnation"
         running.wait_until(lambda: not lives(pids["move-node-1"]), TIMEOUT,
                            "the old VM is destroyed")
         wait_for_state(running, "stay", "running")
-        assert instances(running, "stay")["stay-node-1"]["incarnation"] != incarnation
+        # The host reports the end of the pause at once, and the metadata with its next poll.
+        running.wait_until(
+            lambda: instances(running, "stay")["stay-node-1"]["incarnation"] == renewed, TIMEOUT,
+            "the status shows the new incarnation")
         assert qemu_pids_on(victim) == {name: pids[name]
                                         for name in ("stay-node-1", "island-node-1")}
 
