@@ -53,8 +53,10 @@ std::vector<std::string> find_unsafe_protection_changes(const DesiredResource& b
                                                         const ClusterState& cluster, bool new_disks,
                                                         const Places& places) {
   std::vector<std::string> errors;
-  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent)
-    return errors;
+  // A deletion gives up the disks. Its VMs may run on a host that is cut off, so they keep their
+  // fencing.
+  const bool keeps_disks = !new_disks && before.resource->ensure != Ensure::absent &&
+                           after.resource->ensure != Ensure::absent;
   std::map<InstanceName, const Instance*> earlier;
   for (const Instance* one : before.instances_and_surplus()) earlier[one->name] = one;
   std::unique_ptr<StateIndex> index;  // Few changes need it.
@@ -72,8 +74,8 @@ std::vector<std::string> find_unsafe_protection_changes(const DesiredResource& b
       if (!index) index = std::make_unique<StateIndex>(cluster);
       report(changes_isolation ? "on_isolation" : "disk", why_fencing_is_fixed(*was, *now, *index));
     }
-    if (new_disks || was->stateful || !has_local_data(*now) || before.surplus.contains(was->name))
-      continue;
+    if (!keeps_disks || was->stateful || !has_local_data(*now)) continue;
+    if (before.surplus.contains(was->name)) continue;
     if (!index) index = std::make_unique<StateIndex>(cluster);
     if (const HostView* host = find_unlisted_host(*was, cluster, *index)) {
       report("stateful", "while its disk may be on " + host->name +

@@ -310,6 +310,24 @@ TEST_F(ProtectionChanges, OnIsolationChangesOnlyWhileNoVmCanHaveTheOldValue) {
             "agentctl stop shop");
 }
 
+TEST_F(ProtectionChanges, ADeletionDoesNotFreeOnIsolationWhileTheVmMayRun) {
+  const auto delete_resource = [this] {
+    Resource deleted = *stored_->resource;
+    deleted.ensure = Ensure::absent;
+    store(deleted);
+  };
+  lose_unreported_host();
+  apply("disk: local", ", on_isolation: ignore");
+  const auto running = stored_;
+  delete_resource();
+  EXPECT_EQ(refusal(), "");
+  apply("disk: local");
+  EXPECT_TRUE(refusal().ends_with("agentctl host confirm-lost node3")) << refusal();
+  delete_resource();
+  before_ = running;  // One manifest has both `ensure: absent` and the other value.
+  EXPECT_TRUE(refusal().ends_with("agentctl host confirm-lost node3")) << refusal();
+}
+
 TEST_F(ProtectionChanges, OnlyAVmWithExternalDisksMustStopToBecomeLocal) {
   apply();
   apply("disk: local");
