@@ -24,17 +24,25 @@ fi
 )sh";
 
 // A `start` that has failed may rely on a running service, which it finds after any other boot. The
-// next attempt gets that service, but only the guest itself can connect to it.
+// next attempt gets that service, but only the guest itself can connect to it. If the failure had
+// another cause, that filter can keep the service from its peers. Every fifth attempt therefore
+// begins like the first. The others leave a slow service the time to come up.
 constexpr std::string_view offer_part = R"sh(if [ -n "$held_units" ]; then
   : >/run/cierzo/units-may-start
-  [ ! -e "/run/cierzo/${fact##*/}.tried" ] || [ -s "$fact" ] || for unit in $held_units; do
-    [ "${unit##*.} $(systemctl is-active "$unit")" = "service inactive" ] || continue
-    mkdir -p "/run/systemd/system/$unit.d" &&
-      printf '[Service]\nIPAddressDeny=any\nIPAddressAllow=\nIPAddressAllow=localhost %s\n' \
-        "$(hostname -I)" >"/run/systemd/system/$unit.d/cierzo-local.conf" &&
-      systemctl daemon-reload && systemctl start "$unit"
+  attempts_file=/run/cierzo/${fact##*/}.tried attempts=0
+  [ ! -s "$attempts_file" ] || read -r attempts <"$attempts_file"
+  [ "$attempts" = 0 ] || [ -s "$fact" ] || for unit in $held_units; do
+    filter=/run/systemd/system/$unit.d/cierzo-local.conf
+    if [ $((attempts % 5)) = 0 ]; then
+      [ -e "$filter" ] && systemctl stop "$unit" && rm "$filter" && systemctl daemon-reload
+    elif [ "${unit##*.} $(systemctl is-active "$unit")" = "service inactive" ]; then
+      mkdir -p "${filter%/*}" &&
+        printf '[Service]\nIPAddressDeny=any\nIPAddressAllow=\nIPAddressAllow=localhost %s\n' \
+          "$(hostname -I)" >"$filter" &&
+        systemctl daemon-reload && systemctl start "$unit"
+    fi
   done
-  : >"/run/cierzo/${fact##*/}.tried"
+  echo $((attempts + 1)) >"$attempts_file"
 fi
 )sh";
 

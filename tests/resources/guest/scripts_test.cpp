@@ -461,6 +461,29 @@ systemctl() { [ $1 != start ] || echo $3 >>/run/started; }
   EXPECT_EQ(read("run/started"), "db.service\n");
 }
 
+TEST_P(Sandbox, a_start_that_keeps_failing_gets_its_service_without_the_filter_again) {
+  const std::string fakes = R"sh(systemctl() {
+  case $1 in
+    start) echo active >/run/state ;;
+    stop) echo inactive >/run/state ;;
+    is-active) cat /run/state ;;
+  esac
+}
+)sh";
+  const RunScript failing = start(
+      "cat /run/state >>/run/seen; ls /run/systemd/system/db.service.d >>/run/seen; false", "d1");
+  fs::create_directories(directory_ / "lib/cierzo");
+  fs::create_directories(directory_ / "run/systemd/system/db.service.d");
+  write("lib/cierzo/held-units", "db.service\n");
+  write("run/state", "inactive\n");
+  for (int attempt = 1; attempt <= 7; ++attempt) {
+    write("run/seen", "");
+    EXPECT_EQ(run(fakes + role_script(failing)), 1) << printed_;
+    const bool is_held = attempt == 1 || attempt == 6;
+    EXPECT_EQ(read("run/seen"), is_held ? "inactive\n" : "active\ncierzo-local.conf\n") << attempt;
+  }
+}
+
 TEST_P(Sandbox, only_a_takeover_restarts_the_dhcp_client_of_the_guest) {
   const Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1", NetworkBy::image};
   // The pipe ends only with the background process.
