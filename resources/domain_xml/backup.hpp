@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "resources/model/vm_metadata.hpp"
 
@@ -28,20 +29,18 @@ using BackupTargets = std::map<std::string, BackupTarget>;  // By volume; "" is 
 [[nodiscard]] std::string backup_job_xml(const BackupTargets& targets, const std::string& socket,
                                          const std::string& scratch_directory);
 
+// The file name of an image or a disk must not look like that of a scratch file.
+inline constexpr std::string_view scratch_file_prefix = "/cierzo@scratch-";
+
 // Returns the end of the path of a disk's scratch file, below the `scratch_directory` of
 // backup_job_xml().
 [[nodiscard]] inline std::string scratch_file_suffix(const BackupTarget& target) {
-  return "/scratch-" + target.device + ".qcow2";
+  return std::string(scratch_file_prefix) + target.device + ".qcow2";
 }
 
 // True when the text, such as QEMU's name of a file, contains a scratch_file_suffix().
 [[nodiscard]] inline bool names_scratch_file(const std::string& text) {
-  const std::string prefix = "/scratch-";
-  for (auto at = text.find(prefix); at != text.npos; at = text.find(prefix, at + 1)) {
-    const auto end = text.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at + prefix.size());
-    if (end != text.npos && text.substr(end).starts_with(".qcow2")) return true;
-  }
-  return false;
+  return text.find(scratch_file_prefix) != std::string::npos;
 }
 
 struct Isolation {

@@ -155,6 +155,7 @@ TEST(ScratchFiles, are_told_from_external_snapshots) {
   target.device = "vdb";
   EXPECT_TRUE(names_scratch_file("/mnt/scratch-ssd/work" + scratch_file_suffix(target)));
   EXPECT_FALSE(names_scratch_file("/mnt/scratch-ssd/scratch-db-1.qcow2"));
+  EXPECT_FALSE(names_scratch_file("/var/lib/cierzo/images/scratch-base.qcow2"));
 }
 
 }  // namespace
