@@ -20,6 +20,7 @@ def measure_fixture(tmp_path, monkeypatch):
     (tmp_path / "fake").write_text('read -r line <"$0.in" && sed -i 1d "$0.in" && echo "$line"\n',
                                    encoding="utf-8")
     report.RESULTS, report.environment, report.busy_percent = tmp_path, lambda _: {}, lambda: 0
+    report.DOCUMENT = tmp_path / "performance.md"
     report.output_of = lambda *_: "abc"
     monkeypatch.setattr(report.os, "sync", lambda: None)
     report.SECTIONS = {"fake": report.Section(
@@ -47,3 +48,11 @@ def test_a_figure_says_that_a_run_lacks_it(measure):
     _, page = measure(2, {"s": 4})
     assert "| 4.0 (1 of 2 runs) s | at most 3: **missed** |" in page
     assert "Attempt 1 did not measure disk (it hung)." in page
+
+
+def test_a_published_section_stays_until_a_run_replaces_it(measure, tmp_path):
+    (tmp_path / "performance.md").write_text("# Performance\n\n## Fake\n\n| stall | 7 s |\n",
+                                             encoding="utf-8")
+    assert measure(1)[1].endswith("\n\n## Fake\n\n| stall | 7 s |")  # The run has failed.
+    _, page = measure(1, {"s": 4})
+    assert "| 4.0 s |" in page and "| 7 s |" not in page
