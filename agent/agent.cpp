@@ -275,7 +275,8 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
     if (leader != nullptr) leader->handle_command_result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
-    if (node_.leader() && node_.leader()->owner == from) take_shared_state(request->shared);
+    if (node_.leader_term() && node_.leader_term()->owner == from)
+      take_shared_state(request->shared);
     worker_.set_imported_originals(request->originals);
     worker_.storage().set_questions(*request);
     reports_.send_to(from);
@@ -296,7 +297,7 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* job = std::get_if<JobMessage>(&message)) {
     if (leader != nullptr) leader->jobs().received(from, *job);
     if (deps_.tasks != nullptr) deps_.tasks->receive_signal(from, *job);
-    if (!node_.leader() || node_.leader()->owner != from) return;
+    if (!node_.leader_term() || node_.leader_term()->owner != from) return;
     if (deps_.tasks != nullptr) deps_.tasks->received(from, *job);
     answer_upgrade_order(deps_.executor, deps_.network, deps_.upgrade, from, *job);
   } else if (const auto* question = std::get_if<UsageQuestion>(&message)) {
@@ -312,7 +313,8 @@ void Agent::received(HostId from, PeerMessage message) {
     if (worker_.cannot_fence_hung_vms() && reach->kind != ReachMessage::Kind::pong) return;
     reach_.received(from, *reach, !safe_mode_->is_on(now()));
   } else if (const auto* test = std::get_if<AddressTest>(&message)) {
-    if (node_.leader() && node_.leader()->owner == from) address_tester_.received(from, *test);
+    if (node_.leader_term() && node_.leader_term()->owner == from)
+      address_tester_.received(from, *test);
   } else if (const auto* tested = std::get_if<AddressTested>(&message)) {
     address_tester_.received(from, *tested);
   }

@@ -229,7 +229,7 @@ std::string ApiBackend::explain_no_leader() const {
 api::HostProblem ApiBackend::problem() const {
   if (parts_.stop->in_progress())
     return {"the agent is shutting down", "start it again: systemctl start agentd"};
-  if (!node_.leader()) {
+  if (!node_.leader_term()) {
     return {"no leader: " + explain_no_leader(),
             "check which hosts are reachable: agentctl host list"};
   }

@@ -44,7 +44,7 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
       : parts_(parts), config_(parts.config), node_(parts.election.node()) {}
 
   Leader* active_leader() const override { return parts_.leadership.active_leader(); }
-  std::optional<Term> leader_term() const override { return node_.leader(); }
+  std::optional<Term> leader_term() const override { return node_.leader_term(); }
   std::optional<election::HeartbeatStamp> last_heartbeat() const override {
     return node_.last_heartbeat();
   }

@@ -19,7 +19,7 @@ void ReportPublisher::publish_if_clock_changed() {
   const Duration age = executor_.now() - sent_at_;
   const std::int64_t jump = wall_seconds_() - sent_wall_seconds_ - age / std::chrono::seconds(1);
   const bool is_outdated = std::abs(jump) > clock_tolerance / 3 || age > std::chrono::minutes(10);
-  if (sent_ > 0 && is_outdated && election_.node().leader()) publish();
+  if (sent_ > 0 && is_outdated && election_.node().leader_term()) publish();
 }
 
 void ReportPublisher::set_health(const AgentHealth& health) {
@@ -34,7 +34,7 @@ void ReportPublisher::update(bool even_if_unchanged) {
   if (report.digest == digest_ && !even_if_unchanged) return;
   digest_ = report.digest;
   election_.set_inventory_digest(digest_);
-  if (const auto leader = node.leader()) send(leader->owner, std::move(report));
+  if (const auto leader = node.leader_term()) send(leader->owner, std::move(report));
 }
 
 Report ReportPublisher::current_report() const {

@@ -333,7 +333,7 @@ Role Node::role() const {
   return s.last_now < s.may_vote_from() ? Role::waiting : Role::follower;
 }
 
-std::optional<Term> Node::leader() const { return state_->known_leader; }
+std::optional<Term> Node::leader_term() const { return state_->known_leader; }
 Term Node::term() const { return std::max(state_->record.promised, state_->record.last_led); }
 bool Node::has_leader_lease(Time now) const { return state_->has_leader_lease(now); }
 bool Node::is_ready_to_lead(Time now) const {

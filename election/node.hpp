@@ -295,13 +295,13 @@ class Node {
 
   // ---- Leadership
   Role role() const;
-  std::optional<Term> leader() const;  // The leader's term, as far as this host knows.
-  Term term() const;                   // The highest term promised or seen in a heartbeat.
+  std::optional<Term> leader_term() const;  // As far as this host knows.
+  Term term() const;                        // The highest term promised or seen in a heartbeat.
   // Call it with a fresh clock. (rule 10: leader lease check)
   bool has_leader_lease(Time now) const;
   bool is_ready_to_lead(Time now) const;  // Has the lease and the catalog. (rule 5: taking office)
   Time leader_lease_until() const;        // Zero unless this host leads.
-  // The newest heartbeat of leader(), if that is another host.
+  // The newest heartbeat of leader_term(), if that is another host.
   std::optional<HeartbeatStamp> last_heartbeat() const;
   // Returns the age of one of this leader's heartbeats, or nothing if it is not from this term.
   std::optional<Duration> age_of(const HeartbeatStamp& beat, Time now) const;

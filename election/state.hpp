@@ -195,7 +195,7 @@ struct Node::State {
   void on(Time now, HostId from, const Answer& message);
   void on(Time now, HostId from, const Accept& message);
   void on(Time now, HostId from, const Refuse& message);
-  Accept own_accept(const Stamp& peer_version) const;
+  Accept make_accept_message(const Stamp& peer_version) const;
   bool is_accepted_by(HostId from) const;
   void check_elected(Time now);
   void repeat_coordinator(Time now);

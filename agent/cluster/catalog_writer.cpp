@@ -150,7 +150,7 @@ election::FencingRecord ReplicatedCatalogWriter::fencing_record(HostId host, boo
   const election::HostStatus status = node_.host(host, executor_.now());
   election::FencingRecord record;
   record.fenced = fenced;
-  record.term = node_.leader().value_or(Term{});
+  record.term = node_.leader_term().value_or(Term{});
   record.seq = status.seen ? status.seq : 0;
   record.boot = status.stamp.boot;
   record.state_id = status.state_id;

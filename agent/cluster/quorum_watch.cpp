@@ -14,10 +14,10 @@ constexpr int leases_to_remember_quorum_loss = 4;
 
 void QuorumWatch::observe(const election::Node& node, Time now) {
   const Duration lease = node.timing().leader_lease;
-  if (node.leader()) {
+  if (node.leader_term()) {
     // If the term has outlasted the silence, only this host was cut off.
-    if (leaderless_since_ && *node.leader() == last_leader_) is_lost_ = false;
-    last_leader_ = *node.leader();
+    if (leaderless_since_ && *node.leader_term() == last_leader_) is_lost_ = false;
+    last_leader_ = *node.leader_term();
     leaderless_since_.reset();
     const bool is_recovering = node.has_leader_lease(now) && !node.is_ready_to_lead(now);
     if (!is_recovering && std::exchange(is_lost_, false))

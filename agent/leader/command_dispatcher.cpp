@@ -195,7 +195,7 @@ void CommandDispatcher::resend_lost_commands() {
   }
 }
 
-void CommandDispatcher::observe(ClusterState& cluster) const {
+void CommandDispatcher::fill_cluster_state(ClusterState& cluster) const {
   cluster.action_failures = failures_;
   cluster.in_flight.clear();
   for (HostView& host : cluster.hosts) {  // A removed host will never answer.

@@ -29,7 +29,7 @@ class CommandDispatcher {
   // left to the next plan, so that the heartbeats need not wait.
   [[nodiscard]] bool dispatch(const Plan& plan);
   // Fills in the commands in flight and the recent failures. `cluster.hosts` must be set.
-  void observe(ClusterState& cluster) const;
+  void fill_cluster_state(ClusterState& cluster) const;
   void expire_old_failures();
 
   // Drops the commands that the report shows as finished.

@@ -23,7 +23,7 @@ class Controller {
   virtual void before_plan() {}
   // Adds the controller's knowledge to the planner's input, also for dry runs. The hosts and the
   // desired resources are filled in already.
-  virtual void observe(ClusterState& /*cluster*/) const {}
+  virtual void fill_cluster_state(ClusterState& /*cluster*/) const {}
   // Called before the plan's commands are sent. A write would delay the plan's disk records.
   virtual void before_dispatch(const ClusterState& /*cluster*/, const Plan& /*plan*/) {}
   // Called after the plan's commands were sent.

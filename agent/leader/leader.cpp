@@ -322,7 +322,7 @@ ClusterState Leader::cluster() const {
   ClusterState cluster;
   cluster.desired = desired_.list();  // Sorted by name.
   cluster.disk_records = desired_.disk_records();
-  observe(cluster);
+  fill_cluster_state(cluster);
   return cluster;
 }
 
@@ -333,7 +333,7 @@ ClusterState Leader::snapshot() const {
 }
 
 // Fills in everything but the desired resources and the disk records.
-void Leader::observe(ClusterState& cluster) const {
+void Leader::fill_cluster_state(ClusterState& cluster) const {
   cluster.now = now();
   cluster.unreadable = desired_.unreadable();
   cluster.quarantined = desired_.quarantined();
@@ -353,15 +353,15 @@ void Leader::observe(ClusterState& cluster) const {
     mark_cut_off_gateways(cluster.hosts, *networks);
   cluster.observed = inventory_.observed(hosts);
   cluster.host_faults = find_disk_faults(cluster.hosts);
-  dispatcher_.observe(cluster);
-  for (const auto& [controller, mode] : controllers_) controller->observe(cluster);
+  dispatcher_.fill_cluster_state(cluster);
+  for (const auto& [controller, mode] : controllers_) controller->fill_cluster_state(cluster);
   replace_former_names(cluster);
 }
 
 MassFailure Leader::mass_failure() const {
   ClusterState seen;
   seen.hosts = inventory_.views(deps_.election.usable_hosts());
-  maintenance_->observe(seen);
+  maintenance_->fill_cluster_state(seen);
   return cierzo::assess_mass_failure(seen.hosts, config_.mass_failure_share);
 }
 

@@ -172,7 +172,7 @@ class Leader {
   void update_images_wanted();
   void publish_shared_state();
   void request_report(HostId host);
-  void observe(ClusterState& cluster) const;
+  void fill_cluster_state(ClusterState& cluster) const;
   void converge();
   void finish_plan(PlanRound& round, const std::optional<InternalError>& error);
   void execute_plan(PlanRound& round);

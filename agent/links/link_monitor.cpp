@@ -32,7 +32,7 @@ bool has_failed_link(const PeerLinks& peer) {
 
 void LinkMonitor::tick() {
   const election::Member* own = node_.members().find(self_);
-  const auto leader = node_.leader();
+  const auto leader = node_.leader_term();
   const bool leads = leader && leader->owner == self_;
   const Time now = executor_.now();
   if (leader && own != nullptr && !own->more_addresses.empty()) {

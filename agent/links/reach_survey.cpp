@@ -17,7 +17,7 @@ void ReachSurvey::ask(const std::set<HostId>& hosts) {
 void ReachSurvey::received(HostId from, const ReachMessage& message, bool fit_to_lead) {
   switch (message.kind) {
     case ReachMessage::Kind::question:
-      if (!fit_to_lead || !node_.leader() || node_.leader()->owner != from) return;
+      if (!fit_to_lead || !node_.leader_term() || node_.leader_term()->owner != from) return;
       question_ = message;
       asker_ = from;
       for (const HostId host : message.hosts) ping(host);

@@ -86,7 +86,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   Exposition out;
   const double remaining = lease_seconds_left();
   const bool leads = leader != nullptr;
-  const auto term = node_.leader();
+  const auto term = node_.leader_term();
   out.family("build_info", "gauge", "Always 1. The label is the agent's version.");
   out.sample(1, {{"version", CIERZO_VERSION}});
   out.gauge("leader", "1 if this host is the leader, otherwise 0.", leads ? 1 : 0);

@@ -71,12 +71,12 @@ void Node::State::begin_candidacy(Time now) {
                         {},
                         std::move(responsive)};
   grant = {term, std::max(lead ? lead->leader_lease.expiry() : Time{}, candidacy->deadline)};
-  candidacy->accepts[config.self] = own_accept(members.version());
+  candidacy->accepts[config.self] = make_accept_message(members.version());
   send_to_voters(Coordinator{term, timing, configuration(members.version())});
   check_elected(now);
 }
 
-Accept Node::State::own_accept(const Stamp& peer_version) const {
+Accept Node::State::make_accept_message(const Stamp& peer_version) const {
   return {record.promised, catalog.stamp,
           record.last_led, record.promised_before,
           record.longest,  configuration(peer_version),

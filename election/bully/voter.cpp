@@ -70,7 +70,7 @@ void Node::State::on(Time now, HostId from, const Coordinator& message) {
   if (record.longest.include(message.timing)) record_changed = true;
   extend_grant(now, message.term, message.timing.leader_lease);
   stop_suspecting();
-  send(from, own_accept(message.members.version));
+  send(from, make_accept_message(message.members.version));
 }
 
 void Node::State::refuse(Time now, HostId to, Term term) {

@@ -1,5 +1,6 @@
 // Tests cluster recovery on single nodes: refusals, catalog entries, and hosts that are called to
-// join (rule 22). tests/simulation/cluster/directed.cpp tests whole clusters.
+// join (rule 22: bootstrap and recovery). tests/simulation/cluster/directed.cpp tests whole
+// clusters.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -96,7 +97,8 @@ TEST(RecoveryTest, KeepsWitnessesAndClearsSettledRecords) {
 }
 
 // A host that is added after a recovery may have belonged to the former cluster and may run any VM.
-// In other clusters, a new host is known to be empty. (rules 14, 22)
+// In other clusters, a new host is known to be empty.
+// (rule 14: lost and stopped hosts; rule 22: bootstrap and recovery)
 TEST(RecoveryTest, AddedHostIsUnjoinedOnlyAfterARecovery) {
   const auto records_of_added = [](Node& leads, Time now, std::vector<Member> members) {
     members.push_back(voters({4}).front());
@@ -161,14 +163,14 @@ TEST(RecoveryTest, CalledHostStopsVotingAndKeepsItsTerms) {
   for (; now < started + 1900ms; now += 100ms) {
     (void)called->step(now, n1, {"new", call});
     (void)called->tick(now);
-    EXPECT_FALSE(called->leader()) << "a called host must not stand";
+    EXPECT_FALSE(called->leader_term()) << "a called host must not stand";
   }
   for (; now < started + 6s; now += 10ms) (void)called->tick(now);
-  ASSERT_TRUE(called->leader()) << "the calls have ended";
-  EXPECT_LT(called->leader()->counter, 1'000'000U);
+  ASSERT_TRUE(called->leader_term()) << "the calls have ended";
+  EXPECT_LT(called->leader_term()->counter, 1'000'000U);
   (void)called->step(now, n1, {"new", call});
   EXPECT_EQ(called->record().cluster, "former") << "a leader ignores calls";
-  EXPECT_TRUE(called->leader());
+  EXPECT_TRUE(called->leader_term());
 }
 
 TEST(RecoveryTest, CalledHostJoinsAfterAHostLeaseWithoutALeader) {
@@ -183,7 +185,7 @@ TEST(RecoveryTest, CalledHostJoinsAfterAHostLeaseWithoutALeader) {
   EXPECT_FALSE(called->record().votes);
 }
 
-// Rule 10: a leader's heartbeat bounds the age of a forwarded request.
+// Rule 10 (leader lease check): a leader's heartbeat bounds the age of a forwarded request.
 TEST(HeartbeatStampTest, FollowerKeepsTheNewestAndOnlyTheLeaderKnowsItsAge) {
   const Members members(voters({1, 2, 3}));
   auto led = node(n2, members);
@@ -205,7 +207,7 @@ TEST(HeartbeatStampTest, FollowerKeepsTheNewestAndOnlyTheLeaderKnowsItsAge) {
   Time now = later;
   for (int i = 0; i < 100 && !leads->has_leader_lease(now); ++i) (void)leads->tick(now += 100ms);
   ASSERT_TRUE(leads->has_leader_lease(now));
-  const Term own = *leads->leader();
+  const Term own = *leads->leader_term();
   EXPECT_FALSE(leads->last_heartbeat());
   EXPECT_EQ(leads->age_of({own, now - 3s}, now), Duration(3s));
   EXPECT_FALSE(leads->age_of({own, now + 1ns}, now)) << "never sent";
@@ -242,7 +244,7 @@ TEST(RecoveryTest, HostWithALeaderIgnoresTheRivalClusterForGood) {
   (void)led->step(now, n1, {"former", Coordinator{{9, n1}, default_timing(), {}}});
   const BootTime recent{"boot", now - 50ms};
   (void)led->step(now, n1, {"former", Heartbeat{{9, n1}, 1, recent, {}, default_timing()}});
-  ASSERT_TRUE(led->leader());
+  ASSERT_TRUE(led->leader_term());
   const MembersNews call{{1'000'003, n3}, {}, {"former"}};
   const Output result = led->step(now, n3, {"new", call});
   ASSERT_TRUE(result.persist.record) << "the rival is stored first";

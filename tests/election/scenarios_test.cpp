@@ -97,7 +97,7 @@ class Scenario {
         continue;
       }
       const Node& node = sim_->node(member.id);
-      const auto leader = node.leader();
+      const auto leader = node.leader_term();
       text += node.role() == Role::stateless      ? "no state"
               : sim_->has_leader_lease(member.id) ? "leads"
               : leader ? "follows node" + std::to_string(leader->owner.value)

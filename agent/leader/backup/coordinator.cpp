@@ -208,7 +208,7 @@ void BackupCoordinator::describe(const jobs::Job& job, api::JobRow& row) const {
   row.set_read_bytes(api::to_number(job.backup().read_bytes()));
 }
 
-void BackupCoordinator::observe(ClusterState& cluster) const {
+void BackupCoordinator::fill_cluster_state(ClusterState& cluster) const {
   cluster.backing_up.clear();
   for (const auto& [id, job] : jobs_.records()) {
     if (job.kind() == jobs::BACKUP && job.state() == jobs::RUNNING)

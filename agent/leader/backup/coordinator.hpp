@@ -16,7 +16,7 @@ class BackupCoordinator final : public JobKind {
   using JobKind::JobKind;
 
   void catalog_changed(const election::Catalog& catalog) override;
-  void observe(ClusterState& cluster) const override;
+  void fill_cluster_state(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
   void begin_round(JobRound& round) override;
   void advance(JobRound& round, jobs::Job job) override;

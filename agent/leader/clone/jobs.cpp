@@ -40,7 +40,7 @@ class CloneJobs final : public JobKind {
 
   // Whoever starts the copy, none of its VMs runs before the job has ended.
   // (rule C2: no start during a clone)
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     for (const auto& [id, job] : jobs_.records()) {
       const DesiredResource* copy =
           job.has_clone() && !has_ended(job.state()) ? find_copy(job) : nullptr;

@@ -66,7 +66,7 @@ class CloudController final : public Controller {
 
   // The planner acts on a change only once it is stored. A new launch counts at once, or the
   // instance could meanwhile be started on a host.
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     if (is_unused(stored_) && is_unused(cluster.cloud)) return;
     CloudState& state = cluster.cloud = stored_;
     for (const auto& [name, change] : changes_) {

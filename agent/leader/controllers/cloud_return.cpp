@@ -34,7 +34,7 @@ class CloudReturnController final : public Controller {
     may_stop_.clear();  // The change may need the capacity.
   }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     cluster.cloud.returning.clear();
     for (const auto& [name, token] : tokens_)
       cluster.cloud.returning[name] = may_stop_.contains(name);

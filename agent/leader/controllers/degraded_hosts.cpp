@@ -28,7 +28,7 @@ class DegradedHostsController final : public Controller {
                          degraded_records(catalog, was_degraded_prefix), context_.now());
   }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     for (HostView& host : cluster.hosts) {
       const DegradedRecord* record = find_value(policy_.degraded(), host.id);
       if (record == nullptr) continue;

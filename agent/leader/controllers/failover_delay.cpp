@@ -21,7 +21,7 @@ class FailoverDelayController final : public Controller {
  public:
   explicit FailoverDelayController(const ControllerContext& context) : context_(context) {}
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     const election::Timing& timing = context_.node.timing();
     cluster.failover_delay = timing.failover_delay;
     for (HostView& host : cluster.hosts) {
@@ -95,7 +95,7 @@ class QuorumGraceController final : public Controller {
 
   void before_plan() override { forget_settled_hosts(); }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     if (grace_.missing.empty()) return;
     cluster.quorum_grace = grace_;
     // After a power cut there is no paused VM to wait for, and the boot grace period applies.

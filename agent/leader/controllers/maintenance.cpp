@@ -16,7 +16,7 @@ constexpr Duration network_recovery_time = std::chrono::seconds(20);
 
 }  // namespace
 
-void MaintenanceController::observe(ClusterState& cluster) const {
+void MaintenanceController::fill_cluster_state(ClusterState& cluster) const {
   const HostMaintenance& declared = desired_.maintenance();
   cluster.maintenance = declared.maintenance.contains(HostId{});
   cluster.network_maintenance =

@@ -20,7 +20,7 @@ class MaintenanceController final : public Controller {
 
   void catalog_changed(const election::Catalog& catalog) override;
   void before_plan() override;
-  void observe(ClusterState& cluster) const override;
+  void fill_cluster_state(ClusterState& cluster) const override;
 
   // See Leader::maintenance_left().
   [[nodiscard]] Duration time_left(HostId host) const;

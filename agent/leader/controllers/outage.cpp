@@ -30,7 +30,7 @@ class OutageController final : public Controller {
     if (!record.missing.empty()) grace_end_ = context.now() + record.left;
   }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     cluster.outage.reset();
     const auto is_lost = [](const HostView& host) { return host.state == HostState::lost; };
     if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), is_lost)) return;

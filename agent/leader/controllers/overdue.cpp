@@ -8,7 +8,9 @@ namespace {
 
 class OverdueController final : public Controller {
  public:
-  void observe(ClusterState& cluster) const override { cluster.overdue = overdue_.at(cluster.now); }
+  void fill_cluster_state(ClusterState& cluster) const override {
+    cluster.overdue = overdue_.at(cluster.now);
+  }
 
   void after_status(const ClusterState& cluster, const Plan& /*plan*/,
                     const std::vector<ResourceStatus>& status) override {

@@ -15,7 +15,7 @@ class PathFaultsController final : public Controller {
     if (std::exchange(kinds_, kinds) != kinds) leader_.converge_soon();
   }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     cluster.host_faults.insert(faults_.begin(), faults_.end());
   }
 

@@ -20,7 +20,7 @@ class PlatformController final : public Controller {
                   .value_or(PlatformRecord{});
   }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     apply_recorded_platforms(stored_, cluster.hosts);
   }
 

@@ -36,7 +36,7 @@ class RecoveryTimesController final : public Controller {
     history_ = std::make_shared<RecoveryHistory>(std::move(history));
   }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     const election::Timing& timing = context_.node.timing();
     const Duration guard_delay = timing.plus_drift(timing.guard_delay);
     cluster.recovery_history = history_;

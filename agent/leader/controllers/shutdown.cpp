@@ -40,7 +40,7 @@ class ShutdownController final : public Controller {
 
   void before_plan() override { update(); }
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     cluster.shutting_down = leader_.desired().maintenance().cluster_shutdown.has_value();
     cluster.losing_quorum = is_losing_quorum();
     for (HostView& host : cluster.hosts) {

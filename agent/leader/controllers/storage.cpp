@@ -48,7 +48,7 @@ void StorageController::before_plan() {
   if (!probed_sources_.empty() || !probed_requirements_.empty()) refresh_questions();
 }
 
-void StorageController::observe(ClusterState& cluster) const {
+void StorageController::fill_cluster_state(ClusterState& cluster) const {
   cluster.storage_awaited = sources_;
   cluster.requirements_awaited = requirements_;
   cluster.cut_from_ceph = cut_from_ceph_;

@@ -22,13 +22,13 @@ class StorageController final : public Controller {
 
   void catalog_changed(const election::Catalog& catalog) override;
   void before_plan() override;
-  void observe(ClusterState& cluster) const override;
+  void fill_cluster_state(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
 
   // Makes the hosts report on these sources and requirements for a minute. Returns true while their
   // answers are worth waiting for, which is 1.5 s after one of them was first added.
   bool add_temporary_questions(const HostQuestions& questions);
-  // Returns a request with only `storage`, `marked` and `requirements`.
+  // Returns the part of a report request that asks the hosts about storage and requirements.
   [[nodiscard]] ReportRequest make_request() const;
   // Returns whether the report answers exactly the current questions.
   [[nodiscard]] bool is_answered_by(const Report& report) const;
@@ -42,8 +42,8 @@ class StorageController final : public Controller {
   // When a request first named each source and requirement.
   std::map<std::string, Time> probed_sources_;
   std::map<Requirement, Time> probed_requirements_;
-  // The sources and requirements that the hosts must report on now, with the times that observe()
-  // copies to ClusterState.
+  // The sources and requirements that the hosts must report on now, with the times that
+  // fill_cluster_state() copies to ClusterState.
   std::map<std::string, Time> sources_;
   std::map<Requirement, Time> requirements_;
   std::map<HostId, Time> cut_from_ceph_;  // ClusterState::cut_from_ceph

@@ -80,8 +80,8 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
   if (!records_.empty()) advance_soon();
 }
 
-void JobCoordinator::observe(ClusterState& cluster) const {
-  for (const auto& [details, kind] : kinds_) kind->observe(cluster);
+void JobCoordinator::fill_cluster_state(ClusterState& cluster) const {
+  for (const auto& [details, kind] : kinds_) kind->fill_cluster_state(cluster);
 }
 
 void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {

@@ -85,7 +85,7 @@ class JobCoordinator final : public Controller {
   ~JobCoordinator() override;
 
   void catalog_changed(const election::Catalog& catalog) override;
-  void observe(ClusterState& cluster) const override;
+  void fill_cluster_state(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
   void after_status(const ClusterState& cluster, const Plan& plan,
                     const std::vector<ResourceStatus>& status) override;

@@ -47,7 +47,7 @@ class DrillJobs final : public JobKind {
   using JobKind::JobKind;
 
   // A request for one instance has precedence.
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     const jobs::Job* job = find_open_drill();
     if (!job) return;
     const bool may_kill = jobs_.cancel_reason(*job).empty() &&

@@ -88,7 +88,7 @@ class ImageJobs final : public JobKind {
  public:
   using JobKind::JobKind;
 
-  void observe(ClusterState& cluster) const override;
+  void fill_cluster_state(ClusterState& cluster) const override;
   void advance(JobRound& round, jobs::Job job) override;
   void end_round(JobRound& round) override;
   void announce_end(const jobs::Job& job) const override;
@@ -96,7 +96,7 @@ class ImageJobs final : public JobKind {
 };
 
 // An image counts as deleted as soon as its job is stored, so no new disk is based on it.
-void ImageJobs::observe(ClusterState& cluster) const {
+void ImageJobs::fill_cluster_state(ClusterState& cluster) const {
   for (const auto& [id, job] : jobs_.records()) {
     if (job.kind() != jobs::IMAGE_DELETE ||
         (job.state() != jobs::WAITING && job.state() != jobs::RUNNING))

@@ -232,7 +232,7 @@ class InstanceJobs final : public JobKind {
  public:
   using JobKind::JobKind;
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     cluster.requests = open_requests(jobs_.records());
   }
 

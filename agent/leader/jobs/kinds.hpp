@@ -17,7 +17,8 @@ namespace api {
 class JobRow;
 }
 
-// The coordinator passes on catalog_changed(), observe() and the calls that follow a plan.
+// The coordinator passes on catalog_changed(), fill_cluster_state() and the calls that follow a
+// plan.
 class JobKind : public Controller {
  public:
   JobKind(JobCoordinator& coordinator, const JobDependencies& dependencies)

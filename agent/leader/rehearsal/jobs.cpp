@@ -15,7 +15,7 @@ class Rehearsals final : public JobKind {
  public:
   using JobKind::JobKind;
 
-  void observe(ClusterState& cluster) const override {
+  void fill_cluster_state(ClusterState& cluster) const override {
     for (const auto& [id, job] : jobs_.records()) {
       if (job.has_rehearsal() && job.state() == jobs::RUNNING)
         cluster.backing_up.insert({job.resource()});

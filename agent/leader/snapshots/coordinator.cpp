@@ -137,7 +137,9 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
   for_planner_ = std::make_shared<const SnapshotCatalog>(std::move(known));
 }
 
-void SnapshotCoordinator::observe(ClusterState& cluster) const { cluster.snapshots = for_planner_; }
+void SnapshotCoordinator::fill_cluster_state(ClusterState& cluster) const {
+  cluster.snapshots = for_planner_;
+}
 
 std::vector<const jobs::Snapshot*> SnapshotCoordinator::list(const std::string& resource) const {
   std::vector<const jobs::Snapshot*> found;

@@ -34,7 +34,7 @@ class SnapshotCoordinator final : public JobKind {
   using JobKind::JobKind;
 
   void catalog_changed(const election::Catalog& catalog) override;
-  void observe(ClusterState& cluster) const override;
+  void fill_cluster_state(ClusterState& cluster) const override;
   void advance(JobRound& round, jobs::Job job) override;
   void end_round(JobRound& round) override;
   void announce_end(const jobs::Job& job) const override;

@@ -5,7 +5,7 @@
 
 namespace cierzo {
 
-void restore_part(const TaskContext& context) {
+void restore_vm_disks(const TaskContext& context) {
   const backup::Part& part = context.task.part();
   const DesiredResource desired = read_desired(context.task.declaration());
   const Instance& instance = require_instance(desired, part.instance());

@@ -159,6 +159,6 @@ BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& 
   return scripts;
 }
 
-void store_part(const TaskContext& context) { PartWriter(context).write(); }
+void back_up_vm_disks(const TaskContext& context) { PartWriter(context).write(); }
 
 }  // namespace cierzo

@@ -174,11 +174,11 @@ void perform_backup_task(RunningTask& running, BackupDriver& driver, Transfers& 
       running.result, directory};
   switch (task.kind()) {
     case jobs::BACKUP:
-      return store_part(context);
+      return back_up_vm_disks(context);
     case jobs::VERIFY:
       return verify_backup(context);
     case jobs::RESTORE:
-      return restore_part(context);
+      return restore_vm_disks(context);
     case jobs::EXTRACT:
       return extract_files(context, running);
     case jobs::PRUNE:

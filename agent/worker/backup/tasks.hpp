@@ -30,8 +30,8 @@ struct TaskContext {
   const std::string& state_directory;  // As for perform_backup_task().
 };
 
-void store_part(const TaskContext& context);                           // store.cpp
-void restore_part(const TaskContext& context);                         // restore.cpp
+void back_up_vm_disks(const TaskContext& context);                     // store.cpp
+void restore_vm_disks(const TaskContext& context);                     // restore.cpp
 void verify_backup(const TaskContext& context);                        // verify.cpp
 void extract_files(const TaskContext& context, RunningTask& running);  // extract.cpp
 

@@ -20,8 +20,8 @@ class StandbyMonitor {
   StandbyMonitor(const StandbyMonitor&) = delete;
   StandbyMonitor& operator=(const StandbyMonitor&) = delete;
 
-  // Call it after each successful poll, with the commands whose effects no earlier poll has shown.
-  // The time limits are checked only then.
+  // Updates each standby's state from a successful poll, and fails one that has missed a time
+  // limit. `unfinished` has the commands whose effects no earlier poll has shown.
   void update(const HostPoll& poll, const std::map<Stamp, Action>& unfinished);
   void handle_vm_event(const VmEvent& event);
 

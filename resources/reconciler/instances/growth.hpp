@@ -23,7 +23,7 @@ namespace reconciler {
 // Resizes a running VM. It passes while the VM has to wait, so that the VM is still maintained.
 Decision grow_vm(Context& ctx, const Subject& s);
 
-// Reports what the growth of the VM waits for.
+// Reports why a resize of the running VM is pending or blocked.
 Decision report_growth(Context& ctx, const Subject& s);
 
 }  // namespace reconciler

@@ -24,7 +24,7 @@ struct SnapshotCopy {
     return files != nullptr && files->volumes.contains("");
   }
 };
-// The copies, ordered by Place. Each host with Ceph adds a copy for a disk in the pool.
+// An instance's disks and replicas, ordered by Place. An RBD disk is listed once per Ceph host.
 using SnapshotCopies = std::vector<SnapshotCopy>;
 
 // `record` is the instance's, as DiskRecords derives it.

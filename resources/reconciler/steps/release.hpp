@@ -18,8 +18,8 @@ void plan_releases(Context& ctx);
 // of them, or while its own release record names others.
 Decision await_released_addresses(Context& ctx, const Instance& instance);
 
-// Makes the instance wait while a VM that is kept after a recovery runs with its main address. That
-// VM may never have been paused, and the recovered catalog has no record of it.
+// Blocks the instance while an undeclared VM from before `cluster recover` runs with its main
+// address. That VM may never have been fenced.
 Decision await_address_of_undeclared_vm(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

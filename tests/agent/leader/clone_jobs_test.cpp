@@ -69,7 +69,7 @@ class CloneJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, 
     state.disk_records = desired_.disk_records();
     state.hosts = hosts_;
     state.observed = observed_;
-    leader_->observe(state);
+    leader_->fill_cluster_state(state);
     return state;
   }
   void change_leader() {

@@ -420,7 +420,7 @@ class ScrubJobs : public Jobs {
   }
   ScrubRecord last_scrub() const {
     ClusterState state;
-    leader_->observe(state);
+    leader_->fill_cluster_state(state);
     return value_or(state.scrubs, vms_.front().name);
   }
 

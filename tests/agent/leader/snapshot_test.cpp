@@ -75,7 +75,7 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
     state.observed.insert(state.observed.begin(), vm_);
     state.recovered = recovered_;
     state.action_failures = failures_;
-    leader_->observe(state);
+    leader_->fill_cluster_state(state);
     return state;
   }
   void change_leader() {

@@ -25,7 +25,7 @@ bool is_undisturbed(const ClusterOptions& options, std::uint32_t link) {
   Simulator cluster(options);
   EXPECT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, lead_limit));
   cluster.run_for(2s);
-  const auto leader = cluster.agent(n1)->node().leader();
+  const auto leader = cluster.agent(n1)->node().leader_term();
   // An interruption of a host lease, which pauses the VMs, begins a new epoch.
   const auto epochs = [&] {
     std::vector<std::uint64_t> all;
@@ -40,7 +40,7 @@ bool is_undisturbed(const ClusterOptions& options, std::uint32_t link) {
   for (const Time end = cluster.now() + 16s; cluster.now() < end; cluster.run_for(10ms)) {
     if (!cluster.leader()) return false;
     for (const HostId host : {n1, n2, n3}) {
-      if (cluster.agent(host)->node().leader() != leader) return false;
+      if (cluster.agent(host)->node().leader_term() != leader) return false;
     }
   }
   return epochs() == epochs_before && cluster.checker().failures().empty();
@@ -188,7 +188,8 @@ TEST_F(TwoLinks, the_only_working_link_is_not_removed) {
   EXPECT_EQ(wait_for(set_address("node3", "192.168.0.3")).status, 200);
 }
 
-// The client has been told that the outcome is unknown, and may have made another change. (rule 10)
+// The client has been told that the outcome is unknown, and may have made another change.
+// (rule 10: leader lease check)
 TEST_F(TwoLinks, a_change_is_dropped_if_the_leader_changes_during_the_test) {
   cluster.inject(fault::FailCable{n3, 2});  // Its test takes until the timeout.
   const auto reply = set_address("node1", "192.168.0.1,192.168.1.1,192.168.2.1");
