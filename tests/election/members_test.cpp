@@ -1,4 +1,5 @@
-// Tests the encoding of members, the joint quorum, and the validation of changes. (rule 23)
+// Tests the encoding of members, the joint quorum, and the validation of changes.
+// (rule 23: membership changes)
 #include "election/membership/members.hpp"
 
 #include <gtest/gtest.h>
@@ -29,7 +30,8 @@ TEST(MembersTextTest, RoundTrips) {
   std::vector<Member> all = voters({1, 2, 3});
   all[1].witness = true;
   all.push_back({n4, "node4", false, false, "", ""});
-  all.push_back({HostId{5}, "node5", false, true, "", "key5"});  // Waits for its vote. (rule 22)
+  // Waits for its vote. (rule 22: bootstrap and recovery)
+  all.push_back({HostId{5}, "node5", false, true, "", "key5"});
   const Members members = members_during_change(Members(voters({1, 2})), all, version);
   const auto back = decode_members(encode(members));
   ASSERT_TRUE(back);

@@ -159,8 +159,8 @@ TEST_F(HostLeaseLedgerTest, NoHostIsLostUntilTheRecordsAreKnown) {
   EXPECT_EQ(at(200s, true), Liveness::stopped);
 }
 
-// Rule 14: an administrator's confirmation fences a host, but does not shorten the wait. The host
-// may only be cut off, and its guard needs the time to pause the VMs.
+// Rule 14 (lost and stopped hosts): an administrator's confirmation fences a host, but does not
+// shorten the wait. The host may only be cut off, and its guard needs the time to pause the VMs.
 TEST_F(HostLeaseLedgerTest, AConfirmationDoesNotShortenTheWait) {
   EXPECT_TRUE(receive(110s, 7, "b"));
   (void)ledger.grant_lease(n4, timing);
@@ -221,7 +221,8 @@ TEST_F(HostLeaseLedgerTest, AnUnreadableFencingRecordIsIgnored) {
   EXPECT_EQ(decode_fencing_record(encode(added)), added);
 }
 
-// Rule 22: after a recovery, the host may still follow a leader of the former cluster.
+// Rule 22 (bootstrap and recovery): after a recovery, the host may still follow a leader of the
+// former cluster.
 TEST_F(HostLeaseLedgerTest, AnUnjoinedHostIsNeverLostByTimeout) {
   HostRecords host_records{term, true, std::nullopt, true};
   EXPECT_EQ(status(500s, host_records).liveness, Liveness::unreachable);
@@ -236,13 +237,14 @@ TEST_F(HostLeaseLedgerTest, AnUnjoinedHostIsNeverLostByTimeout) {
   EXPECT_EQ(status(520s, host_records).liveness, Liveness::lost) << "it is a normal member now";
 }
 
-// Rule 14: 102 s + guard_delay + destroy_after + time_to_kill, each by the slowest clock.
+// Rule 14 (lost and stopped hosts): 102 s + guard_delay + destroy_after + time_to_kill, each by the
+// slowest clock.
 TEST_F(HostLeaseLedgerTest, SharedDisksAreFreeWhenTheGuardMustHaveKilled) {
   EXPECT_EQ(status(103s, {term, false, std::nullopt}).disks_released_at, 102s + 6110500us);
 }
 
-// Rules 13 and 14: a host that last reported no guard does not self-fence, so it becomes lost only
-// by a fencing record.
+// Rule 13 (self-fencing) and rule 14 (lost and stopped hosts): a host that last reported no guard
+// does not self-fence, so it becomes lost only by a fencing record.
 TEST_F(HostLeaseLedgerTest, AnUnguardedHostIsNotLostByTime) {
   EXPECT_TRUE(receive(110s, 1, "b"));
   (void)ledger.grant_lease(n4, timing);

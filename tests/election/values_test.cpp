@@ -65,7 +65,7 @@ TEST(LongestTest, KeepsTheLongestDifferenceAsOneValue) {
   Timing other = default_timing();
   other.leader_lease = 100ms;
   EXPECT_TRUE(longest.include(other));
-  EXPECT_EQ(longest, (LongestLeases{500ms, 2s, 1900ms}));  // (rule 15)
+  EXPECT_EQ(longest, (LongestLeases{500ms, 2s, 1900ms}));  // (rule 15: inherited host leases)
 }
 
 TEST(CatalogTest, AWholeDeltaReplacesAndAnotherChanges) {

@@ -22,9 +22,9 @@ struct File {
 // arguments.
 [[nodiscard]] std::vector<std::string> purity(const File& file);
 
-// Bans known toolchain traps: zmq::buffer of a literal sends its NUL (PITFALLS.md Z8), g++ 12
-// destroys a lambda inside a co_await expression twice (T1), and asio::detached swallows exceptions
-// (T6).
+// Bans known toolchain traps: zmq::buffer of a literal sends its NUL, g++ 12 destroys a lambda
+// inside a co_await expression twice, and asio::detached swallows exceptions.
+// (docs/design/PITFALLS.md)
 [[nodiscard]] std::vector<std::string> traps(const File& file);
 
 // Every call of a QEMU tool names the formats of its files, because a guest can forge a header.

@@ -150,7 +150,8 @@ TEST(Checks, OneSuccessClearsTheFailures) {
   EXPECT_EQ(observed(checks).health, Health::passing);
 }
 
-// Rule 18: an unresponsive guest agent does not mean that the service has failed.
+// Rule 18 (unknown is not down): an unresponsive guest agent does not mean that the service has
+// failed.
 TEST(Checks, AnUnresponsiveGuestIsUnknown) {
   Checks checks;
   checks.set_checks(server_check(1), 0s);

@@ -38,7 +38,7 @@ TEST(Inventory, TurnsAgesIntoTheReceiversTime) {
   EXPECT_EQ(seen[0].start.last, Time(98s));
 }
 
-// Rule 18.
+// Rule 18 (unknown is not down).
 TEST(Inventory, DoesNotBlameTheHypervisorForTheDisk) {
   for (const bool polled : {false, true}) {
     Report report = report_of(1);
@@ -63,7 +63,7 @@ TEST(Inventory, IsUnknownIfTheHostOrItsHypervisorDoesNotRespond) {
   EXPECT_EQ(inventory.observed({host(1, HostState::online)})[0].presence, Presence::unknown);
 }
 
-// Rule 18: a report without an inventory contributes only its error.
+// Rule 18 (unknown is not down): a report without an inventory contributes only its error.
 TEST(Inventory, IgnoresAReportWithoutAnInventory) {
   Inventory inventory;
   Report blind = report_of(1);
@@ -81,7 +81,8 @@ TEST(Inventory, IgnoresAReportWithoutAnInventory) {
   EXPECT_EQ(inventory.poll_error(HostId{1}).text, "");
 }
 
-// Rule 14: what a lost host last reported decides what may be started elsewhere.
+// Rule 14 (lost and stopped hosts): what a lost host last reported decides what may be started
+// elsewhere.
 TEST(Inventory, KeepsWhatALostHostReportedUntilItIsBack) {
   Inventory inventory;
   inventory.take(report_of(1), 0s);
@@ -93,7 +94,8 @@ TEST(Inventory, KeepsWhatALostHostReportedUntilItIsBack) {
   EXPECT_FALSE(inventory.views({host(1, HostState::online)})[0].inventory_known);
 }
 
-// Rule 14: a stopped host is never lost by timeout. Without a report, the catalog lists its VMs.
+// Rule 14 (lost and stopped hosts): a stopped host is never lost by timeout. Without a report, the
+// catalog lists its VMs.
 TEST(Inventory, ListsTheVmsOfAStoppedHostAsUnknown) {
   Inventory inventory;
   HostFacts held = host(2, HostState::stopped);

@@ -1,4 +1,5 @@
-// Forwarding to the leader: a change runs at most once, and begins in time or never. (rule 10)
+// Forwarding to the leader: a change runs at most once, and begins in time or never.
+// (rule 10: leader lease check)
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo::leader_forwarding_test {
@@ -68,7 +69,7 @@ TEST_F(RouterTest, RetriesWhileTheLeaderIsNotReady) {
   EXPECT_EQ(answer->body, "now");
 }
 
-// A change that was sent to a former leader has an unknown outcome. (rule 10)
+// A change that was sent to a former leader has an unknown outcome. (rule 10: leader lease check)
 TEST_F(RouterTest, ReportsAnUnknownOutcomeAfterALeaderChange) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -83,7 +84,7 @@ TEST_F(RouterTest, ReportsAnUnknownOutcomeAfterALeaderChange) {
 }
 
 // An unreachable leader may still begin the change. Only a new term, even of the same host, or the
-// expiry of the request rules that out. (rule 10)
+// expiry of the request rules that out. (rule 10: leader lease check)
 TEST_F(RouterTest, WaitsWhileAChangeMayStillBegin) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -117,7 +118,8 @@ TEST_F(RouterTest, WaitsWhileAChangeMayStillBegin) {
   EXPECT_EQ(answer->status, 504);
 }
 
-// The leader measures a request's age from its own heartbeat, on its own clock. (rule 10)
+// The leader measures a request's age from its own heartbeat, on its own clock.
+// (rule 10: leader lease check)
 TEST_F(RouterTest, SendsTheNewestHeartbeatWithARequest) {
   leads_ = false;
   elsewhere_ = HostId{2};

@@ -34,7 +34,8 @@ TEST(RouteTable, IsConsistent) {
   }
 }
 
-// A change that counted as a read would be repeated after a change of leader. (rule 10)
+// A change that counted as a read would be repeated after a change of leader.
+// (rule 10: leader lease check)
 TEST(RouteTable, OnlyKnownPostsAreReads) {
   for (const Route& route : route_table) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;

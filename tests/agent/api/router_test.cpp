@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 using test::RouterTest;
 using test::term;
 
-// The refusal names the missing voters. (rule 21)
+// The refusal names the missing voters. (rule 21: no quorum)
 TEST_F(RouterTest, RefusesChangesAndLabelsReadsWithoutALeader) {
   leads_ = false;
   const auto stop = ask("POST", "/v1/resources/shop/stop");
@@ -281,7 +281,8 @@ TEST_F(RouterTest, ReportsAnUnknownWriteOutcome) {
   EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 504);
 }
 
-// The marker names the agent's run, and the record includes VMs that are being started. (rule 14)
+// The marker names the agent's run, and the record includes VMs that are being started.
+// (rule 14: lost and stopped hosts)
 TEST_F(RouterTest, RecordsAllInstancesOfAStoppedHost) {
   Report report;
   report.host = HostId{2};
@@ -436,7 +437,7 @@ TEST_F(RouterTest, NamesTheInstanceThatHasTheAddress) {
           "m.yaml:4:9: 10.0.0.1: used by old-app-1, which already exists, and by new-app-1"}));
 }
 
-// Either all named hosts are recorded as lost, or none. (rule 14)
+// Either all named hosts are recorded as lost, or none. (rule 14: lost and stopped hosts)
 TEST_F(RouterTest, ConfirmsOnlyHostsThatAreNotOnline) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::stopped, {}});
@@ -471,7 +472,7 @@ TEST_F(RouterTest, ConfirmsOnlyHostsThatAreNotOnline) {
 }
 
 // The request may reach a new leader before the host's report. An empty record would make the
-// host's running VMs fail over. (rule 14)
+// host's running VMs fail over. (rule 14: lost and stopped hosts)
 TEST_F(RouterTest, RecordsNoStopBeforeTheHostHasReported) {
   router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "run"});
   EXPECT_TRUE(written_.empty());
@@ -491,7 +492,7 @@ TEST_F(RouterTest, DoesNotConfirmAReturningHost) {
   EXPECT_NE(answer->body.find("node2 is online"), std::string::npos) << answer->body;
 }
 
-// A record that may have been stored is not reported as refused. (rule 14)
+// A record that may have been stored is not reported as refused. (rule 14: lost and stopped hosts)
 TEST_F(RouterTest, ReportsTheOutcomeOfRecordingAStop) {
   reported(HostId{1});
   std::optional<api::Router::Hold> outcome;
@@ -506,7 +507,7 @@ TEST_F(RouterTest, ReportsTheOutcomeOfRecordingAStop) {
   EXPECT_EQ(hold(WriteOutcome::refused), api::Router::Hold::refused);
 }
 
-// A write with an unknown outcome is not reported as successful. (rule 10)
+// A write with an unknown outcome is not reported as successful. (rule 10: leader lease check)
 TEST_F(RouterTest, ConfirmsOnlyAfterTheWriteIsCommitted) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   done_ = WriteOutcome::unknown;

@@ -1,4 +1,5 @@
-// Tests the guard's policy (rules 13 and 14 of LEADERSHIP.md) without processes or clocks.
+// Tests the guard's policy without processes or clocks.
+// (rule 13: self-fencing; rule 14: lost and stopped hosts)
 #include "agent/guard/policy.hpp"
 
 #include <gtest/gtest.h>
@@ -143,7 +144,8 @@ TEST_F(GuardRules, refuses_to_resume_after_the_deadline) {
   EXPECT_FALSE(runs()) << "the earlier request has lapsed";
 }
 
-// A host that was frozen past its lease must not keep running when it thaws. (rule 13)
+// A host that was frozen past its lease must not keep running when it thaws.
+// (rule 13: self-fencing)
 TEST_F(GuardRules, an_extension_after_the_deadline_forces_a_pause_first) {
   (void)at(11s);
   extend(62s, 60s);  // The agent was faster than the guard.
@@ -178,7 +180,8 @@ TEST_F(GuardRules, kills_vms_with_shared_disks_after_destroy_after) {
   EXPECT_EQ(processes_[1].order, Order::kill);
 }
 
-// Other hosts may be using its shared disks by then, despite the new lease. (rule 14)
+// Other hosts may be using its shared disks by then, despite the new lease.
+// (rule 14: lost and stopped hosts)
 TEST_F(GuardRules, kills_vms_with_shared_disks_after_a_long_freeze) {
   processes_[1].shared = true;
   (void)at(11s);
@@ -236,7 +239,7 @@ TEST_F(GuardRules, a_disarmed_guard_lets_everything_run) {
   EXPECT_TRUE(runs());
 }
 
-// The `disarmed` value does not count as an expired deadline. (rule 14)
+// The `disarmed` value does not count as an expired deadline. (rule 14: lost and stopped hosts)
 TEST_F(GuardRules, arming_a_disarmed_guard_is_not_a_late_extension) {
   lease_state_.deadline = disarmed;
   (void)at(1h);

@@ -50,7 +50,7 @@ TEST_F(GuardProcess, resumes_by_generation_and_within_the_deadline_only) {
   EXPECT_TRUE(client_->resume({"a"}, generation).ok()) << "it runs already";
 }
 
-// Rule 17: a process that the guard does not manage is never resumed.
+// Rule 17 (command fencing): a process that the guard does not manage is never resumed.
 TEST_F(GuardProcess, resumes_no_unmanaged_process) {
   start();
   host_lease(5min);
@@ -262,7 +262,8 @@ TEST_F(GuardProcess, kills_paused_processes_on_shutdown) {
   EXPECT_NE(ignored.state(), 0);
 }
 
-// A hung agent, played by a child process, is killed, awaited and restarted. (rule 8)
+// A hung agent, played by a child process, is killed, awaited and restarted.
+// (rule 8: releasing a term)
 TEST_F(GuardProcess, replaces_an_agent_that_hangs) {
   const std::string marker = directory_ + "/started";
   start({"/bin/touch", marker});

@@ -75,7 +75,7 @@ TEST_F(LeaderTest, SendsWithheldCommandsOnceTheHostHasALease) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// Rule 15: a host that has not reported may be running any VM.
+// Rule 15 (inherited host leases): a host that has not reported may be running any VM.
 TEST_F(LeaderTest, StartsNothingBeforeEveryHostHasReported) {
   leader_->handle_report(empty_report(1));
   leader_->handle_report(empty_report(2));
@@ -90,7 +90,8 @@ TEST_F(LeaderTest, StartsNothingBeforeEveryHostHasReported) {
   EXPECT_EQ(std::get<StartVm>(start.action.work).incarnation.term, term);
 }
 
-// Rules 16, 17: a report of an older term may miss commands of that term.
+// Rule 16 (resume and incarnations) and rule 17 (command fencing): a report of an older term may
+// miss commands of that term.
 TEST_F(LeaderTest, IgnoresReportsOfAnotherTerm) {
   for (std::uint32_t id : {1U, 2U, 3U}) {
     Report report = empty_report(id);
@@ -119,7 +120,7 @@ TEST_F(LeaderTest, IgnoresAnOvertakenReport) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// Rule 10.
+// Rule 10 (leader lease check).
 TEST_F(LeaderTest, DoesNothingWithoutTheLeaderLease) {
   leader_lease_ = false;
   all_report_nothing();
@@ -128,7 +129,8 @@ TEST_F(LeaderTest, DoesNothingWithoutTheLeaderLease) {
   EXPECT_TRUE(written_.empty());
 }
 
-// Rule 17: a command is pending until the host's report covers it, and it keeps its number.
+// Rule 17 (command fencing): a command is pending until the host's report covers it, and it keeps
+// its number.
 TEST_F(LeaderTest, SendsALostCommandAgainUnderItsOwnNumber) {
   all_report_nothing();
   executor_.run_for(5s);
@@ -144,7 +146,8 @@ TEST_F(LeaderTest, SendsALostCommandAgainUnderItsOwnNumber) {
   EXPECT_EQ(starts().size(), before) << "the host is running the command";
 }
 
-// Rule 17: a finished command without an effect has failed, and is retried as a new command.
+// Rule 17 (command fencing): a finished command without an effect has failed, and is retried as a
+// new command.
 TEST_F(LeaderTest, RetriesACommandThatHadNoEffect) {
   all_report_nothing();
   executor_.run_for(100ms);
@@ -158,7 +161,7 @@ TEST_F(LeaderTest, RetriesACommandThatHadNoEffect) {
   EXPECT_GT(starts()[1].id, first.id);
 }
 
-// Rule 17: an earlier leader's commands may still be running.
+// Rule 17 (command fencing): an earlier leader's commands may still be running.
 TEST_F(LeaderTest, WaitsForAnEarlierLeadersCommands) {
   Report busy = empty_report(2);
   Unfinished unfinished;
@@ -177,7 +180,7 @@ TEST_F(LeaderTest, WaitsForAnEarlierLeadersCommands) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// Rule 14: the VMs of a lost host are started elsewhere, exactly once.
+// Rule 14 (lost and stopped hosts): the VMs of a lost host are started elsewhere, exactly once.
 TEST_F(LeaderTest, FailsOverTheVmsOfALostHost) {
   leader_->handle_report(empty_report(1));
   leader_->handle_report(empty_report(2));
@@ -195,7 +198,8 @@ TEST_F(LeaderTest, FailsOverTheVmsOfALostHost) {
   EXPECT_NE(starts()[0].action.on, HostId{3});
 }
 
-// Rule 16: of two VMs for one instance, the one with the lower incarnation is stopped.
+// Rule 16 (resume and incarnations): of two VMs for one instance, the one with the lower
+// incarnation is stopped.
 TEST_F(LeaderTest, StopsTheOlderOfTwoDuplicateVms) {
   leader_->handle_report(report_with(1, {{3, HostId{2}}, 1}));
   leader_->handle_report(report_with(2, {{4, HostId{2}}, 1}));
@@ -275,7 +279,8 @@ TEST_F(LeaderTest, PlansNothingMoreForAHostThatRefusedUntilItReports) {
   EXPECT_EQ(for_it, 1U);
 }
 
-// Rules 14, 17: a reboot invalidates the host's earlier report.
+// Rule 14 (lost and stopped hosts) and rule 17 (command fencing): a reboot invalidates the host's
+// earlier report.
 TEST_F(LeaderTest, DiscardsTheReportOfAnEarlierBoot) {
   leader_->handle_report(report_with(1, {{4, HostId{3}}, 1}));
   leader_->handle_report(empty_report(2));
@@ -308,7 +313,7 @@ TEST_F(LeaderTest, KeepsTheVmsOfAnUnreadableResource) {
   EXPECT_TRUE(sent_.empty()) << to_string(sent_[0].second.action, "a host");
 }
 
-// Rule 19: losing two of three hosts at once suggests a network failure.
+// Rule 19 (mass-failure protection): losing two of three hosts at once suggests a network failure.
 TEST_F(LeaderTest, ReportsMassFailureProtectionOnce) {
   leader_->handle_report(empty_report(1));
   leader_->handle_report(empty_report(2));
@@ -380,7 +385,8 @@ TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
   EXPECT_EQ(leader_->desired().disk_records().at(app1).next_host, starts()[0].action.on);
 }
 
-// Rule 14: a shared disk is released by a timeout, so the plan must schedule its own requeue.
+// Rule 14 (lost and stopped hosts): a shared disk is released by a timeout, so the plan must
+// schedule its own requeue.
 TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
@@ -409,8 +415,8 @@ TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
   EXPECT_FALSE(std::get<StartVm>(starts()[0].action.work).new_disk);
 }
 
-// Rule 14: a new boot ID proves at once that the old VMs are gone, even those that ignore
-// isolation.
+// Rule 14 (lost and stopped hosts): a new boot ID proves at once that the old VMs are gone, even
+// those that ignore isolation.
 TEST_F(LeaderTest, TreatsARebootAsFencing) {
   Report before = report_with(3, {{4, HostId{3}}, 1});
   before.instances[0].on_isolation = OnIsolation::ignore;
@@ -441,7 +447,8 @@ TEST_F(LeaderTest, TreatsARebootAsFencing) {
   EXPECT_EQ(starts()[0].action.on, HostId{3}) << "its disk is there";
 }
 
-// Rules 16, 17: a late or duplicate result, or one of another term, changes nothing.
+// Rule 16 (resume and incarnations) and rule 17 (command fencing): a late or duplicate result, or
+// one of another term, changes nothing.
 TEST_F(LeaderTest, IgnoresLateAndDuplicateResults) {
   all_report_nothing();
   executor_.run_for(100ms);

@@ -1,4 +1,4 @@
-// Tests the transport over real loopback sockets, including authentication. (PITFALLS S1-S10)
+// Tests the transport over real loopback sockets, including authentication.
 #include "agent/net/transport.hpp"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,6 @@
-// Tests that a host's state is durable, and that a corrupt state is refused. (rules 8, 17, 20, 22)
+// Tests that a host's state is durable, and that a corrupt state is refused.
+// (rule 8: releasing a term; rule 17: command fencing; rule 20: catalog writes; rule 22: bootstrap
+// and recovery)
 #include "agent/store/sqlite_store.hpp"
 
 #include <fcntl.h>

@@ -1,4 +1,5 @@
-// Tests when a worker reports that the guard has all VMs. The host gets no lease before. (rule 13)
+// Tests when a worker reports that the guard has all VMs. The host gets no lease before.
+// (rule 13: self-fencing)
 #include <gtest/gtest.h>
 
 #include <set>
@@ -76,7 +77,7 @@ TEST_F(GuardRegistration, IsCompleteOnceEveryProcessIsRegistered) {
   EXPECT_TRUE(guard_.knows_all_vms());
 }
 
-// A VM whose process is unknown may still be running. (rule 18)
+// A VM whose process is unknown may still be running. (rule 18: unknown is not down)
 TEST_F(GuardRegistration, IsIncompleteWhileAProcessIsUnknown) {
   provider_.unreadable = {InstanceName{"shop-app-2"}};
   start();

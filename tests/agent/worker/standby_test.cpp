@@ -1,4 +1,4 @@
-// Tests how a worker boots, judges and uses a standby. (rule 29)
+// Tests how a worker boots, judges and uses a standby. (rule 29: standby takeover)
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -94,7 +94,7 @@ TEST_F(WorkerTest, WarnsOnceIfTheDiskOfARunningVmIsDeleted) {
   EXPECT_NE(warnings_[0].find("was deleted while the VM is running"), std::string::npos);
 }
 
-// Rule 17: a command is on disk before it has any effect.
+// Rule 17 (command fencing): a command is on disk before it has any effect.
 TEST_F(WorkerTest, BeginsNoCommandBeforeItIsStored) {
   disk_takes_ = 2s;
   worker_->handle_command(command(1, start_vm(1)));
@@ -118,7 +118,7 @@ TEST_F(WorkerTest, BeginsNoQueuedCommandBeforeItIsStored) {
   EXPECT_EQ(std::count(calls.begin(), calls.end(), "reset " + app1.value), 1);
 }
 
-// Rule 17: a command that is not above the high-water mark has no effect.
+// Rule 17 (command fencing): a command that is not above the high-water mark has no effect.
 TEST_F(WorkerTest, PerformsACommandOnce) {
   worker_->handle_command(command(2, start_vm(1)));
   worker_->handle_command(command(2, start_vm(1)));
@@ -142,7 +142,8 @@ TEST_F(WorkerTest, RefusesAnotherBootStateTermOrLeaseEpoch) {
   for (const CommandResult& answer : answers_) EXPECT_TRUE(answer.refused);
 }
 
-// Rule 17: the host lease is checked when the action begins, and again before the CPUs run.
+// Rule 17 (command fencing): the host lease is checked when the action begins, and again before the
+// CPUs run.
 TEST_F(WorkerTest, DoesNotBeginWithoutAHostLease) {
   disk_takes_ = 1s;
   worker_->handle_command(command(1, start_vm(1)));
@@ -167,7 +168,7 @@ TEST_F(WorkerTest, StartsNoCpuIfTheHostLeaseEndsDuringCreation) {
   EXPECT_TRUE(!now || now->presence == Presence::absent);
 }
 
-// Rule 17: a command is unfinished until a later poll shows its effect.
+// Rule 17 (command fencing): a command is unfinished until a later poll shows its effect.
 TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
   provider_.listen([](const VmEvent&) {});  // No VM event triggers an earlier poll.
   executor_.call_takes = 5ms;
@@ -186,7 +187,7 @@ TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
   EXPECT_EQ(ended_, (std::vector<Stamp>{{term, 1}}));
 }
 
-// Rule 18: a hanging hypervisor leaves the state of the VMs unknown.
+// Rule 18 (unknown is not down): a hanging hypervisor leaves the state of the VMs unknown.
 TEST_F(WorkerTest, KeepsItsLastInventoryWhileTheHypervisorHangs) {
   worker_->handle_command(command(1, start_vm(1)));
   executor_.run_for(2s);
@@ -213,7 +214,7 @@ TEST_F(WorkerTest, LogsAHypervisorErrorOnce) {
   EXPECT_EQ(worker_->report().hypervisor_error, "");
 }
 
-// Rule 18: before the first successful poll, an unlisted VM is not absent.
+// Rule 18 (unknown is not down): before the first successful poll, an unlisted VM is not absent.
 TEST_F(WorkerTest, HasNoInventoryBeforeTheFirstSuccessfulPoll) {
   provider_.set_hypervisor_answers(false);
   make_worker({});
@@ -420,7 +421,8 @@ TEST_F(WorkerTest, KeepsTheGracePeriodIfARepeatedRequestFails) {
       << "the grace period has ended";
 }
 
-// Rule 24: an admitted host can reach this host's hypervisor, so the leader must announce it.
+// Rule 24 (migration switchover): an admitted host can reach this host's hypervisor, so the leader
+// must announce it.
 TEST_F(WorkerTest, AdmitsAMigrationOnceAndOnlyIfAnnounced) {
   struct CountingTunnel : MigrationTunnel {
     void open(HostId, const InstanceName&, const TunnelTicket&, Opened) override {}

@@ -1,4 +1,4 @@
-// The races of rules 26.9 to 26.12 that the scenarios cannot arrange.
+// The races of rule 26 (cloud launches) that the scenarios cannot arrange.
 #include <gtest/gtest.h>
 
 #include "resources/cloud/lifecycle.hpp"

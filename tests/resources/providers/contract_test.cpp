@@ -101,7 +101,8 @@ class QemuContract : public Contract {};
 INSTANTIATE_TEST_SUITE_P(Providers, QemuContract, testing::ValuesIn(with_qemu({})), name_of);
 GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(QemuContract);
 
-// Rule 17: the CPUs must not run before the term and the host lease are checked again.
+// Rule 17 (command fencing): the CPUs must not run before the term and the host lease are checked
+// again.
 TEST_P(Contract, a_vm_is_created_paused_until_run_is_called) {
   const auto start = start_of(1, 1);
   create(start);
@@ -168,7 +169,7 @@ TEST_P(Contract, create_fails_when_the_name_is_taken) {
   EXPECT_EQ(seen({"test-node-1"})->metadata.incarnation, start_of(1, 1).incarnation);
 }
 
-// Rule 16: a command for another incarnation has no effect.
+// Rule 16 (resume and incarnations): a command for another incarnation has no effect.
 TEST_P(Contract, another_incarnation_is_left_alone) {
   const auto start = start_of(1, 2);
   const auto other = start_of(1, 1).incarnation;
@@ -224,7 +225,7 @@ TEST_P(Contract, a_disk_is_not_removed_while_its_vm_exists) {
       << "removing an absent disk succeeds";
 }
 
-// Rule 24: the destination prepares for a VM that still runs on the source.
+// Rule 24 (migration switchover): the destination prepares for a VM that still runs on the source.
 TEST_P(Contract, an_incoming_disk_is_not_listed_until_it_is_complete) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
@@ -419,7 +420,8 @@ TEST_P(GuestContract, daemons_and_large_output_do_not_block_a_script) {
       << progress.last_lines;
 }
 
-// Rule 18: an unreachable daemon proves nothing about the VMs, and none is touched.
+// Rule 18 (unknown is not down): an unreachable daemon proves nothing about the VMs, and none is
+// touched.
 TEST_P(QemuContract, a_hypervisor_daemon_may_die_and_come_back) {
   const char* const restart = std::getenv("CIERZO_TEST_START_LIBVIRTD");
   ASSERT_TRUE(restart != nullptr) << "set CIERZO_TEST_START_LIBVIRTD";
@@ -441,7 +443,7 @@ TEST_P(QemuContract, a_hypervisor_daemon_may_die_and_come_back) {
 }
 
 // A stopped QEMU responds to neither libvirt nor SIGTERM. It must not block other VMs, and it can
-// be destroyed. (rule 13)
+// be destroyed. (rule 13: self-fencing)
 TEST_P(QemuContract, a_hung_qemu_can_be_destroyed_and_blocks_no_other_vm) {
   const auto start = start_of(1, 1);
   create_and_run(start);

@@ -79,7 +79,8 @@ class ProcessWatchTest : public ::testing::Test {
   int input_ = -1;
 };
 
-// Rule 14: the guard must kill such a VM, because a pause does not stop its devices.
+// Rule 14 (lost and stopped hosts): the guard must kill such a VM, because a pause does not stop
+// its devices.
 TEST_F(ProcessWatchTest, NoticesADeviceThatIsPassedThrough) {
   start({"-device", "virtio-net-pci,netdev=n0"});
   EXPECT_EQ(seen().pid, pid_);

@@ -1,4 +1,4 @@
-// Which copies the planner has the primary audit before a sync. (rule 25.15)
+// Which copies the planner has the primary audit before a sync. (rule 25.15: saved blocks)
 #include <gtest/gtest.h>
 
 #include "resources/reconciler/plan.hpp"

@@ -488,7 +488,7 @@ void FakeCluster::replicate(const InstanceName& name, const Replicate& work, Hos
       const auto leaves = [&](const ReplicaLink& link) {
         return is_detached_by(work, link.generation);
       };
-      EXPECT_GT(std::erase_if(vm->primary.links, leaves), 0U);  // rule 25.2
+      EXPECT_GT(std::erase_if(vm->primary.links, leaves), 0U);  // rule 25.2 (drop before detach)
       vm->primary.own_disk_fails = false;
       return;
     }

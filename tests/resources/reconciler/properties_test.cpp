@@ -118,7 +118,8 @@ class Chaos {
     }
   }
 
-  // No start may be unsafe, whatever the planner has seen. (rules 14, 15, 18)
+  // No start may be unsafe, whatever the planner has seen.
+  // (rule 14: lost and stopped hosts; rule 15: inherited host leases; rule 18: unknown is not down)
   void check_plan() const {
     const ClusterState cluster = fake.cluster();
     const Plan made = plan(cluster);

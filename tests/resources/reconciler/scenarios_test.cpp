@@ -258,7 +258,8 @@ class Scenario {
     cluster_.unreadable.insert(ResourceName{resource});
   }
 
-  // Recovers the cluster. All existing VMs then predate the recovery. (rule 22)
+  // Recovers the cluster. All existing VMs then predate the recovery.
+  // (rule 22: bootstrap and recovery)
   void recover() {
     ++cluster_.term;
     cluster_.recovered = Recovered{{cluster_.term, HostId{1}}, {}};

@@ -1,6 +1,6 @@
 // Checks a simulated cluster after every event, using the hypervisors and true time rather than the
 // agents' reports.
-// - S1: at most one agent per cluster ID holds the leader lease. (rule 22)
+// - S1: at most one agent per cluster ID holds the leader lease. (rule 22: bootstrap and recovery)
 // - S2: at most one unpaused VM of an instance has its address or its volumes, which is any VM but
 //   a standby. A VM with a shared disk never runs while a process elsewhere, paused or not, has
 //   that disk open.

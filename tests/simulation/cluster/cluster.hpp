@@ -2,10 +2,10 @@
 // faults of fault.hpp, and an administrator who changes resources and members and confirms lost
 // hosts.
 //
-// After every event it checks S1 and S2 (checker.hpp), S3, S4 and the disks (guarantees.hpp), and
+// After every event it checks the guarantees of docs/safety.md (checker.hpp, guarantees.hpp),
 // mass-failure protection (mass_failure_checker.hpp), and the data on disks and replicas
 // (data_checker.hpp, replica_checker.hpp). After the faults have healed, there must be a
-// leader (L1, L2), the cluster must converge, and no VM may have been started needlessly.
+// leader, the cluster must converge, and no VM may have been started needlessly.
 #pragma once
 #include <cstdint>
 #include <string>

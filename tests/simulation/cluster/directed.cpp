@@ -239,7 +239,7 @@ Failures forwarded_request_is_late(const RulesOff& off) {
   return healthy.cluster.checker().failures();
 }
 
-// ---- Cluster recovery (rule 22)
+// ---- Cluster recovery (rule 22: bootstrap and recovery)
 
 // Cuts off the leader, node 1. Node 2, which has no capacity for VMs, then leads the other hosts
 // and replaces node 1's VMs.
@@ -286,7 +286,7 @@ Failures called_while_it_is_led(const RulesOff& off) {
   part(healthy.cluster, node3, node5);
   healthy.cluster.run_for(800ms);
   healthy.cluster.inject(fault::Heal{});
-  part(healthy.cluster, node3, node5);  // Or node 3 would take over. (rule 36)
+  part(healthy.cluster, node3, node5);  // Or node 3 would take over. (rule 36: leader handover)
   for (const HostId host : {node2, node3, node4}) part(healthy.cluster, node1, host);
   part(healthy.cluster, node2, node5);
   healthy.cluster.run_for(20s);

@@ -10,7 +10,8 @@
 
 namespace cierzo::simulation {
 
-// The disabled rules: of the guard, of the agent, mass-failure protection, or rule 24.
+// The disabled rules: of the guard, of the agent, mass-failure protection, or rule 24 (migration
+// switchover).
 struct RulesOff {
   guard::Mutations guard{};
   election::Mutations agent{};
@@ -29,9 +30,10 @@ struct DirectedCluster {
 };
 
 [[nodiscard]] const std::vector<DirectedCluster>& directed_clusters();
-// The part of directed_clusters() that is about rules 25 and 29.
+// The part of directed_clusters() that is about rule 25 (disk replication) and rule 29 (standby
+// takeover).
 [[nodiscard]] std::vector<DirectedCluster> directed_replication();
-// The part that is about rule 35.
+// The part that is about rule 35 (release from self-fencing).
 [[nodiscard]] std::vector<DirectedCluster> directed_release();
 
 // Prints each mutation with its schedule and the violated guarantee. Returns false if a schedule

@@ -1,4 +1,4 @@
-// The schedules of rule 35.
+// The schedules of rule 35 (release from self-fencing).
 #include "agent/proto/json.hpp"
 #include "tests/simulation/cluster/directed.hpp"
 #include "tests/simulation/cluster/simulator.hpp"

@@ -1,4 +1,5 @@
-// One schedule or more for each clause of rule 25, and for the leader's clauses of rule 29.
+// One schedule or more for each clause of rule 25 (disk replication), and for the leader's clauses
+// of rule 29 (standby takeover).
 #include <algorithm>
 
 #include "agent/proto/json.hpp"

@@ -30,10 +30,12 @@ struct RestartAgent {  // Killed, and restarted after the delay.
   HostId host;
   Duration after{};
 };
-struct StopAgent {  // A clean stop, which records the host as stopped. (rule 14)
+// A clean stop, which records the host as stopped. (rule 14: lost and stopped hosts)
+struct StopAgent {
   HostId host;
 };
-struct AnnounceShutdown {  // The first request of `agentctl host shutdown`. (rule 28)
+// The first request of `agentctl host shutdown`. (rule 28: host shutdown)
+struct AnnounceShutdown {
   HostId host;
   Duration migrate_for{};
 };

@@ -1,4 +1,4 @@
-// Checks mass-failure protection (rule 19). While every leader must know that more than half of the
+// Checks rule 19 (mass-failure protection). While every leader must know that more than half of the
 // hosts are without power, no VM of those hosts may be restarted, unless its host is confirmed
 // lost.
 #pragma once

@@ -42,10 +42,11 @@ struct Latency {
 // The state of a physical host, which persists across power cuts.
 struct Machine {
   HostClock clock;
-  Time hangs_until{};            // In true time. No hypervisor call begins before it.
-  Latency sync{};                // The latency of a disk sync.
-  Duration computing_max{};      // The longest time that a plan or an expansion takes. (rule 30)
-  bool stalls_planning = false;  // The next plan gets no CPU time. (rule 32)
+  Time hangs_until{};  // In true time. No hypervisor call begins before it.
+  Latency sync{};      // The latency of a disk sync.
+  // The longest time that a plan or an expansion takes. (rule 30: outdated plans)
+  Duration computing_max{};
+  bool stalls_planning = false;  // The next plan gets no CPU time. (rule 32: safe mode)
   bool disk_full = false;        // Nothing can be written.
   // The whole host is frozen (SIGSTOP or suspend): agent, guard, hypervisor and VMs. Hypervisor
   // calls in flight wait for the thaw. The clock keeps running.

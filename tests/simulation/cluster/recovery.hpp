@@ -1,5 +1,5 @@
 // A random run in which a cluster loses most of its voters and is recovered from a survivor
-// (rule 22), while faults hit the other hosts.
+// (rule 22: bootstrap and recovery), while faults hit the other hosts.
 //
 // The administrator follows the manual: names the hosts without power, recovers on one voter only,
 // and boots returning hosts one at a time while there is a leader. The usual checkers apply. In the

@@ -1,5 +1,5 @@
-// Checks replicated disks against their true content (rule 25). data_checker.hpp checks the disks
-// on which VMs run; these checks find a fault before a promotion has to expose it.
+// Checks replicated disks against their true content (rule 25: disk replication). data_checker.hpp
+// checks the disks on which VMs run; these checks find a fault before a promotion has to expose it.
 #pragma once
 #include <string>
 

@@ -114,7 +114,7 @@ class ScenarioRun {
   }
 
   void run_operation() {
-    // The maintenance ends before, among or after the faults. (rule 34)
+    // The maintenance ends before, among or after the faults. (rule 34: long leases)
     if (const auto leads = cluster_.leader(); leads && schedule_.seed % 5 == 4) {
       cluster_.request(*leads, "POST", "/v1/maintenance",
                        R"({"network": true, "on": true, "seconds": )" +

@@ -33,7 +33,7 @@ Duration surely_away_after(const ClusterOptions& options) {
 // Commands are rare, so they are duplicated this many times more often than other messages.
 constexpr double commands_again = 10;
 
-// The mutation of rule 16: a new host lease resumes the paused VMs.
+// The mutation of rule 16 (resume and incarnations): a new host lease resumes the paused VMs.
 void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.vms()) {
     const guard::Generation stopped = guard.stopped_under(name);
@@ -41,7 +41,7 @@ void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
   }
 }
 
-// The mutation of rule 24: a migrated VM resumes as soon as it has arrived.
+// The mutation of rule 24 (migration switchover): a migrated VM resumes as soon as it has arrived.
 void let_arrivals_run(FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.arrival == Arrival::whole && !copy.runs) (void)hypervisor.run(name, copy.incarnation);
@@ -99,7 +99,7 @@ Simulator::Simulator(ClusterOptions options)
     host->hypervisor = std::make_unique<FakeProvider>(
         std::move(hypervisor),
         [this, &machine = host->machine] { return machine.vm_time(timeline_.now()); });
-    // The guard's delay is bounded on the host's own clock. (rule 14)
+    // The guard's delay is bounded on the host's own clock. (rule 14: lost and stopped hosts)
     const Duration latest = options_.guard.max > Duration::zero()
                                 ? options_.guard.max
                                 : options_.timing.minus_drift(options_.timing.guard_delay);
@@ -213,7 +213,7 @@ void Simulator::check(Host& host) {
   }
 }
 
-// A released VM has a record that names its host. (rule 35)
+// A released VM has a record that names its host. (rule 35: release from self-fencing)
 void Simulator::check_releases(const election::Catalog& catalog) {
   if (now() - releases_checked_ < std::chrono::milliseconds(100)) return;
   releases_checked_ = now();
@@ -403,7 +403,7 @@ void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, std:
           ++receiver.traffic.received;
           receiver.environment->note_use(from);
           const auto* parsed = std::get_if<election::Message>(message.get());
-          // Heartbeats of another cluster do not count. (rule 22)
+          // Heartbeats of another cluster do not count. (rule 22: bootstrap and recovery)
           if (parsed != nullptr && std::holds_alternative<election::Heartbeat>(parsed->body) &&
               parsed->cluster == receiver.agent->node().record().cluster) {
             promises_.saw_heartbeat(receiver.index,

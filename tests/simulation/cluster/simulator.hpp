@@ -93,8 +93,9 @@ struct ClusterOptions {
   bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
   bool evacuates_degraded_hosts = true;
-  bool migrates = false;        // Enables live migration.
-  bool arrivals_wait = true;    // False disables rule 24, so migrated VMs resume at once.
+  bool migrates = false;  // Enables live migration.
+  // False disables rule 24 (migration switchover), so migrated VMs resume at once.
+  bool arrivals_wait = true;
   bool replicates = false;      // Enables replicated disks.
   bool checks_replicas = true;  // Compares each replica that is in sync with the writes.
   std::uint32_t links = 1;      // The addresses of each initial host, for up to 254 hosts.

@@ -251,7 +251,7 @@ void Simulator::freeze_host(Host& host) {
 void Simulator::thaw_host(Host& host) {
   if (!std::exchange(host.machine.frozen, false)) return;
   host.machine.frozen_in_all += now() - host.machine.frozen_since;
-  // Its VMs may run for an instant before its guard does. (S2)
+  // Its VMs may run for an instant before its guard does. (rule S2: no duplicate VM)
   const Duration excused = host.machine.clock.true_length(options_.timing.guard_delay);
   host.counts_from = now() + excused;
   timeline_.at(now() + excused, host.index, [this, &host, thaws = ++host.thaws] {

@@ -1,4 +1,4 @@
-// Directed schedules for elections and the catalog (rules 4-9, 20, 22), and the list of all.
+// Directed schedules for elections and the catalog, and the list of all.
 #include "tests/simulation/election/directed.hpp"
 
 #include "tests/simulation/election/directed_cluster.hpp"

@@ -72,7 +72,7 @@ bool is(const Message& message) {
   return std::holds_alternative<Kind>(message.body);
 }
 
-// directed_leases.cpp: rules 12 to 17.
+// directed_leases.cpp: host leases, lost hosts and commands.
 Failures heartbeat_is_late(const Mutations& mutations);
 Failures echo_of_another_boot(const Mutations& mutations);
 Failures host_falls_silent(const Mutations& mutations);
@@ -85,14 +85,14 @@ Failures everything_twice(const Mutations& mutations);
 Failures command_for_another_state(const Mutations& mutations);
 Failures command_from_before_the_loss(const Mutations& mutations);
 
-// directed_long_leases.cpp: rule 34.
+// directed_long_leases.cpp: rule 34 (long leases).
 Failures long_lease_outlives_its_timing(const Mutations& mutations);
 Failures next_leader_missed_the_maintenance(const Mutations& mutations);
 Failures extension_arrives_after_the_end(const Mutations& mutations);
 Failures host_returns_during_the_maintenance(const Mutations& mutations);
 Failures host_misses_the_end(const Mutations& mutations);
 
-// directed_members.cpp: rule 23.
+// directed_members.cpp: rule 23 (membership changes).
 Failures new_voter_on_the_leaders_side(const Mutations& mutations);
 Failures next_change_before_the_first_is_committed(const Mutations& mutations);
 Failures change_finished_by_a_new_leader(const Mutations& mutations);

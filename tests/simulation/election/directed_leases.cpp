@@ -1,4 +1,4 @@
-// Directed schedules for host leases, lost hosts and commands. (rules 12-17)
+// Directed schedules for host leases, lost hosts and commands.
 #include <utility>
 
 #include "tests/simulation/election/directed_cluster.hpp"

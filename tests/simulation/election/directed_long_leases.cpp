@@ -1,4 +1,5 @@
-// Directed schedules for network maintenance, and for forgetting long leases. (rule 34)
+// Directed schedules for network maintenance, and for forgetting long leases.
+// (rule 34: long leases)
 #include "tests/simulation/election/directed_cluster.hpp"
 
 namespace cierzo::simulation {

@@ -1,4 +1,4 @@
-// Directed schedules for membership changes (rule 23). Hosts 1 to 3 are the initial voters, and
+// Directed schedules for rule 23 (membership changes). Hosts 1 to 3 are the initial voters, and
 // host 1 leads. With the rule disabled, each schedule ends in a split brain.
 #include "tests/simulation/election/directed_cluster.hpp"
 

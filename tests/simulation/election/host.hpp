@@ -15,7 +15,7 @@ struct SimulatedNetwork::Host {
   std::string boot;
   Durable disk;
   std::string key;   // The machine's unique key.
-  Stamp high_water;  // The durable high-water mark of received commands. (rule 17)
+  Stamp high_water;  // The durable high-water mark of received commands. (rule 17: command fencing)
 
   std::unique_ptr<Node> node;
   std::string run;
@@ -32,7 +32,7 @@ struct SimulatedNetwork::Host {
   Time stalled_until{};                     // True time. No sync ends before it.
   std::unique_ptr<CommandLedger> commands;  // Set while the host leads.
 
-  // The guard's state, which outlives the agent. (rule 13)
+  // The guard's state, which outlives the agent. (rule 13: self-fencing)
   Time guard_deadline{};
   bool disarmed = false;
   bool vm = false;  // The VM exists.

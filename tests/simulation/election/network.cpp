@@ -96,7 +96,7 @@ void SimulatedNetwork::deliver(Parcel parcel) {
   if (const auto* command = std::get_if<VmCommand>(&parcel.payload)) return obey(to, *command);
   const Message& message = std::get<Message>(parcel.payload);
   if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body))
-    if (heartbeat->term.counter > to.released[parcel.from])  // (rule 8)
+    if (heartbeat->term.counter > to.released[parcel.from])  // (rule 8: releasing a term)
       to.seen_term = std::max(to.seen_term, heartbeat->term);
   if (const auto* release = std::get_if<Release>(&message.body))
     to.released[parcel.from] = std::max(to.released[parcel.from], release->term.counter);

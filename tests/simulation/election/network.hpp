@@ -24,7 +24,7 @@ struct Options {
   std::uint64_t seed = 1;
   std::vector<election::Member> members;
   // The members that the cluster's configuration omits. Each lists itself as an extra voter.
-  // (rule 23)
+  // (rule 23: membership changes)
   std::set<HostId> spares{};
   election::Timing timing;
   election::Mutations mutations;
@@ -37,7 +37,7 @@ struct Options {
   double straggling = 0;  // Share of messages that take up to straggle_max.
   Duration straggle_max{2'000'000'000};
   bool trace = false;           // Print every step to stderr.
-  std::uint64_t reluctant = 0;  // One bit for each ID, modulo 64. (rule 36)
+  std::uint64_t reluctant = 0;  // One bit for each ID, modulo 64. (rule 36: leader handover)
 };
 
 // The leader's command to start a host's VM.
@@ -103,9 +103,9 @@ class SimulatedNetwork {
   bool is_acknowledged(std::uint64_t value) const { return acknowledged_writes_.count(value) > 0; }
   // Proposes a new timing on that host.
   void change_timing(HostId at, const election::Timing& timing);
-  // Proposes a network maintenance on that host. Zero ends it. (rule 34)
+  // Proposes a network maintenance on that host. Zero ends it. (rule 34: long leases)
   void maintain_network(HostId at, Duration length);
-  // Proposes a membership on that host, like write(). (rule 23)
+  // Proposes a membership on that host, like write(). (rule 23: membership changes)
   std::uint64_t change_members(HostId at, std::vector<election::Member> members);
 
   // ---- Inspection

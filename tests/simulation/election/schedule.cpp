@@ -13,7 +13,8 @@ using namespace std::chrono_literals;
 
 constexpr Duration faults_end = 25s;
 constexpr Duration schedule_length = 30s;
-// L1: a lease, rule 7's wait, a few round trips, and rule 15's wait.
+// A lease, the wait of a restarted voter, a few round trips, and the wait for inherited host
+// leases. (rule L1: timely election)
 constexpr Duration heal_limit = 3s;
 
 Options random_options(std::uint64_t seed, const Mutations& mutations) {
@@ -200,7 +201,7 @@ class Schedule {
     if (random_.chance(0.5)) sim_.start_agent(host);
   }
 
-  // ---- Membership (rule 23)
+  // ---- Membership (rule 23: membership changes)
 
   // Makes a change as an administrator would: adds, removes or replaces a host or a vote.
   void change_members() {
@@ -239,7 +240,7 @@ class Schedule {
   }
 
   // Repeatedly partitions the cluster while the leader replaces voters by hosts on its side.
-  // (rule 23)
+  // (rule 23: membership changes)
   void partition_and_exchange() {
     sim_.heal_all();
     sim_.run_for(random_.between(100ms, 600ms));  // Let the others catch up.
@@ -345,7 +346,7 @@ class Schedule {
     sim_.change_timing(*leader, timing);
   }
 
-  // Begins, lengthens, shortens or ends a network maintenance. (rule 34)
+  // Begins, lengthens, shortens or ends a network maintenance. (rule 34: long leases)
   void maintain_network() {
     const Duration length =
         maintenances_.chance(0.5) ? Duration{0} : maintenances_.between(1s, 12s);
@@ -400,7 +401,8 @@ class Schedule {
       const auto leader = sim_.leader();
       return leader && sim_.ready(*leader);
     };
-    // A change may have made voters without disks indispensable, so no quorum has state. (rule 22)
+    // A change may have made voters without disks indispensable, so no quorum has state.
+    // (rule 22: bootstrap and recovery)
     const auto hopeless = [this] { return spare_disks(sim_.known_members().back()) < 0; };
     if (!sim_.run_until(led, heal_limit)) {
       if (hopeless()) return;
@@ -414,7 +416,7 @@ class Schedule {
           sim_.now(), "L1: not every host is online with its state" + describe_unhealthy_hosts());
     }
     // A leader lease from before the healing may end during the write, for example after a voter's
-    // restart (rule 7). Then the next leader must acknowledge a write.
+    // restart (rule 7: voter restart). Then the next leader must acknowledge a write.
     const auto acknowledged_next = [&] {
       return sim_.run_until(led, heal_limit) && write_is_acknowledged();
     };
@@ -430,7 +432,7 @@ class Schedule {
     if (!sim_.run_until(led, heal_limit))
       return sim_.checker.fail(sim_.now(), "L1: no leader at the end");
     // A change of voters from before the healing may still complete and remove the leader.
-    // (rule 23)
+    // (rule 23: membership changes)
     const bool same_voters = sim_.node(*sim_.leader()).members().voters() == voters;
     if (same_voters && sim_.leader() != leader)
       sim_.checker.fail(sim_.now(), "L1: the leader changed without a fault");

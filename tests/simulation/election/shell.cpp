@@ -51,11 +51,12 @@ void SimulatedNetwork::write_guard_deadline(Host& h, bool lowering_only) {
   const Time deadline = h.node->deadline();
   if (lowering_only && deadline >= h.guard_deadline) return;
   const Time clock = h.clock(now_);
-  if (h.disarmed) {  // Arming a disarmed guard is not a late extension. (rule 14)
+  if (h.disarmed) {  // Arming a disarmed guard is not a late extension. (rule 14: lost and stopped
+                     // hosts)
     if (deadline <= clock || h.releasing) return;
     h.disarmed = false;
   } else if (clock >= h.guard_deadline) {
-    h.vm_paused = true;  // A late extension forces a pause first. (rule 13)
+    h.vm_paused = true;  // A late extension forces a pause first. (rule 13: self-fencing)
   }
   h.guard_deadline = deadline;
 }
@@ -101,7 +102,7 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
     command_vm(h, digest->host);
   } else if (const auto* committed = std::get_if<WriteCommitted>(&fact)) {
     const std::uint64_t value = committed->write.value;
-    if (!h.node->has_leader_lease(clock)) return;  // (rule 10)
+    if (!h.node->has_leader_lease(clock)) return;  // (rule 10: leader lease check)
     acknowledged_writes_.insert(value);
     if (member_writes_.count(value) > 0) checker.changed_members(committed->stamp);
     if (const auto held = stopping_.find(value); held != stopping_.end()) {
@@ -157,10 +158,11 @@ void SimulatedNetwork::obey(Host& h, const VmCommand& command) {
   checker.seen_term(h.id, h.seen_term);
   checker.seen_term(h.id, h.disk.record.last_led);
   checker.obeyed(now_, h.id, command.header, {h.boot, h.disk.record.state_id});
-  if (command.issued < h.lost_at)  // Its VM has been replaced since. (rule 14)
+  if (command.issued <
+      h.lost_at)  // Its VM has been replaced since. (rule 14: lost and stopped hosts)
     checker.fail(now_, "S2: host " + std::to_string(h.id.value) +
                            " starts a VM that was replaced meanwhile");
-  // The guard resumes the VM only before the deadline. (rule 13)
+  // The guard resumes the VM only before the deadline. (rule 13: self-fencing)
   if (h.disarmed || clock >= h.guard_deadline) return;
   h.vm = true;
   h.vm_paused = false;

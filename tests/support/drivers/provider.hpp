@@ -61,7 +61,9 @@ struct FakeConfig {
   // Opens the disks of that driver as QEMU would. The VM keeps the result for as long as it exists.
   std::function<std::shared_ptr<void>(const RootDisk& disk)> open_pooled{};
   int disabled_clause =
-      0;  // A mutation: the driver breaks this clause of rule 25 (4, 5, 7, 11 to 14).
+      // A mutation: the driver breaks this clause (4, 5, 7, 11 to 14) of rule 25 (disk
+      // replication).
+      0;
 };
 
 class FakeProvider : public ComputeDriver,

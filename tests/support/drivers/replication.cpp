@@ -400,7 +400,8 @@ bool FakeReplication::reuse_copy(const InstanceName& name, const Replicate& step
 }
 
 Outcome FakeReplication::serve(const InstanceName& name, const Replicate& step) {
-  if (replicas_.contains({name, step.generation})) return {};  // rule 25.4
+  // rule 25.4 (one server per generation)
+  if (replicas_.contains({name, step.generation})) return {};
   if (step.reuses_disk && host_.find(name) != nullptr)
     return {FailureKind::already_exists, "VM " + name.value + " still exists"};
   if (!host_.has(step.image)) return {FailureKind::not_found, "image " + step.image + " not found"};

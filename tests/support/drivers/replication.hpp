@@ -1,4 +1,5 @@
-// Replicated disks between fake hosts, modeled on LibvirtReplication and ReplicaStore (rule 25).
+// Replicated disks between fake hosts, modeled on LibvirtReplication and ReplicaStore (rule 25:
+// disk replication).
 //
 // A link has a true state, as QEMU's block graph has, and the state that the agent last read. A
 // replica's server keeps unflushed writes in memory, and loses them when it is killed.

@@ -392,7 +392,7 @@ TEST_F(DisksTest, console_logs_are_removed_without_an_overlay) {
   EXPECT_TRUE(fs::is_empty(fs::path(console).parent_path()));
 }
 
-// Rule 24: the disk may be incomplete, and the source has the valid one.
+// Rule 24 (migration switchover): the disk may be incomplete, and the source has the valid one.
 TEST_F(DisksTest, an_incoming_disk_is_not_listed_until_it_has_arrived) {
   const auto image = disks_->find("a.qcow2");
   const auto names = std::vector<InstanceName>{name_};

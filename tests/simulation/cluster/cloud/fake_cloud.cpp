@@ -99,7 +99,8 @@ void FakeCloud::check_is_first(const LaunchRequest& request, bool is_server) {
   for (const Vm& vm : vms_) {
     if (may_overlap || vm.halted || vm.is_server() != is_server) continue;
     if (vm.name().value != request.tags.at("Name")) continue;
-    // A server that runs has a reason only if its deletion has failed. (rule 26.13)
+    // A server that runs has a reason only if its deletion has failed.
+    // (rule 26.13: abandoned launches)
     if (is_server && !vm.seen.reason.empty() && now_() >= vm.launched + 60s) continue;
     fail_("rule 26: " + vm.name().value + " was launched while " + vm.seen.id + " exists");
   }

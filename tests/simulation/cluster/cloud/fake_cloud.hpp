@@ -1,5 +1,6 @@
 // Two clouds with the hard behavior of EC2 and of OpenStack, and the gateways that connect their
-// instances. It also checks rules 26 and 27 against what really exists.
+// instances. It also checks rule 26 (cloud launches) and rule 27 (cloud gateway) against what
+// really exists.
 #pragma once
 #include <functional>
 #include <map>

@@ -75,7 +75,8 @@ web:
     }
     return number;
   };
-  const InstanceName released{"shop-database-1"};  // It cannot fail over. (rule 35)
+  // It cannot fail over. (rule 35: release from self-fencing)
+  const InstanceName released{"shop-database-1"};
   const std::size_t paused = all.size() - 1, created = count("create");
 
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
@@ -175,7 +176,8 @@ TEST_F(Clusters, every_rule_of_recovery_and_promotion_has_a_schedule) {
   }
 }
 
-// A replicated VM runs on node 2, whose disk and polls hang. (rule 37.8)
+// A replicated VM runs on node 2, whose disk and polls hang.
+// (rule 37.8: agent restart on hung disks)
 class HungHost : public Clusters {
  protected:
   static ClusterOptions options() {

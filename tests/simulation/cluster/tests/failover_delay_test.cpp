@@ -1,4 +1,4 @@
-// Tests which silences reboot a VM with the default timing, and when. (rule 33)
+// Tests which silences reboot a VM with the default timing, and when. (rule 33: failover delay)
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"

@@ -1,5 +1,7 @@
 // Tests lost hosts in simulated clusters: mass-failure protection and confirm-lost, across leader
-// changes and returning hosts. (rules 14, 15, 19)
+// changes and returning hosts.
+// (rule 14: lost and stopped hosts; rule 15: inherited host leases; rule 19: mass-failure
+// protection)
 #include <gtest/gtest.h>
 
 #include "agent/cluster/catalog_view.hpp"
@@ -189,7 +191,8 @@ class NewHost : public testing::Test {
 };
 
 // A new host answers as soon as it is admitted. It must get no command until its record as an empty
-// host is stored, or another leader could start the same VM again. (rule 14)
+// host is stored, or another leader could start the same VM again.
+// (rule 14: lost and stopped hosts)
 TEST_F(NewHost, gets_no_command_before_its_record_is_stored) {
   bool stored = false;
   std::size_t sent = 0, early = 0;

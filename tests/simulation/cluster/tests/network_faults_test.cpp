@@ -1,4 +1,5 @@
-// Tests networks that half work: which host is blamed, and which host leads. (rule 36)
+// Tests networks that half work: which host is blamed, and which host leads.
+// (rule 36: leader handover)
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"

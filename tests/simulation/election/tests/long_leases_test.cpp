@@ -1,4 +1,5 @@
-// Tests that long leases keep VMs running, and delay failover no longer than needed. (rule 34)
+// Tests that long leases keep VMs running, and delay failover no longer than needed.
+// (rule 34: long leases)
 #include <gtest/gtest.h>
 
 #include "tests/simulation/election/directed_cluster.hpp"
