@@ -82,7 +82,9 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
 // nft would add `ether type`. A second tag would hide the rest of a frame from the rules. A switch
 // may shut its port down when it receives STP. Frames for such link-local groups skip `prerouting`
 // and pass only `input`. A router VM forwards packets from the addresses of the hosts, so only
-// those that are also addressed to a host are dropped.
+// those that are also addressed to a host are dropped. The cloud gateway routes only a peer's own
+// address, so its ports need no rule but that for the hosts' TCP ports. Its link to its own host
+// is no bridge port, so the table `inet` repeats that rule.
 constexpr std::string_view table_rules = R"(table bridge {table}
 {clear}table bridge {table} {{
 {counters}  chain rejected {{
@@ -130,6 +132,7 @@ constexpr std::string_view table_rules = R"(table bridge {table}
     type filter hook prerouting priority -300
     iifname "{vm}*" goto from_vm
     iifname "{seat}*" goto from_vm
+    iifname "{cloud}*" tcp dport {{ {tcp_ports} }} jump to_hosts
   }}
   chain input {{
     type filter hook input priority -300
@@ -147,6 +150,7 @@ delete table inet {table}
 table inet {table} {{
   chain input {{
     type filter hook input priority -10
+    iifname "{cloud}*" tcp dport {{ {tcp_ports} }} tcp flags & (syn | ack) == syn drop
 {replicas}  }}
 }}
 )";
@@ -408,8 +412,9 @@ std::string filter_ruleset(const FilterInput& input, const std::optional<FilterI
       fmt::arg("v4", elements(hosts.v4)), fmt::arg("v6", elements(hosts.v6)),
       fmt::arg("targets", elements(hosts.targets)), fmt::arg("tcp_ports", protected_ports(input)),
       fmt::arg("vm", vm_tap_prefix), fmt::arg("seat", seat_tap_prefix),
-      fmt::arg("replicas", replica_rules(input)), fmt::arg("dhcp", dhcp_server_rules(input)),
-      fmt::arg("requests", requests), fmt::arg("replies", replies));
+      fmt::arg("cloud", cloud_port_prefix), fmt::arg("replicas", replica_rules(input)),
+      fmt::arg("dhcp", dhcp_server_rules(input)), fmt::arg("requests", requests),
+      fmt::arg("replies", replies));
 }
 
 }  // namespace cierzo

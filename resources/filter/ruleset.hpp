@@ -14,6 +14,8 @@
 namespace cierzo {
 
 inline constexpr const char* filter_table = "cierzo";  // In the families `bridge` and `inet`.
+// The names of the bridge ports of cloud instances begin with it, on the gateway's host.
+inline constexpr std::string_view cloud_port_prefix = "czg";
 // A DHCP reply with another address than the port's lease does not reach the guest. It goes to this
 // NFLOG group, with the name of the port as its prefix, and the agent relays it.
 inline constexpr std::uint16_t dhcp_log_group = 7400;

@@ -87,7 +87,7 @@ def gateway(cluster):
 def forwards(host):
     """True while the host has a port of a cloud instance on its bridge."""
     ports = host.run("ip", "-oneline", "link", "show", "master", "br0")
-    return bool(re.search(r": cz\d+-\d+", ports))
+    return bool(re.search(r": czg\d+-\d+", ports))
 
 
 def seconds_between(cluster, instance, first, last):
@@ -117,6 +117,16 @@ def test_the_balancer_serves_pages_from_a_cloud_server(cluster, ec2, measured):
     assert shell(cluster, "shop-server-2", "hostname") == "shop-server-2"
     ready = seconds_between(cluster, "shop-server-2", "the guest has booted", ": running")
     measured.append(f"from SSH answering to a running web server: {ready:.1f} s")
+
+
+def test_a_cloud_instance_reaches_no_port_of_the_agents(cluster, ec2):
+    with socket.create_server((cluster.network.control, 7400)):  # It is not one of the hosts.
+        # The second address is that of the gateway's host on its link to the gateway.
+        targets = [cluster.network.control, "169.254.77.1", *(one.address for one in cluster.hosts)]
+        reached = shell(cluster, "shop-server-2", f"""for to in {" ".join(targets)}; do
+            nc -w 3 $to 7400 -e true && echo $to &
+            done 2>/dev/null; wait""")
+    assert reached.split() == targets[:1]
 
 
 def test_a_sender_learns_the_mtu_of_the_tunnel(cluster, ec2):

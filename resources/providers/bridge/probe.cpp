@@ -27,19 +27,13 @@ bool is_physical(const std::string& interface) {
          has_interface_entry(interface, "device");
 }
 
-// True for the veth of a cloud instance, such as cz4711-1. (providers/wireguard/gateway.cpp)
-bool is_cloud_port(const std::string& port) {
-  return port.starts_with("cz") && port.find('-') != std::string::npos &&
-         port.find_first_not_of("0123456789-", 2) == std::string::npos;
-}
-
 // Returns the ports that are not VMs. Containers have virtual ports, which would hide the failure
 // of a physical uplink, so those count only if there is no other.
 std::set<std::string> find_uplinks(const std::string& bridge) {
   std::set<std::string> physical, others;
   for (const auto& entry : try_list_directory("/sys/class/net/" + bridge + "/brif")) {
     const std::string port = entry.filename();
-    if (!has_interface_entry(port, "tun_flags") && !is_cloud_port(port))
+    if (!has_interface_entry(port, "tun_flags") && !port.starts_with(cloud_port_prefix))
       (is_physical(port) ? physical : others).insert(port);
   }
   return physical.empty() ? others : physical;

@@ -14,6 +14,7 @@
 #include "resources/common/base64.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/text.hpp"
+#include "resources/filter/ruleset.hpp"
 #include "resources/guest/ssh/guests.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/child.hpp"
@@ -166,9 +167,8 @@ class Router {
 
  private:
   // The names are unique, because the interfaces of the last run may not be deleted yet.
-  // providers/bridge/probe.cpp tells them from uplinks by this form.
   [[nodiscard]] std::string interface(int number) const {
-    return fmt::format("cz{}-{}", holder_.pid(), number);
+    return fmt::format("{}{}-{}", cloud_port_prefix, holder_.pid(), number);
   }
   [[nodiscard]] std::string namespace_option() const {
     return fmt::format("--net=/proc/{}/ns/net", holder_.pid());

@@ -21,9 +21,9 @@ const std::string bridge_with_router = R"(
   mount -t sysfs sysfs /sys
   ip link set lo up
   ip link add br0 up type bridge
-  ip link add cz1-1 type veth peer name router
+  ip link add czg1-1 type veth peer name router
   ip link set router up
-  ip link set cz1-1 master br0 up
+  ip link set czg1-1 master br0 up
   ip route add local 10.0.0.1 dev router
 )";
 
@@ -73,7 +73,7 @@ TEST_F(BridgeProbeTest, AGatewayThatAnswersWithoutAnUplinkIsNoEvidenceAgainstOth
 TEST_F(BridgeProbeTest, AGatewayThatIsAVmOfThisHostIsNoEvidenceAgainstOtherHosts) {
   const auto answers_behind = [](const std::string& port) {
     const std::string script =
-        "ip link set cz1-1 down; ip link set cz1-1 name " + port + " up\n" +
+        "ip link set czg1-1 down; ip link set czg1-1 name " + port + " up\n" +
         "while [ $(bridge link | grep -c forwarding) != 2 ]; do sleep 0.05; done";
     return probe_after("vxlan id 1 dstport 4789", script).gateway_answers;
   };
@@ -116,7 +116,7 @@ TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddres
                                              BPF_STMT(BPF_RET, 128), BPF_STMT(BPF_RET, 0)});
     bridge::BridgeProbe probe(
         HostNetworks(std::vector{NetworkConfig{"front", "10.0.0.0/24", "br0", "10.0.0.1", {}}}));
-    ProbeTarget vm{InstanceName{"a"}, "10.0.0.5", {{"cz1-1", "br0", {}}}};
+    ProbeTarget vm{InstanceName{"a"}, "10.0.0.5", {{"czg1-1", "br0", {}}}};
     const auto count_broadcasts = [&](bool seeks_conflicts) {
       vm.seeks_conflicts = seeks_conflicts;
       const NetworkFindings found = probe.probe({true, {vm}});

@@ -1,5 +1,6 @@
 #include "resources/providers/libvirt/network/firewall.hpp"
 
+#include <algorithm>
 #include <iterator>
 #include <sstream>
 
@@ -47,6 +48,12 @@ void save_filter_rules(const std::string& file, const FilterInput& input) {
       std::string("create table bridge ") + filter_table + "\n" + filter_ruleset(input);
   if (!input.vms.empty() && guarded([&] { write_whole_file(file, text); }).ok()) return;
   (void)guarded([&] { remove_file(file); });
+}
+
+bool is_cloud_gateway() {
+  return std::ranges::any_of(try_list_directory("/sys/class/net"), [](const auto& interface) {
+    return interface.filename().string().starts_with(cloud_port_prefix);
+  });
 }
 
 }  // namespace
@@ -124,7 +131,7 @@ std::string Firewall::load() {
     const std::vector<std::string>& servers = network.dhcp_servers;
     input.dhcp_servers.insert(input.dhcp_servers.end(), servers.begin(), servers.end());
   }
-  was_used_ = was_used_ || !input.vms.empty() || !input.replicas.empty();
+  was_used_ = was_used_ || !input.vms.empty() || !input.replicas.empty() || is_cloud_gateway();
   // One run serves all starts that have waited for it.
   const std::optional<std::uint32_t> before = was_used_ ? netfilter_.generation() : std::nullopt;
   if (!was_used_ || (loaded_ == input && before == generation_)) return {};
