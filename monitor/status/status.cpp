@@ -270,7 +270,9 @@ class Reporter {
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
       const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
-      if (host) {
+      if (copies.unfenced) {
+        status.reason = {ReasonCode::host_unreachable, copies.unknown};
+      } else if (host) {
         status.reason = {ReasonCode::host_unreachable,
                          "waiting for " + host->name + ", which may still have its disk"};
       }

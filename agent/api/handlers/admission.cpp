@@ -649,13 +649,13 @@ Declared declared(const Declarations& request, const Desired& desired,
       const std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
       if (!original.empty())
         made.errors.push_back(setting_place(places, "imported_from") + original);
-      std::ranges::move(find_unsafe_protection_changes(*was, made.resources.back(), cluster,
-                                                       request.new_disks, places),
-                        std::back_inserter(made.errors));
       std::ranges::move(find_unsafe_volume_changes(*was, made.resources.back(), cluster,
                                                    request.new_disks, places),
                         std::back_inserter(made.errors));
     }
+    std::ranges::move(find_unsafe_protection_changes(was, made.resources.back(), cluster,
+                                                     request.new_disks, places),
+                      std::back_inserter(made.errors));
     add_errors_at(setting_place(places, "disk"),
                   find_pool_problems(was, made.resources.back(), cluster.hosts), made.errors);
     if (request.new_disks) continue;
@@ -712,10 +712,11 @@ Declared declared(const Declarations& request, const Desired& desired,
   const StateIndex index(cluster);
   const auto may_run = [&](const ResourceName& name) {
     const DesiredResource* was = desired.find(name);
-    const auto runs = [&](const InstanceName& one) { return index.may_run(one) != nullptr; };
-    return was &&
-           (std::ranges::any_of(was->instances, runs, &Instance::name) ||
-            std::ranges::any_of(was->surplus, runs, [](const auto& one) { return one.first; }));
+    const auto runs = [&](const Instance* one) {
+      return index.may_run(one->name) != nullptr ||
+             (one->on_isolation == OnIsolation::ignore && index.copies(*one).unfenced != nullptr);
+    };
+    return was && std::ranges::any_of(was->instances_and_surplus(), runs);
   };
   std::map<ResourceName, const DesiredResource*> expanded;
   for (const auto& [name, resource] : known) expanded[name] = &resource;

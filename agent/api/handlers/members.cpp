@@ -37,9 +37,8 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
   }
   if (lost.inventory_known) return names;
   for (const DesiredResource* declared : cluster.declared()) {
-    const DesiredResource& desired = *declared;
-    for (const Instance& instance : desired.instances) {
-      if (may_still_run_on(lost, instance)) names.insert(instance.name.value);
+    for (const Instance* instance : declared->instances_and_surplus()) {
+      if (may_still_run_on(lost, *instance)) names.insert(instance->name.value);
     }
   }
   return names;

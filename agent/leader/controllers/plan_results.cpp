@@ -2,6 +2,7 @@
 // deleted resources and unused types. Each decision rests on the committed catalog, so nothing is
 // written while another write is pending. The next plan makes the same decision again.
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -10,11 +11,26 @@
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
 
 namespace cierzo {
 namespace {
+
+// Returns the instances whose VMs may still run on a lost host, because they are never paused. A
+// new leader has no report from that host, so only the declaration keeps the name from a second VM.
+std::set<InstanceName> find_unfenced_instances(const ClusterState& cluster,
+                                               const DesiredResource& desired) {
+  std::set<InstanceName> names;
+  std::optional<StateIndex> index;  // Few resources need it.
+  for (const Instance* one : desired.instances_and_surplus()) {
+    if (one->on_isolation != OnIsolation::ignore) continue;
+    if (!index) index.emplace(cluster);
+    if (index->copies(*one).unfenced) names.insert(one->name);
+  }
+  return names;
+}
 
 // Returns the changes that remove a deleted resource, or the surplus instances of a scale-in, once
 // no host can have anything left of them. The common case, that there is none, must be cheap.
@@ -49,10 +65,11 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
     const ResourceName& name = desired.resource->name;
     const WorkScope scope = planning_scope(desired);
     const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
-    const std::set<InstanceName> in_pool = reconciler::find_left_in_pool(cluster, desired);
-    instances_left.insert(in_pool.begin(), in_pool.end());
-    const bool none_left = in_pool.empty() && std::none_of(desired.instances.begin(),
-                                                           desired.instances.end(), is_left);
+    std::set<InstanceName> held = reconciler::find_left_in_pool(cluster, desired);
+    held.merge(find_unfenced_instances(cluster, desired));
+    instances_left.insert(held.begin(), held.end());
+    const bool none_left =
+        held.empty() && std::none_of(desired.instances.begin(), desired.instances.end(), is_left);
     if (desired.resource->ensure == Ensure::absent && none_left && !in_cloud.contains(name)) {
       changes.push_back({resource_key(name), std::nullopt});
       for (const auto& [key, outputs] : desired.outputs) {

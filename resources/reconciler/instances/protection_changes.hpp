@@ -10,8 +10,8 @@ namespace cierzo {
 
 // Returns an error for each role with a VM whose fencing would differ from its declaration. Without
 // `new_disks`, a role also gets an error if it becomes stateful while the location of its disks is
-// unknown.
-[[nodiscard]] std::vector<std::string> find_unsafe_protection_changes(const DesiredResource& before,
+// unknown. `before` is null for a new resource, which may adopt VMs that run.
+[[nodiscard]] std::vector<std::string> find_unsafe_protection_changes(const DesiredResource* before,
                                                                       const DesiredResource& after,
                                                                       const ClusterState& cluster,
                                                                       bool new_disks,

@@ -279,8 +279,8 @@ class ProtectionChanges : public DiskDefaults {
  protected:
   // Returns the first error of the last change.
   [[nodiscard]] std::string refusal(bool new_disks = false) const {
-    const auto errors =
-        find_unsafe_protection_changes(*before_, *stored_, cluster_, new_disks, Places{});
+    const auto errors = find_unsafe_protection_changes(before_ ? &*before_ : nullptr, *stored_,
+                                                       cluster_, new_disks, Places{});
     return errors.empty() ? "" : errors.front();
   }
   Observed& run_database() {
@@ -326,6 +326,27 @@ TEST_F(ProtectionChanges, ADeletionDoesNotFreeOnIsolationWhileTheVmMayRun) {
   delete_resource();
   before_ = running;  // One manifest has both `ensure: absent` and the other value.
   EXPECT_TRUE(refusal().ends_with("agentctl host confirm-lost node3")) << refusal();
+}
+
+TEST_F(ProtectionChanges, ANewResourceAdoptsAVmOnlyWithItsOnIsolation) {
+  run_database().on_isolation = OnIsolation::ignore;
+  apply("disk: local");
+  EXPECT_TRUE(refusal().ends_with("Declare `on_isolation: ignore`")) << refusal();
+  stored_.reset();
+  apply("disk: local", ", on_isolation: ignore");
+  EXPECT_EQ(refusal(), "");
+}
+
+TEST_F(ProtectionChanges, AVmThatIgnoresIsolationStaysDeclaredWhileItMayRun) {
+  apply("disk: local", ", on_isolation: ignore");
+  Resource without = *stored_->resource;
+  without.roles.erase(RoleName{"database"});  // No leaving slot remains if its address is reused.
+  store(without);
+  EXPECT_EQ(refusal(), "");
+  lose_unreported_host();
+  EXPECT_NE(refusal().find("cannot be removed while its state is unknown"), std::string::npos);
+  run_database().on_isolation = OnIsolation::ignore;
+  EXPECT_NE(refusal().find("cannot be removed while the VM runs"), std::string::npos);
 }
 
 TEST_F(ProtectionChanges, OnlyAVmWithExternalDisksMustStopToBecomeLocal) {

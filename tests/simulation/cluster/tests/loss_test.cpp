@@ -237,6 +237,26 @@ TEST_F(Loss, returning_hosts_end_mass_failure_protection) {
   EXPECT_EQ(mass_failure(), "");
 }
 
+// Otherwise the next manifest could start the VMs a second time, with `on_isolation: pause`.
+TEST_F(Loss, a_new_leader_keeps_a_deleted_resource_whose_vms_may_still_run) {
+  std::string manifest = stubborn;
+  const std::string other_hosts = ", node1, node2";  // Their VMs would keep the resource too.
+  manifest.erase(manifest.find(other_hosts), other_hosts.size());
+  begin(manifest.c_str());
+  const auto is_stored = [this] {
+    const auto& catalog = cluster.agent(cluster.leader().value_or(n1))->node().committed();
+    return catalog.entries.contains(resource_key(ResourceName{"shop"}));
+  };
+  lose({n5});
+  cluster.run_for(30s);
+  ASSERT_LT(ask("DELETE", "/v1/resources/shop").status, 300);
+  hand_over(cluster.leader() == n1 ? n2 : n1);
+  cluster.run_for(60s);
+  EXPECT_TRUE(is_stored());
+  EXPECT_EQ(confirm({"node5"}).status, 200);
+  EXPECT_TRUE(cluster.run_until([&] { return !is_stored(); }, 30s));
+}
+
 TEST_F(Loss, on_isolation_ignore_needs_a_stored_confirmation) {
   begin(stubborn);
   const std::size_t before = vm_count(n1);
