@@ -120,12 +120,16 @@ def test_the_balancer_serves_pages_from_a_cloud_server(cluster, ec2, measured):
 
 
 def test_a_cloud_instance_reaches_no_port_of_the_agents(cluster, ec2):
+    # By default an agent also listens on its host's link to the gateway, but not in these tests.
+    host, link = gateway(cluster), "169.254.77.1"
+    host.start("listener", "/usr/bin/python3", "-m", "http.server", "--bind", link, "7400")
+    cluster.wait_until(lambda: f"{link}:7400" in host.run("ss", "-ltn"), 30, "it listens")
+    targets = [cluster.network.control, link, *(one.address for one in cluster.hosts)]
     with socket.create_server((cluster.network.control, 7400)):  # It is not one of the hosts.
-        # The second address is that of the gateway's host on its link to the gateway.
-        targets = [cluster.network.control, "169.254.77.1", *(one.address for one in cluster.hosts)]
         reached = shell(cluster, "shop-server-2", f"""for to in {" ".join(targets)}; do
             nc -w 3 $to 7400 -e true && echo $to &
             done 2>/dev/null; wait""")
+    host.stop("listener")
     assert reached.split() == targets[:1]
 
 
