@@ -60,6 +60,7 @@ class ManifestDraft {
 
   // Returns the text that the editor has left. As in Git, the editor is a shell command.
   [[nodiscard]] std::string edit(const std::string& editor) const {
+    // NOLINTNEXTLINE(bugprone-command-processor): the command is the user's own.
     if (std::system((editor + " " + quote_argument(path_)).c_str()) != 0) {
       throw Refusal{exit_failed, "the editor '" + editor + "' has failed; nothing was changed",
                     "to choose another one, set VISUAL or EDITOR"};
