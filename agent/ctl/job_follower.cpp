@@ -1,10 +1,8 @@
 #include "agent/ctl/job_follower.hpp"
 
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 #include <utility>
 
 #include "agent/ctl/output/format.hpp"
@@ -14,17 +12,6 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr auto job_progress_interval = std::chrono::seconds(10);  // Without a terminal.
-
-std::string interruption_note;  // It does not change while the handler is installed.
-volatile std::sig_atomic_t is_transferring = 0;  // Such a job does not continue without its client.
-
-void print_note_and_end(int number) {
-  [[maybe_unused]] const ssize_t written =
-      is_transferring ? 0
-                      : ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
-  std::signal(number, SIG_DFL);
-  std::raise(number);
-}
 
 bool is_over(const api::JobRow& job) {
   return job.state() == api::JobState::succeeded || job.state() == api::JobState::failed;
@@ -62,16 +49,17 @@ JobFollower::JobFollower(Context& context, api::JobRow job, std::chrono::seconds
       timeout_(timeout),
       waiting_(polling_, timeout),
       job_(std::move(job)) {
-  interruption_note =
-      fmt::format("\njob {0} continues; to cancel it, run: agentctl job cancel {0}\n", job_.id());
-  former_handler_ = std::signal(SIGINT, print_note_and_end);
-  if (former_handler_ == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+  install_note();
 }
 
-JobFollower::~JobFollower() { std::signal(SIGINT, former_handler_); }
+void JobFollower::install_note() {
+  if (note_) return;
+  note_.emplace(
+      fmt::format("job {0} continues; to cancel it, run: agentctl job cancel {0}", job_.id()));
+}
 
 bool JobFollower::upload(const std::string& piece) {
-  is_transferring = 1;
+  note_.reset();
   const std::string target = job_path(job_.id()) + "/input?after=" + std::to_string(pieces_sent_++);
   // The host refuses the piece until the task has started, and after it has ended.
   while (!is_over(job_)) {
@@ -85,7 +73,7 @@ bool JobFollower::upload(const std::string& piece) {
 }
 
 std::optional<api::FilePiece> JobFollower::download() {
-  is_transferring = 1;
+  note_.reset();
   const std::string target =
       job_path(job_.id()) + "/files?after=" + std::to_string(pieces_received_);
   while (!is_over(job_)) {
@@ -139,7 +127,7 @@ void JobFollower::pause() {
 }
 
 bool JobFollower::await_end_unless(const std::function<bool()>& gives_up) {
-  is_transferring = 0;
+  install_note();
   for (poll(); !is_over(job_) && !gives_up(); poll()) pause();
   waiting_.clear();
   return is_over(job_);

@@ -18,7 +18,6 @@ class JobFollower {
  public:
   // A `timeout` of zero waits forever.
   JobFollower(Context& context, api::JobRow job, std::chrono::seconds timeout = {});
-  ~JobFollower();
 
   // Sends the next piece of the input to a job of this host. Returns false if the job has ended
   // without it, for example because the image exists.
@@ -34,6 +33,7 @@ class JobFollower {
   const api::JobRow& await_success();
 
  private:
+  void install_note();
   void poll();
   void pause();
 
@@ -45,7 +45,7 @@ class JobFollower {
   std::string step_, shown_;  // The last step that got a line, and the last status line.
   Duration printed_at_{}, polled_at_{};
   std::uint64_t pieces_sent_ = 0, pieces_received_ = 0;
-  void (*former_handler_)(int) = nullptr;
+  std::optional<InterruptionNote> note_;  // None during a transfer, which ends with its client.
 };
 
 // Updates the job once it has succeeded, unless --no-wait is given. Returns the line to print.

@@ -1,10 +1,12 @@
 #include "agent/ctl/wait.hpp"
 
 #include <fmt/core.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <climits>
+#include <csignal>
 #include <thread>
 
 #include "agent/ctl/output/format.hpp"
@@ -21,7 +23,24 @@ const char* reached_text(Ensure goal) {
   return goal == Ensure::running ? "running" : "stopped";
 }
 
+std::string interruption_note;  // It does not change while the handler is installed.
+
+void print_note_and_end(int number) {
+  [[maybe_unused]] const ssize_t written =
+      ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
+  std::signal(number, SIG_DFL);
+  std::raise(number);
+}
+
 }  // namespace
+
+InterruptionNote::InterruptionNote(const std::string& line) {
+  interruption_note = "\n" + line + "\n";
+  former_handler_ = std::signal(SIGINT, print_note_and_end);
+  if (former_handler_ == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+}
+
+InterruptionNote::~InterruptionNote() { std::signal(SIGINT, former_handler_); }
 
 Option no_wait_option(WaitOptions& options) {
   return {"--no-wait", &options.no_wait, "Return once the change is stored"};
@@ -72,6 +91,7 @@ bool Waiting::again() {
 
 api::ApplyOutcome::Value await_goals(Context& context, const WaitOptions& options,
                                      Progress& progress) {
+  const InterruptionNote note("the change is stored and continues; see: agentctl status");
   Waiting waiting(context, options.timeout);
   do {
     const auto view = waiting.poll<api::StatusView>("GET", "/v1/status");

@@ -31,6 +31,19 @@ struct ResourceOptions : WaitOptions {
   std::string name;
 };
 
+// While one exists, Ctrl-C prints a line to standard error before it ends the process. The line
+// says that the cluster goes on with the work. Only one may exist at a time.
+class InterruptionNote {
+ public:
+  explicit InterruptionNote(const std::string& line);
+  ~InterruptionNote();
+  InterruptionNote(const InterruptionNote&) = delete;
+  InterruptionNote& operator=(const InterruptionNote&) = delete;
+
+ private:
+  void (*former_handler_)(int) = nullptr;
+};
+
 // The state of a polling loop with a timeout:
 //
 //     Waiting waiting(context, options.timeout);

@@ -108,6 +108,8 @@ int report_incomplete_drain(Context& context, const api::DrainView& view, const 
 }
 
 int wait_until_empty(Context& context, const DrainOptions& options, api::DrainView view) {
+  const InterruptionNote note("the drain continues; to end it, run: " +
+                              command_hint(context, "host undrain " + quote_argument(view.host())));
   Waiting waiting(context, options.timeout);
   std::map<std::string, api::Evacuation::Value> known;
   Duration moved{};     // The last time at which an evacuation was possible.

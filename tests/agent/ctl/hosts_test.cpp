@@ -1,5 +1,7 @@
 // Tests the subcommands that act on hosts. confirm-lost, cluster recover and host remove can
 // destroy data, so they ask for confirmation.
+#include <csignal>
+
 #include "agent/ctl/output/format.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
@@ -171,6 +173,27 @@ TEST_F(Ctl, DrainRestartsNoVmWithoutConfirmation) {
   answer("live: true");
   EXPECT_EQ(run({"host", "drain", "node2", "--no-wait"}), exit_done);
   EXPECT_TRUE(last().limit_restarts() && last().restarts().empty());
+}
+
+TEST_F(Ctl, AnInterruptedCommandSaysThatTheClusterGoesOn) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  script("POST /v1/hosts/drain",
+         draining({message<api::EvacuationRow>("instance: 'web-1' state: in_progress")}));
+  script("POST /v1/resources/mine/stop", api::ApplyAnswer{});
+  const auto interrupt = [&](const std::vector<std::string>& words) {
+    std::signal(SIGINT, SIG_DFL);  // A shell makes its background jobs ignore it.
+    intercept_ = [&, count = 0](const api::ApiRequest&) mutable {
+      if (++count < 6) return std::nullopt;          // The command has begun to wait by then.
+      std::filesystem::remove_all(directory_.path);  // No destructor will run.
+      std::raise(SIGINT);
+      return std::nullopt;
+    };
+    run(words);
+  };
+  EXPECT_EXIT(interrupt({"host", "drain", "node2"}), testing::KilledBySignal(SIGINT),
+              "the drain continues; to end it, run: agentctl .*host undrain node2");
+  EXPECT_EXIT(interrupt({"stop", "mine"}), testing::KilledBySignal(SIGINT),
+              "the change is stored and continues");
 }
 
 TEST_F(Ctl, DrainReportsATimeout) {
