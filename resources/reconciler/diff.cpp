@@ -376,6 +376,15 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent && seen.spec.is_known()) running[seen.name] = &seen.spec;
   }
+  // A VM keeps its disk if the change undoes an update that has not reached it.
+  const auto gets_new_image = [&](const Instance& old, const Instance& now) {
+    const auto has_other_image = [&](const Observed& seen) {
+      return seen.name == now.name && seen.presence != Presence::absent &&
+             seen.spec.image != now.image;
+    };
+    return old.image != now.image &&
+           (!running.contains(now.name) || std::ranges::any_of(cluster.observed, has_other_image));
+  };
   std::vector<std::string> resized, unprotected, on_standby;
   const auto classify = [&](const Instance& old, const Instance& now) {
     const VmSpec& spec = *value_or(running, old.name, &old.spec);
@@ -407,7 +416,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     }
     if (now == wanted.end())
       gone.push_back(old.name.value);
-    else if (old.image != now->second->image)
+    else if (gets_new_image(old, *now->second))
       (declared_volumes(old.volumes).empty() ? on_new_disk : on_new_root).push_back(old.name.value);
     else if (old.spec != now->second->spec || changes_network(cluster, old, *now->second))
       classify(old, *now->second);
