@@ -740,7 +740,7 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
     why = ledger.storage_problem(instance, host, request.live_from != nullptr);
   }
   if (why.empty() && is_up) why = ineligible(uplink_problem(request, host));
-  if (why.empty()) why = ineligible(live_problem(request, host));
+  if (why.empty() && is_up) why = ineligible(live_problem(request, host));
   if (why.empty() && is_up) why = space_problem(request, ledger, capacity);
   const bool returns = request.home == host.id && !request.live_from;
   if (why.empty()) {
