@@ -6,7 +6,7 @@ The first tests check the schedule, and that the judge detects violations.
 import contextlib
 import itertools
 import time
-import types
+from unittest import mock
 
 import pytest
 
@@ -74,7 +74,7 @@ def test_a_restore_excuses_only_the_writes_from_its_backup_to_its_first_boot(mon
         client.acknowledged[number] = time.monotonic()
     for module in (writers, workload):
         monkeypatch.setattr(module, "RecorderConnection", FakeConnection)
-    client = workload.Client(types.SimpleNamespace(directory=tmp_path), "replicated", "10.77.9.1")
+    client = workload.Client(mock.Mock(spec=[], directory=tmp_path), "replicated", "10.77.9.1")
     monkeypatch.setattr(client, "wait_for_writes", lambda: None)
     write(1)
     began, backup = time.monotonic(), set(disk)
