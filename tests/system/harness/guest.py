@@ -2,6 +2,7 @@
 
 import base64
 import json
+import time
 import subprocess
 import tempfile
 from xml.sax.saxutils import quoteattr, escape
@@ -41,17 +42,29 @@ class Vm:
         return json.loads(self.host.virsh("qemu-agent-command", "--timeout", 5 * SLOWDOWN,
                                           self.name, text))["return"]
 
+    def _agent_after_pause(self, command, **arguments):
+        # A VM is paused for a moment whenever a replica is attached. libvirt then refuses a command
+        # without sending it, so it cannot run twice.
+        deadline = time.monotonic() + 2 * SLOWDOWN
+        while True:
+            try:
+                return self.agent(command, **arguments)
+            except RuntimeError as error:
+                if "domain is not running" not in str(error) or time.monotonic() > deadline:
+                    raise
+            time.sleep(0.05)
+
     def answers(self):
         """True when the guest agent answers."""
         return self.agent("guest-ping") == {}
 
     def shell(self, command, seconds=30):
         """Runs a shell command in the guest; returns (exit status, output and errors)."""
-        started = self.agent("guest-exec", path="/bin/sh", arg=["-c", command],
-                             **{"capture-output": True})
+        started = self._agent_after_pause("guest-exec", path="/bin/sh", arg=["-c", command],
+                                          **{"capture-output": True})
 
         def finished():
-            status = self.agent("guest-exec-status", pid=started["pid"])
+            status = self._agent_after_pause("guest-exec-status", pid=started["pid"])
             return status if status["exited"] else None
         status = wait_until(finished, seconds, f"`{command}` exits in {self.name}", poll=0.05,
                             backoff=1.3)
