@@ -2,9 +2,9 @@
 
 import base64
 import json
-import time
 import subprocess
 import tempfile
+import time
 from xml.sax.saxutils import quoteattr, escape
 
 from . import virtualization
