@@ -6,7 +6,7 @@ import pytest
 
 from harness.vms import VmWatcher, has_run, qemu_pids, qemu_pids_on
 from harness.cluster import CommandFailed
-from harness.samples import apply, instances, manifest, wait_for_state
+from harness.samples import BOOT_SECONDS, ManagedVm, apply, instances, manifest, wait_for_state
 
 HOSTS = 3
 NAMES = {"idle-node-1", "idle-node-2", "idle-node-3"}
@@ -25,6 +25,13 @@ def running(cluster):
         return json.loads(cluster.agentctl(cluster.host(2), "image", "list", "--output", "json"))["images"]
     # Hosts read their images in the background. Until then a dry run cannot promise a live migration.
     cluster.wait_until(lambda: all(row["sha256"] for row in images()), 120, "all images are read")
+
+    def are_configured():
+        guests = [ManagedVm(host, name) for host in cluster.hosts for name in qemu_pids_on(host)]
+        return (all("10.77.9." in guest.shell("ip -4 address")[1] for guest in guests)
+                and not any("setting up" in row["reason"] for row in instances(cluster, "idle").values()))
+    # Nor can it while an action is in progress in the guest.
+    cluster.wait_until(are_configured, BOOT_SECONDS, "the networks of the guests are set up")
     return cluster
 
 
