@@ -180,8 +180,9 @@ def test_network_cut(cluster, database, replica, cut, seconds):
 def test_full_disk_on_the_replicas_host(cluster, database, client, replica):
     process = database.pid()
     with full_disk(replica.host):
-        cluster.wait_until(lambda: database.disk()["replica"] != replica.host.name, 120,
-                           "the full replica is given up")
+        # The full host gets a second chance, and is in sync again until the disk has grown.
+        cluster.wait_until(lambda: set(database.disk()["in_sync"]) - {replica.host.name}, 120,
+                           "another host has a replica in sync")
         client.wait_for_writes()
         second = database.wait_until_in_sync()
         assert database.pid() == process
