@@ -52,7 +52,7 @@ class BatchCluster(Deployment):
         raise NotImplementedError
 
     def sync_command(self):
-        """Returns a command that waits until the head has saved the changes made after /tmp/sent.
+        """Returns a command that waits until the head has saved its queue.
 
         The default suits a batch system that saves changes before it acknowledges them.
         """
@@ -143,7 +143,6 @@ class Scenarios:
         queue.send_job(f"kept-{daemon}", "queue-compute-1")
         running = queue.wait(lambda: queue.process(f"kept-{daemon}", 1), "the job runs")
         # The restarted daemon knows only the state that has been saved.
-        queue.head("touch /tmp/sent")
         queue.head(queue.sync_command())
         vm = queue.vm(role)
         old = vm.shell(f"pidof {daemon}")[1].strip()

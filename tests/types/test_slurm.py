@@ -1,5 +1,7 @@
 """The slurm type with the real Slurm: jobs survive failures and scaling."""
 
+import uuid
+
 import pytest
 
 from batch import BatchCluster, Scenarios, start_batch_cluster
@@ -39,12 +41,12 @@ class Slurm(BatchCluster):
         lines = [line.split() for line in self.head("squeue -h -o '%j %T'").splitlines()]
         return {job: words.get(state, state) for job, state in lines}
 
-    # Slurm saves its queue within 5 s of a change. The last change may already be saved, so this
-    # makes another one and waits for the state file.
+    # Slurm saves its queue within 5 s of a change. The file's time does not show which changes it
+    # has, so this makes another one and waits for that.
     def sync_command(self):
-        return ("for job in $(squeue -h -o %i); do scontrol update jobid=$job comment=kept; done; "
-                "until find /var/lib/slurm/slurmctld/job_state -newer /tmp/sent | grep -q .; "
-                "do sleep 1; done")
+        mark = uuid.uuid4().hex
+        return (f"for job in $(squeue -h -o %i); do scontrol update jobid=$job comment={mark}; done; "
+                f"until grep -q {mark} /var/lib/slurm/slurmctld/job_state; do sleep 1; done")
 
     def attributes(self):  # The key is generated, so read it from the head.
         key = self.vm("head").shell("cat /etc/munge/munge.key")[1]
