@@ -231,7 +231,7 @@ std::vector<Include> includes_of(const File& file) {
 }
 
 // Compiling a regular expression for each file would take longer than matching it.
-const std::regex& compiled(const std::string& pattern) {
+const std::regex& compiled(const char* pattern) {
   static std::map<std::string, std::regex> known;
   return known.try_emplace(pattern, pattern).first->second;
 }
