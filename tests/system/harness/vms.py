@@ -192,8 +192,11 @@ def retained_files(host, instance="*"):
 
 def wait_until_clean(cluster, prefix, disks, seconds=60):
     """Waits until `leaks` finds nothing. libvirtd cleans up shortly after QEMU exits."""
-    cluster.wait_until(lambda: leaks(cluster, prefix, disks) == [], seconds,
-                       f"of {prefix}*, only the disks of {sorted(disks)} are left")
+    def clean():
+        if found := leaks(cluster, prefix, disks):
+            raise RuntimeError(found)  # The timeout reports it.
+        return True
+    cluster.wait_until(clean, seconds, f"of {prefix}*, only the disks of {sorted(disks)} are left")
 
 
 def leaks(cluster, prefix, disks):
