@@ -219,7 +219,8 @@ def leaks(cluster, prefix, disks):
             found.append(f"{host.name}: {len(taps)} taps for {len(live)} QEMU processes")
         for file in state_files(host):
             name, _, suffix = file.name.partition(".")
-            whole = suffix in ("qcow2", "owner", "stamp", "log") or (file / "replica").exists()
+            whole = (suffix in ("qcow2", "qcow2.flushes", "owner", "stamp", "log")
+                     or (file / "replica").exists())
             if name.startswith(prefix) and (name not in disks or not whole):
                 found.append(f"{host.name}: {file.parent.name}/{file.name}")
     return found
