@@ -3,15 +3,19 @@
 The host is emulated and slow, so nothing here tests speed. The tests run in order.
 """
 
+import contextlib
+import http.server
 import json
 import pathlib
 import re
 import subprocess
+import threading
 
 import pytest
 
 from harness import enclosure
-from harness.ceph import POOL, Ceph
+from harness.ceph import POOL, USER, Ceph
+from harness.nesting import has_nested_kvm
 from harness.network import run
 from harness.waiting import Timeout, wait_until
 from emulated_host import EmulatedHost
@@ -297,12 +301,53 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
                f"{VM} runs again", host.log, poll=3)
 
 
+# The agent's first four arguments name the configuration file and the user.
+FORWARD_CEPH = """\
+#!/bin/sh
+[ "$1" != --version ] || exec /usr/bin/ceph --version
+shift 4
+exec curl -sSf --data "$*" http://{}:{}/
+"""
+
+
+@contextlib.contextmanager
+def ceph_program_outside(host, ceph):
+    """Runs the host's `ceph` commands on the test machine, with the same key, unless it has KVM.
+
+    `ceph` is written in Python. One call costs an emulated CPU 7 to 11 s, and the agent waits 10 s.
+    `rbd`, `qemu-img` and the VM's QEMU still run on the host.
+    """
+    if has_nested_kvm():
+        yield
+        return
+
+    class Command(http.server.BaseHTTPRequestHandler):
+        """Answers the words of a command with its output."""
+
+        def do_POST(self):  # pylint: disable=invalid-name
+            """A command that fails closes the connection."""
+            words = self.rfile.read(int(self.headers["Content-Length"])).decode().split()
+            output = ceph.run("ceph", "--id", USER, "--keyring", ceph.keyring, *words)
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(output.encode())
+
+    with http.server.ThreadingHTTPServer((ceph.address, 0), Command) as server:
+        host.type(f"cat >/usr/local/bin/ceph <<'END'\n{FORWARD_CEPH.format(*server.server_address)}"
+                  "END\nchmod +x /usr/local/bin/ceph")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+
+
 def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
     """Follows docs/guides/ceph.md. Ceph runs outside the emulated host."""
     host.type("agentctl host confirm-lost --yes node2")  # Its units do not outlast the reboot.
     host.type("agentctl delete safe --yes")
     run("ip", "address", "add", "10.99.0.1/32", "dev", "lo")
-    with Ceph("10.99.0.1") as ceph:
+    with Ceph("10.99.0.1") as ceph, ceph_program_outside(host, ceph):
         host.type(f"""set -e; umask 077
             echo '{ceph.keyring.read_text("utf-8")}' >/etc/ceph/ceph.client.cierzo.keyring
             echo 'ceph: {{monitors: [{ceph.address}], pool: {POOL}}}' >>/etc/cierzo/agentd.yaml
