@@ -428,7 +428,8 @@ void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) c
   const std::optional<DiskUse> noted = classes_.note_of(name);
   if (noted && !noted->unused && noted->last == incarnation && noted == use_of(name)) return;
   change_owner(name, [&](DiskOwner& owner) {
-    if (incarnation < owner.last) return;
+    // The disk may have been removed since the first check.
+    if (incarnation < owner.last || !path_exists(owner_path(name))) return;
     owner.last = incarnation;
     owner.unused = false;
   });
@@ -843,15 +844,20 @@ void Disks::remove_root_disk(const InstanceName& name) const {
   const std::string overlay = overlay_path(name);
   // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
   // last, so that an interrupted removal is continued.
-  std::vector<std::string> paths = {stamp_path(name), overlay + snapshot_change_suffix,
-                                    overlay + flush_counts_suffix};
-  if (path_exists(owner_path(name))) {
-    drop_snapshots(overlay);
-    paths.insert(paths.end(), {owner_path(name) + ".new", overlay + std::string(unfinished_suffix),
-                               overlay, owner_path(name)});
+  const std::string owner = owner_path(name), marker = migration_marker_path(name);
+  const bool is_owned = path_exists(owner);
+  if (is_owned) drop_snapshots(overlay);
+  for (const auto& path :
+       {stamp_path(name), overlay + snapshot_change_suffix, overlay + flush_counts_suffix})
+    remove_file(path);
+  if (is_owned) {
+    remove_file(overlay + std::string(unfinished_suffix));
+    remove_file(overlay);
+    const NamedLock lock = lock_owner(name);  // Without it, a poll could write the file again.
+    remove_file(owner + std::string(unfinished_suffix));
+    remove_file(owner);
   }
-  paths.push_back(migration_marker_path(name));
-  for (const auto& path : paths) remove_file(path);
+  remove_file(marker);
   update_note(name);
 }
 

@@ -6,6 +6,8 @@
 
 #include <filesystem>
 #include <fstream>
+#include <latch>
+#include <thread>
 
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
@@ -151,6 +153,23 @@ TEST_F(DisksTest, partial_files_are_deleted_at_startup) {
   EXPECT_FALSE(fs::exists(disks / "web-server-2.qcow2.new"));
   EXPECT_TRUE(fs::exists(disks / "others.qcow2.new"));
   EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{whole});
+}
+
+// A poll may have listed the VM just before it was stopped.
+TEST_F(DisksTest, a_poll_does_not_bring_back_the_owner_file_of_a_removed_disk) {
+  for (int round = 0; round < 20; ++round) {
+    disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
+    std::latch is_polling(1);
+    std::jthread polls([&](const std::stop_token& stop) {
+      disks_->note_use(name_, incarnation_);
+      is_polling.count_down();
+      while (!stop.stop_requested()) disks_->note_use(name_, incarnation_);
+    });
+    is_polling.wait();
+    disks_->remove(name_);
+    polls = {};
+    ASSERT_FALSE(fs::exists(directory_ / "state/disks/web-server-1.owner")) << "in round " << round;
+  }
 }
 
 TEST_F(DisksTest, an_interrupted_removal_can_be_repeated) {
