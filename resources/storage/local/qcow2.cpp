@@ -218,6 +218,7 @@ Disks::Disks(std::string images_directory, std::string state_directory,
 
 // Cleans up after an agent that was killed. An owner file without an overlay remains when the agent
 // dies before it has created the overlay, or after it has removed or retained it.
+// Whatever puts a disk in place calls this first, because a disk under construction looks the same.
 void Disks::clear_unfinished() const {
   const ClassDirectories available = classes_.available();  // It may hang, so it takes no lock.
   const std::lock_guard lock(clearing_);
@@ -680,6 +681,7 @@ void Disks::retain(const InstanceName& name, bool stateful, const RetentionReaso
 
 void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
   if (restore_shared_disk(retention_, name, restore.id)) return;
+  clear_unfinished();
   const DiskSet wanted = describe_retained(name, restore.id);
   if (path_exists(wanted.base))
     check_image(name, retention_.owner(name, restore.id), wanted.base,
@@ -733,6 +735,7 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
 void Disks::prepare_incoming_migration(const Instance& instance, const Image& image,
                                        std::optional<std::uint64_t> bytes) const {
   const InstanceName& name = instance.name;
+  clear_unfinished();
   if (has_incoming_migration(name)) remove(name);
   if (storage_traits(instance.disk).copied_on_migration)
     classes_.choose(name, instance.storage_class);

@@ -175,6 +175,27 @@ TEST_F(StorageClassesTest, AnUnmountedClassKeepsItsDisksAndStopsNoOther) {
   EXPECT_TRUE(on_volume("read -P 1 0 64k"));
 }
 
+// A later cleanup by the poll would take a disk that is being put in place for such a leftover.
+TEST_F(StorageClassesTest, AClassThatIsMountedLateIsCleanedUpBeforeADiskArrives) {
+  storage().move(name_, {db_.storage_class = "hdd"});
+  const std::string leftover = disks_->classes().directory("hdd") + "/old-1.owner";
+  const auto is_cleaned_up_by = [&](const std::function<void()>& work) {
+    write_whole_file(leftover, "x");
+    mount(false);
+    restart_agent();
+    mount(true);
+    work();
+    return !fs::exists(leftover);
+  };
+  disks_->retain(name_, true, {"a test"});
+  const std::string id = disks_->retention().list().back().id;
+  EXPECT_TRUE(is_cleaned_up_by([&] { disks_->restore(name_, {id, {{1, {1}}, 9}}); }));
+  EXPECT_TRUE(on_volume("read -P 1 0 64k"));
+  db_.name = {"other-1"};
+  EXPECT_TRUE(is_cleaned_up_by(
+      [&] { disks_->prepare_incoming_migration(db_, disks_->find(db_.image), 4 << 20); }));
+}
+
 TEST_F(StorageClassesTest, AReturnToAnImageFindsItsDiskInAnotherClass) {
   const std::string first = disks_->disk_id(name_);
   create_qcow2(root_ + "/" + (db_.image = "b.qcow2"), nullptr, 4 << 20, "the image");
