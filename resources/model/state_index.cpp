@@ -262,12 +262,17 @@ std::vector<const Observed*> StateIndex::undeclared() const {
 
 const Observed* StateIndex::may_run(const InstanceName& name) const {
   if (const Observed* vm = find_value(cluster_.cloud.vms, name)) return vm;
+  const Observed* newest = nullptr;
   for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
     const Observed& seen = cluster_.observed[i];
     const HostView* on = host(seen.host);
-    if (seen.presence != Presence::absent && on && on->state != HostState::lost) return &seen;
+    if (seen.presence == Presence::absent || !on || on->state == HostState::lost) continue;
+    // The lower host ID breaks a tie, so that the order of the reports does not matter.
+    if (!newest ||
+        std::tie(seen.incarnation, newest->host) > std::tie(newest->incarnation, seen.host))
+      newest = &seen;
   }
-  return nullptr;
+  return newest;
 }
 
 std::vector<const Observed*> StateIndex::observed(const InstanceName& name) const {

@@ -122,8 +122,8 @@ class StateIndex {
   // Returns the entries of undeclared instances, by name. VMs precede disks, and the oldest is
   // first, so that it is removed before the evidence that it was replaced.
   [[nodiscard]] std::vector<const Observed*> undeclared() const;
-  // Returns a VM of that name that runs or may run in a cloud or on a host that is not lost, or
-  // nullptr. The instance need not be declared.
+  // Returns the newest VM of that name that runs or may run in a cloud or on a host that is not
+  // lost, or nullptr. The instance need not be declared.
   [[nodiscard]] const Observed* may_run(const InstanceName& name) const;
   // Everything that the cluster's hosts have reported about the instance, ordered by host.
   [[nodiscard]] std::vector<const Observed*> observed(const InstanceName& name) const;

@@ -325,6 +325,24 @@ TEST(PlanProperties, HoldAfterRandomEvents) {
   }));
 }
 
+// The status shows one VM of a surplus instance, and a returning host can add a second one.
+TEST(PlanProperties, TheVmThatMayRunIsTheNewestInEveryOrderOfReports) {
+  FakeCluster fake;
+  for (const char* name : host_names) fake.add_host(name, 16384, 16);
+  ClusterState cluster = fake.cluster();
+  const InstanceName name{"vms-vm-1"};
+  for (const auto& [host, term] : {std::pair(1U, 1U), {2U, 2U}, {3U, 2U}}) {
+    Observed& vm = cluster.observed.emplace_back();
+    vm.name = name;
+    vm.host = HostId{host};
+    vm.presence = Presence::present;
+    vm.incarnation = {{term, HostId{1}}, 1};
+  }
+  do {
+    EXPECT_EQ(StateIndex(cluster).may_run(name)->host.value, 2U);
+  } while (std::ranges::next_permutation(cluster.observed, {}, &Observed::host).found);
+}
+
 // A full cluster in which instances wait for capacity. Each resource has three VMs, and not all
 // fit. The hosts' reserved memory has grown since the VMs were started.
 class FullCluster {
