@@ -40,6 +40,7 @@ def cluster():
     directory.mkdir()
     with thesis.thesis_cluster("appscale", directory) as created:
         created.start_agents()
+        created.wait_until_online()
         yield created
 
 

@@ -67,6 +67,7 @@ def cluster(request):
     kills_daemons = any("killed" in test.name for test in request.session.items)
     with thesis.thesis_cluster("torque", directory, fast_checks=kills_daemons) as created:
         created.start_agents()
+        created.wait_until_online()
         yield created
 
 

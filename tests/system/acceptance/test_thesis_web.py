@@ -36,6 +36,7 @@ def cluster():
     directory.mkdir()
     with thesis.thesis_cluster("web", directory) as created:
         created.start_agents()
+        created.wait_until_online()
         yield created
 
 

@@ -2,6 +2,7 @@
 
     with Cluster(hosts=3) as cluster:
         cluster.start_agents()
+        cluster.wait_until_online()
         cluster.agentctl(cluster.host(1), "apply", "manifests/examples/web.yaml")
 
 A cluster must run inside an enclosure, and writes to the enclosure's scratch directory. Images,
