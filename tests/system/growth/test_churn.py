@@ -106,6 +106,11 @@ def listings(host, deleted):
 
 def measure(host, deleted):
     sizes = {kind: len(found) for kind, found in listings(host, deleted).items()}
+    # The agent keeps as many connections as its threads have used at once. They are counted before
+    # the descriptors, so that one that opens meanwhile cannot lower the count of the others.
+    sockets = pathlib.Path(f"/proc/{host.daemons['agentd'].pid}/net/unix").read_text("utf-8")
+    sizes["libvirtd connections"] = len(re.findall(r"(?m) 03 +\d+ .*/libvirt-sock$", sockets))
+    assert sizes["libvirtd connections"], sockets
     for name in ("agentd", "guard"):
         assert not host.daemons[name].ended(), f"{name} has ended on {host.name}"
         process = pathlib.Path(f"/proc/{host.daemons[name].pid}")
@@ -113,6 +118,7 @@ def measure(host, deleted):
         sizes[f"{name} memory"] = int(re.search(r"RssAnon:\s+(\d+)", status)[1]) * KIB
         sizes[f"{name} threads"] = len(os.listdir(process / "task"))
         sizes[f"{name} descriptors"] = len(os.listdir(process / "fd"))
+    sizes["agentd descriptors"] -= 2 * sizes["libvirtd connections"]  # A socket and an eventfd.
     for name in ("events.db", "audit.db"):
         sizes[f"{name} rows"] = query(host, name, "SELECT count(*) FROM events")[0]
     for name, test in (("history bytes", "LIKE"), ("catalog bytes", "NOT LIKE")):
@@ -138,6 +144,7 @@ def find_growth(host, samples):
     allowed = collections.defaultdict(lambda: 3, {
         "catalog bytes": KIB,
         "agentd threads": 8,  # The threads of the busiest moment stay.
+        "libvirtd connections": 8,  # So do their connections.
         "guard memory": 64 * KIB,
         # An agent has several copies of the catalog, and SQLite caches its pages.
         "agentd memory": 2 * MIB + rows * KIB + 16 * history,
