@@ -77,6 +77,7 @@ static int answer(FILE* out, const char* command, int file, long number) {
   } else {
     const long began = microseconds();
     while (number-- > 0) {
+      buffer[0] = number + 1;  // QEMU would not write a page of zeros to a replicated disk.
       if (!store(file, page, 0)) return 0;
     }
     fprintf(out, "%ld", microseconds() - began);
