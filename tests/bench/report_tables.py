@@ -191,7 +191,8 @@ def scale(result):
                 ("idle_ratio", "idle CPU of a non-voter, over the small cluster", "times", 2, 1.5),
                 ("failover_ratio", "time of a failover, over the small cluster", "times", 2, 1.5),
                 ("elections", "spurious elections", "elections", 0, 0),
-                ("self_fenced_hosts", "spurious self-fencing", "hosts", 0, 0)])]
+                ("self_fenced_hosts", "spurious self-fencing", "hosts", 0, 0),
+                ("killed_agents", "agents that their guard killed as hung", "agents", 0, 0)])]
 
 
 def apply(result, limit=1.1):

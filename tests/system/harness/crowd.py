@@ -33,18 +33,24 @@ class CrowdHost:
             (self.directory / part).mkdir(parents=True)
         self.key = run(str(programs / "agentctl"), "keygen", str(self.directory / "key")).strip()
         self.guard = self.agent = None
-        self.running = False
+        self.running = self._own_cpu_share = False
 
     def start(self, own_cpu_share=False):
         """Starts the guard and the agent. A session has a CPU share of its own; see sched(7)."""
-        with open(self.directory / "log", "ab") as log:
-            self.guard, self.agent = (
-                subprocess.Popen([self.programs / program, option, self.directory / file],
-                                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                 start_new_session=own_cpu_share)
-                for program, option, file in (("cierzo-guard", "--shared-memory", "guard.shm"),
-                                              ("agentd", "--config", "agentd.yaml")))
+        self._own_cpu_share = own_cpu_share
+        self.guard = self._spawn("cierzo-guard", "--shared-memory", "guard.shm")
+        self.start_agent()
         self.running = True
+
+    def start_agent(self):
+        """Starts the agent. The VMs of an earlier agent have ended with it."""
+        self.agent = self._spawn("agentd", "--config", "agentd.yaml")
+
+    def _spawn(self, program, option, file):
+        with open(self.directory / "log", "ab") as log:
+            return subprocess.Popen([self.programs / program, option, self.directory / file],
+                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                    start_new_session=self._own_cpu_share)
 
     def freeze(self):
         """Silences the host. Like a power cut, and unlike a kill, this resets no connection."""
@@ -87,9 +93,14 @@ class CrowdHost:
 
 
 class Crowd:
-    """A cluster with the default timing, whose first hosts vote. It must run in an enclosure."""
+    """A cluster with the default timing, whose first hosts vote. It must run in an enclosure.
 
-    def __init__(self, hosts, voters, programs=BUILD / "bin"):
+    A guard kills an agent that gets no CPU for a second. With `restarts_agents`, such an agent is
+    restarted as systemd would do it, and counted in `killed_agents`. Otherwise the wait fails.
+    """
+
+    def __init__(self, hosts, voters, programs=BUILD / "bin", restarts_agents=False):
+        self.restarts_agents, self.killed_agents = restarts_agents, 0
         # A tmpfs, because real hosts do not wait for each other's syncs.
         assert enclosure.inside()
         self.directory = pathlib.Path("/run/crowd")
@@ -190,9 +201,12 @@ retention: {{min_free: 0}}
                         f"{len(hosts)} hosts are online")
 
     def wait_until(self, condition, what):
-        """Calls waiting.wait_until. Fails at once if an agent has exited."""
+        """Calls waiting.wait_until. Fails at once if an agent has exited and stays down."""
         def checked():
             for host in self.hosts:
+                if self.restarts_agents and host.running and host.agent.poll() == -signal.SIGKILL:
+                    self.killed_agents += 1
+                    host.start_agent()
                 assert not host.running or host.agent.poll() is None, host.log()[-2000:]
             return condition()
         return wait_until(checked, 60 + len(self.hosts), what, poll=0.5, logs=lambda: "\n".join(
