@@ -1,7 +1,10 @@
 """Many real agents and guards on one machine, each with libvirt's in-process test driver.
 
-The hosts share the enclosure's network and differ by their ports, because a hundred namespaces
-would overflow the kernel's ARP table. Their VMs have real disks, but no processes and no guests.
+The hosts share the enclosure's network, because a hundred namespaces would overflow the kernel's
+ARP table. Each has its own port and loopback address. With one address for all, the kernel would
+copy every network probe to the raw sockets of all hosts.
+
+The VMs have real disks, but no processes and no guests.
 """
 
 import json
@@ -28,6 +31,7 @@ class CrowdHost:
 
     def __init__(self, number, directory, programs):
         self.number, self.name, self.port = number, f"node{number}", PORT_BASE + number
+        self.address = f"127.1.{number // 256}.{number % 256}:{self.port}"
         self.directory, self.programs = directory / self.name, programs
         for part in ("state", "images"):
             (self.directory / part).mkdir(parents=True)
@@ -111,12 +115,12 @@ class Crowd:
         self.voters, self.non_voters = self.hosts[:voters], self.hosts[voters:]
         members = "".join("\n  - " + json.dumps(
             {"id": host.number, "name": host.name, "voter": host in self.voters,
-             "address": f"127.0.0.1:{host.port}", "key": host.key}) for host in self.hosts)
+             "address": host.address, "key": host.key}) for host in self.hosts)
         for host in self.hosts:
             http = "127.0.0.1" if host.number == 1 else "off"  # The hosts share their ports.
             (host.directory / "agentd.yaml").write_text(f"""\
 host: {{id: {host.number}, name: {host.name}}}
-listen: 127.0.0.1:{host.port}
+listen: {host.address}
 http: {{listen: "{http}"}}
 hosts:{members}
 secret_key_file: {host.directory}/key
