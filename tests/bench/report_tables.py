@@ -95,11 +95,16 @@ def harm(result):
                    *(f"**missed** `{key}`" for key in row["exceeded"])]
         return [unit(row["outage_s"], "s", 1), unit(row["twin_outage_s"], "s", 1),
                 unit(row.get("degraded_recovery_s"), "s", 1), "; ".join(filter(None, remarks))]
+    totals = {"needless_reboots": "needless reboots",
+              "glitch_extra_s": "largest outage in a glitch beyond the twin's, in seconds",
+              "degraded_recovery_s": "longest time until 80 % of the writes are back, in seconds",
+              "false_degraded": "hosts marked as degraded under load without a fault",
+              "lost_writes": "acknowledged writes that were lost"}
     return [*table(["fault and host", "outage with Cierzo", "outage of the twin",
                     "back at 80 % of the writes", "remarks"],
                    [[f"`{name}`", *cells(result.get(name, {}))] for name in result["rows"]]), "",
             *table(["", "measured", "goal"],
-                   [[f"`{key}`", result[key], verdict(result[key], values_of(limit)[0])]
+                   [[totals[key], result[key], verdict(result[key], values_of(limit)[0])]
                     for key, limit in result["limits"].items()])]
 
 
