@@ -17,6 +17,17 @@ def state_of(host):
     return host.directory / "cierzo" / "state"
 
 
+def wait_until_idle(cluster):
+    """Waits until the leader has stored what follows from the start of the VM.
+
+    A request that finds such a write stalled is refused after 2 s, and never becomes a write.
+    """
+    leader = cluster.leader()
+    log = state_of(leader) / "state.db-wal"
+    cluster.wait_until(lambda: time.time() - float(leader.run("stat", "-c", "%.3Y", log)) > 3, 60,
+                       "the leader has written nothing for 3 s")
+
+
 @pytest.fixture(scope="module")
 def running(cluster):
     """Each host has its state on a file system of its own. One VM runs, with its disk elsewhere."""
@@ -31,6 +42,7 @@ def running(cluster):
     cluster.start_agents()
     cluster.wait_until_online()
     apply(cluster, cluster.leader(), manifest("bare", "calm", {"node": "10.77.9.1"}))
+    wait_until_idle(cluster)
     return cluster
 
 
