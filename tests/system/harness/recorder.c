@@ -11,11 +11,14 @@
 //     panic - 0      answers an empty line, and then makes the kernel panic without a reboot
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -85,6 +88,14 @@ static int answer(FILE* out, const char* command, int file, long number) {
   return fputc('\n', out) != EOF && fflush(out) == 0;
 }
 
+// A guest that shuts down unmounts /data, and since Linux 6.6 the tmpfs below it accepts O_DIRECT.
+static int is_in_memory(int file) {
+  struct stat status;
+  struct statfs system;
+  return fstat(file, &status) == 0 && S_ISREG(status.st_mode) && fstatfs(file, &system) == 0 &&
+         system.f_type == TMPFS_MAGIC;
+}
+
 static void serve(int connection) {
   FILE *in = fdopen(connection, "r"), *out = fdopen(connection, "w");
   char command[16], path[256];
@@ -96,7 +107,7 @@ static void serve(int connection) {
       exit(system("echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger"));
     }
     const int file = open(path, O_RDWR | O_CREAT | O_DIRECT, 0600);
-    if (file < 0 || !answer(out, command, file, number)) return;
+    if (file < 0 || is_in_memory(file) || !answer(out, command, file, number)) return;
     close(file);
   }
 }

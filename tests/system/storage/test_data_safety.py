@@ -19,6 +19,7 @@ from harness import samples
 from harness.vms import qemu_pids, qemu_pids_on, retained_files
 from harness.network import run
 from harness.cluster import REPOSITORY, CommandFailed, Cluster
+from harness.waiting import SLOWDOWN
 
 PAGE = "http://10.77.1.10/"
 DATABASE = "myweb-database-1"
@@ -107,9 +108,9 @@ def readme_manifest():
 
 
 def cut_network(cluster, host, seconds):
-    """Takes a host's link down for a while."""
+    """Takes a host's link down for a while. A slowdown lengthens that like the leases."""
     cluster.switch.link(host.number, up=False)
-    time.sleep(seconds)  # The duration of the fault.
+    time.sleep(seconds * SLOWDOWN)  # The duration of the fault.
     cluster.switch.link(host.number, up=True)
 
 
