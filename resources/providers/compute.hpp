@@ -28,6 +28,13 @@ struct HypervisorProcess {
   bool operator==(const HypervisorProcess&) const = default;
 };
 
+// Whether a VM's process can still use its disks.
+enum class DiskAccess {
+  open,
+  suspect,  // ComputeDriver::check_disk_access() has yet to find out.
+  closed,   // The process has given up a disk, and only a new one can open it again.
+};
+
 // A VM that carries Cierzo's metadata, as a poll found it.
 struct PolledVm {
   VmMetadata metadata;
@@ -43,6 +50,7 @@ struct PolledVm {
   // How long each of its threads has waited for a CPU. It may be empty while the host has enough.
   std::map<std::string, std::chrono::nanoseconds> cpu_waits{};
   bool process_hangs = false;  // Observed::process_hangs
+  DiskAccess disk_access = DiskAccess::open;
 };
 
 // The state of a host at one moment.
@@ -184,6 +192,9 @@ class ComputeDriver {
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.
   [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& name) = 0;
+  // Asks the VM's process whether its disks are open, unless it is busy. A later poll has the
+  // answer. It may run beside other calls.
+  virtual void check_disk_access(const InstanceName& name) = 0;
   // Presses the keyboard's wake key, unless the hypervisor is busy. It may run beside other calls.
   virtual void press_wake_key(const InstanceName& name) = 0;
 

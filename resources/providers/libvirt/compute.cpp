@@ -172,6 +172,7 @@ HostPoll LibvirtCompute::poll() {
     }
     std::map<InstanceName, std::vector<ObservedInterface>> interfaces;
     if (!test_driver_) interfaces = ports_.maintain(rows, poll);
+    if (!test_driver_) disk_access_.update(rows);
     ask_storage([&] { poll.unarrived = storage_.list_incoming_migrations(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
@@ -188,6 +189,7 @@ HostPoll LibvirtCompute::poll() {
                             {},
                             row.plugs});
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
+        poll.vms.back().disk_access = disk_access_.state(row.name);
         if (!row.hangs || has_blocked_thread(poll.vms.back().process.pid, 0)) continue;
         (void)try_storage([&] {
           poll.vms.back().process_hangs = !is_changing_snapshots(
@@ -479,9 +481,11 @@ void LibvirtCompute::resume_cpus(const DomainFound& domain) {
   wake_if_suspended(domain.handle);
   const auto before = run_state(domain.handle);
   if (before == RunState::running) return;
+  if (!test_driver_) disk_access_.prepare_resume(domain);
   const bool resumed = virDomainResume(domain.handle.get()) == 0;
   const auto error = resumed ? Error{} : last_error();
   if (resumed || run_state(domain.handle) == RunState::running) return;
+  if (!test_driver_) (void)guarded([&] { disk_access_.check(domain); });
   throw Refused{
       outcome_of(hypervisor_.link, domain.connection, error, "resuming " + domain.name.domain)};
 }
@@ -685,6 +689,13 @@ std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& n
   if (is_changing_snapshots(storage_.of(Disk::local).migrated_disk_path(name)))
     return GuestActivity{.waits_for_storage = true};
   return read_guest_activity(hypervisor_, name);
+}
+
+void LibvirtCompute::check_disk_access(const InstanceName& name) {
+  (void)guarded([&] {
+    const auto domain = hypervisor_.find(name);
+    if (domain && domain->metadata && !is_domain_busy(domain->handle)) disk_access_.check(*domain);
+  });
 }
 
 void LibvirtCompute::press_wake_key(const InstanceName& name) {

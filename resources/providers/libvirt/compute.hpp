@@ -16,6 +16,7 @@
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/import/originals.hpp"
 #include "resources/providers/libvirt/network/ports.hpp"
+#include "resources/providers/libvirt/replication/disk_access.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/standby/standbys.hpp"
 #include "resources/providers/libvirt/templates/qemu_probe.hpp"
@@ -54,6 +55,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
   Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  void check_disk_access(const InstanceName& name) override;
   void press_wake_key(const InstanceName& name) override;
   std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName& name) override;
   void set_protected_host_addresses(const ProtectedHosts& cluster) override {
@@ -122,6 +124,7 @@ class LibvirtCompute : public ComputeDriver {
   FirmwareKeepers keepers_;
   Originals originals_;
   ArrivalMarks arrivals_;
+  DiskAccessChecker disk_access_{hypervisor_.link};
   std::mutex originals_mutex_;
   std::atomic<unsigned> polls_begun_ = 0;
 };

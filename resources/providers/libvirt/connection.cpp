@@ -91,11 +91,13 @@ void on_watchdog(virConnectPtr, virDomainPtr domain, int action, void* opaque) {
 using SharedErrors = std::shared_ptr<OwnDiskErrors>;
 void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
 
-void on_quorum_error(virConnectPtr, virDomainPtr domain, const char*, long long, unsigned,
-                     const char* details, void* opaque) {
+void on_disk_error(virConnectPtr, virDomainPtr domain, const char* event, long long, unsigned,
+                   const char* details, void* opaque) {
   if (details == nullptr) return;
   OwnDiskErrors& errors = **static_cast<SharedErrors*>(opaque);
-  errors.take_event(virDomainGetName(domain), details, OwnDiskErrors::Clock::now());
+  errors.note_error(virDomainGetName(domain));
+  if (std::string_view(event) == "QUORUM_REPORT_BAD")
+    errors.take_event(virDomainGetName(domain), details, OwnDiskErrors::Clock::now());
 }
 
 // The event callbacks of one connection. They must be deregistered before it is closed.
@@ -111,7 +113,8 @@ class Registrations {
     add(VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_agent), sink);
     auto* opaque = new SharedErrors(errors);
     monitor_id_ = virConnectDomainQemuMonitorEventRegister(
-        connection_, nullptr, "QUORUM_REPORT_BAD", on_quorum_error, opaque, free_errors, 0);
+        connection_, nullptr, "QUORUM_REPORT_BAD|BLOCK_IO_ERROR|BLOCK_IMAGE_CORRUPTED",
+        on_disk_error, opaque, free_errors, VIR_CONNECT_DOMAIN_QEMU_MONITOR_EVENT_REGISTER_REGEX);
     if (monitor_id_ < 0) free_errors(opaque);
   }
   Registrations(const Registrations&) = delete;

@@ -103,6 +103,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
   [[nodiscard]] Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   [[nodiscard]] std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  void check_disk_access(const InstanceName& /*name*/) override {}
   void press_wake_key(const InstanceName& /*name*/) override {}
   [[nodiscard]] Outcome mark_booted(const InstanceName& name, const Incarnation& incarnation,
                                     bool booted) override;

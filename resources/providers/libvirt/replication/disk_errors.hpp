@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <set>
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace cierzo::libvirt {
 
@@ -65,10 +67,22 @@ class OwnDiskErrors {
     failed_peer_.erase(domain);
   }
 
+  // Notes a disk error of any kind, also outside a quorum.
+  void note_error(const std::string& domain) {
+    const std::lock_guard lock(mutex_);
+    with_errors_.insert(domain);
+  }
+  // Returns the domains that note_error() has named since the last call.
+  [[nodiscard]] std::set<std::string> take_domains_with_errors() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(with_errors_, {});
+  }
+
  private:
   mutable std::mutex mutex_;
   std::map<std::string, Clock::time_point> failing_until_;
   std::map<std::string, std::string> failed_peer_;  // The last such event.
+  std::set<std::string> with_errors_;
 };
 
 }  // namespace cierzo::libvirt

@@ -11,11 +11,6 @@
 namespace cierzo::libvirt {
 namespace {
 
-// QEMU names a file with options of its own "json:{...}".
-bool names_file(const std::string& name, const std::string& path) {
-  return name == path || name.find(Json(path).dump()) != std::string::npos;
-}
-
 // Returns the qcow2 node of the file, followed by those of the external snapshots on it. The
 // scratch file of a backup has the same backing file, but gets none of the guest's writes.
 std::vector<Json> chain_of(const Json& nodes, std::string path) {
@@ -42,13 +37,22 @@ std::string without_our_prefix(const std::string& node) {
 
 }  // namespace
 
-Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
+// QEMU names a file with options of its own "json:{...}".
+bool names_file(const std::string& name, const std::string& path) {
+  return name == path || name.find(Json(path).dump()) != std::string::npos;
+}
+
+Json ask_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
   const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
   char* text = nullptr;
   if (virDomainQemuMonitorCommand(domain, request.dump().c_str(), &text, 0) != 0) {
     refuse(last_error().text);
   }
-  Json reply = Json::parse(Text(text).get());
+  return Json::parse(Text(text).get());
+}
+
+Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
+  Json reply = ask_monitor(domain, command, std::move(arguments));
   if (reply.contains("error")) refuse(reply["error"].value("desc", command + " failed"));
   return std::move(reply["return"]);
 }

@@ -17,6 +17,11 @@ using Json = nlohmann::json;
 
 // Runs a QMP command, and returns its result.
 Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments = Json::object());
+// Returns QEMU's whole reply, which has the member "return" or "error".
+[[nodiscard]] Json ask_monitor(virDomainPtr domain, const std::string& command, Json arguments);
+
+// True if `name`, the file name of a block node, refers to that path.
+[[nodiscard]] bool names_file(const std::string& name, const std::string& path);
 
 // The nodes that Cierzo puts between a device and libvirt's node are named after that node. A node
 // name has at most 31 characters, and these prefixes have the same length.
