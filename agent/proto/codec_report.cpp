@@ -167,6 +167,7 @@ void describe(Table<Observed>& table) {
   table.add("awaits_space", &Observed::awaits_space);
   table.add("just_started", &Observed::just_started);
   table.add("process_hangs", &Observed::process_hangs);
+  table.add("disk_closed", &Observed::disk_closed);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);

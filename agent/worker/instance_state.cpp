@@ -244,6 +244,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.run = run;
     seen.arrival = vm->arrival;
     seen.process_hangs = vm->process_hangs;
+    seen.disk_closed = vm->disk_access == DiskAccess::closed;
     seen.resume = aged(resume);
     seen.primary = vm->primary;
     if (storage_traits(metadata.disk).replicated)

@@ -625,7 +625,10 @@ void Worker::update_vms_from_poll(const HostPoll& poll) {
     // Such a process goes on by itself, so nobody must be advised to kill it.
     if (here && (local.disk_stalled || deps_.guard.stopped_under(name) != 0))
       local.vm->process_hangs = false;
-    if (here && deps_.guard.stopped_under(name) == 0) replicator_.track_progress(*local.vm);
+    if (here && deps_.guard.stopped_under(name) == 0) {
+      replicator_.track_progress(*local.vm);
+      disk_access_.check_if_suspect(*local.vm);
+    }
     update_run_state(name, local);
     update_monitor(name, local);
     if (local.watch) local.watch->stalls().note_cpu_waits(local.vm->cpu_waits, now);

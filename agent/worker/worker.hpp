@@ -22,6 +22,7 @@
 #include "agent/worker/action_runner.hpp"
 #include "agent/worker/checks/check_sender.hpp"
 #include "agent/worker/cloud_gateway.hpp"
+#include "agent/worker/disk/access_monitor.hpp"
 #include "agent/worker/disk/disk_monitor.hpp"
 #include "agent/worker/disk/space_monitor.hpp"
 #include "agent/worker/hang_monitor.hpp"
@@ -190,6 +191,7 @@ class Worker final : private MigratorOwner {
                     deps_.log};
   SpaceMonitor space_{deps_.executor, deps_.drivers, *this,
                       std::bind_front(&Worker::find_local, this)};
+  DiskAccessMonitor disk_access_{deps_.executor, deps_.drivers.compute};
   NetworkMonitor network_;
   ClaimedAddressReader claims_;
   ActivityReader activity_;

@@ -76,6 +76,11 @@ std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& pl
       found.push_back(*one);
   }
   for (const Observed& seen : cluster.observed) {
+    if (seen.disk_closed) {
+      found.push_back({"closed-disk/" + seen.name.value,
+                       seen.name.value + " has lost access to its disk",
+                       to_string(seen.incarnation), true});
+    }
     if (seen.watchdog_reset.empty()) continue;
     found.push_back({"watchdog/" + seen.name.value, seen.name.value + " was reset by its watchdog",
                      seen.watchdog_reset, true});

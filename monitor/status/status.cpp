@@ -18,6 +18,7 @@
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
+#include "resources/reconciler/steps/resume.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
@@ -94,6 +95,7 @@ class Reporter {
                     : vm->run == RunState::stopping ? InstanceState::stopping
                                                     : InstanceState::failed;
         for (const auto& [role, seen] : vm->roles) row.health = std::max(row.health, seen.health);
+        if (vm->disk_closed) row.state = InstanceState::failed;
         row.serves = row.state == InstanceState::running && !is_unhealthy(row.health);
       } else if (!copies.unknown.empty()) {
         row.state = InstanceState::unknown;
@@ -267,6 +269,7 @@ class Reporter {
     }
     if (copy && copy->process_hangs && !reconciler::waits_for_ceph(index_, *copy))
       add_hung_process(status);
+    if (copy && copy->disk_closed) add_closed_disk(status);
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
       const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
@@ -353,6 +356,22 @@ class Reporter {
     Reason reason{ReasonCode::guest_unresponsive,
                   "its QEMU process does not respond. To replace it, run: agentctl reset " +
                       status.name.value};
+    append(reason, status.reason);
+    status.reason = std::move(reason);
+  }
+
+  // The event of the stop has the explanation, so only a VM that stays counts as failed.
+  void add_closed_disk(InstanceStatus& status) const {
+    status.health = Health::unknown;
+    const Action* planned = value_or(planned_, status.name.value);
+    if (index_.in_flight<StopVm>(status.name) ||
+        (planned && std::holds_alternative<StopVm>(planned->work))) {
+      status.state = InstanceState::stopping;
+      status.reason = planned_for(status);
+      return;
+    }
+    status.state = InstanceState::failed;
+    Reason reason{ReasonCode::guest_unresponsive, reconciler::closed_disk_text};
     append(reason, status.reason);
     status.reason = std::move(reason);
   }

@@ -172,6 +172,7 @@ struct Observed {
   bool just_started = false;  // It is `booting`, and was started less than `busy_boot_time` ago.
   // Its hypervisor process does not respond, and waits neither for a disk nor for a snapshot.
   bool process_hangs = false;
+  bool disk_closed = false;  // Its hypervisor process has said that it has given up a disk.
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

@@ -534,7 +534,8 @@ Decision Redundancy::maintain_replicas(const Subject& s) {
     return Decision::pass();
   }
   if (s.desired.resource->ensure == Ensure::absent) return erase_replicas(ctx_, s.name);
-  if (has_superseded_vm(ctx_, s)) return Decision::pass();
+  // The links of a VM with a closed disk cannot change, and its replicas may be needed next.
+  if (has_superseded_vm(ctx_, s) || (s.vm && s.vm->disk_closed)) return Decision::pass();
   update_record(s);
   const ReplicationRecord& record = records.of(s.instance).replication;
   if (s.vm && record.state != ReplicationState::promoting) {
@@ -554,7 +555,7 @@ Decision Redundancy::maintain_replicas(const Subject& s) {
 
 Decision Redundancy::drop_lost_replicas(const Subject& s) {
   current_ = {};
-  if (!s.vm || has_superseded_vm(ctx_, s) ||
+  if (!s.vm || s.vm->disk_closed || has_superseded_vm(ctx_, s) ||
       (s.vm->primary.links.empty() &&
        ctx_.disk_record(s).replication.state == ReplicationState::none)) {
     return Decision::pass();

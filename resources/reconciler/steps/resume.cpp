@@ -60,6 +60,8 @@ Decision move_vm_without_space(Context& ctx, Evacuation& evacuation, const Subje
 
 Decision resume_vm(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
+  // Only the VM of a quarantined resource comes this far with a closed disk.
+  if (vm.disk_closed) return ctx.block(s.name, ReasonCode::guest_unresponsive, closed_disk_text);
   // A host lease resumes nothing. A resume is decided like a start, so nothing may be unknown.
   if (!s.copies.unknown.empty() && !is_recorded_as_newest(ctx, s)) {
     return ctx.wait(s.name, ReasonCode::host_unreachable, "cannot resume yet: " + s.copies.unknown);
@@ -100,6 +102,11 @@ Decision back_off_resume(Context& ctx, const Observed& vm) {
   }
   if (vm.resume.count < 2) return Decision::pass();
   return ctx.back_off(vm.name, "resume", vm.resume);
+}
+
+Decision stop_vm_with_closed_disk(Context& ctx, const Subject& s) {
+  if (!s.vm || !s.vm->disk_closed) return Decision::pass();
+  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation}, closed_disk_text);
 }
 
 Decision remove_halted_vm(Context& ctx, const Subject& s) {

@@ -21,4 +21,11 @@ Decision back_off_resume(Context& ctx, const Observed& vm);
 // Removes a VM that is shut off or has crashed and keeps its disk, so that the next plan starts it.
 Decision remove_halted_vm(Context& ctx, const Subject& s);
 
+inline constexpr const char* closed_disk_text =
+    "QEMU has closed its disk after an error, and only a restart can open it again";
+
+// Powers off a VM that has lost a disk. Its next start is like that after a crash: it checks the
+// disk, and a replica that was in sync replaces a damaged one.
+Decision stop_vm_with_closed_disk(Context& ctx, const Subject& s);
+
 }  // namespace cierzo::reconciler

@@ -620,6 +620,8 @@ class Scenario {
         copy.since = cluster_.now;
       } else if (name == "process-hangs") {
         copy.process_hangs = value == "yes";
+      } else if (name == "disk-closed") {
+        copy.disk_closed = value == "yes";
       } else if (name == "just-started") {
         copy.just_started = value == "yes";
       } else if (name == "refuses") {
