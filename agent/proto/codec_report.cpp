@@ -351,6 +351,7 @@ void describe(Table<VmPlatform>& table) {
   table.add("has_host_cpu", &VmPlatform::has_host_cpu);
   table.add("cpu_model", &VmPlatform::cpu_model);
   table.add("cpu_features", &VmPlatform::cpu_features);
+  table.add("is_multicore", &VmPlatform::is_multicore);
 }
 
 void describe(Table<VmsOnPlatform>& table) {

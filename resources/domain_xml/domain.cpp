@@ -512,7 +512,7 @@ std::string domain_xml(const DomainInput& input) {
   set_virtualization(domain, input.virtualization);
   set_cpu_model(domain, input.instance);
   allow_memory_and_cpu_hotplug(domain, input.instance);
-  use_one_cpu_socket(domain, input.instance);
+  set_cpu_topology(domain, input);
   set_memory_padding(domain, input.instance.memory_kib, input.qemu_version);
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_firmware(domain, input.instance);

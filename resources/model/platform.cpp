@@ -1,6 +1,7 @@
 #include "resources/model/platform.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <iterator>
 
 namespace cierzo {
@@ -42,6 +43,12 @@ NameList names_without(const NameList& all, const NameList& removed) {
   if (all != removed)
     std::ranges::set_difference(names_in(all), names_in(removed), std::back_inserter(left));
   return join_sorted_names(left);
+}
+
+int major_version(std::string_view version) {
+  int number = 0;
+  std::from_chars(version.data(), version.data() + version.size(), number);
+  return number;
 }
 
 }  // namespace cierzo

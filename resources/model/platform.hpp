@@ -19,6 +19,13 @@ using NameList = std::string;
 [[nodiscard]] NameList common_names(const NameList& a, const NameList& b);
 [[nodiscard]] NameList names_without(const NameList& all, const NameList& removed);
 
+// Returns 7 for "7.2.22", and 0 if the text does not begin with a number.
+[[nodiscard]] int major_version(std::string_view version);
+
+// From this major version on, QEMU lists the CPU features `ht` and `cmp_legacy` of a VM with
+// several vCPUs in one socket. libvirt refuses a live migration that changes the list.
+inline constexpr int qemu_with_multicore_features = 10;
+
 // An x86 CPU, with libvirt's names.
 struct GuestCpu {
   std::string model{};        // Such as "Skylake-Server-IBRS". Empty if the CPU is unknown.
@@ -52,6 +59,7 @@ struct VmPlatform {
   bool has_host_cpu = false;  // The next two are then empty.
   std::string cpu_model{};
   NameList cpu_features{};
+  bool is_multicore = false;  // A socket has more than one vCPU.
   auto operator<=>(const VmPlatform&) const = default;
 };
 

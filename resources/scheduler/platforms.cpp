@@ -70,6 +70,12 @@ NameList without_vmx_details(const NameList& features) {
   return to_name_list(kept);
 }
 
+// libvirt compares no features of a VM that has the CPU of its host.
+bool changes_multicore_features(const HostPlatform& to, const VmPlatform& vm) {
+  return vm.is_multicore && !vm.cpu_features.empty() && !lists_name(vm.cpu_features, "ht") &&
+         major_version(to.qemu_version) >= qemu_with_multicore_features;
+}
+
 std::string compare_platforms(const HostPlatform& to, const VmPlatform& vm,
                               const HostPlatform& from) {
   const auto differ = [](const std::string& a, const std::string& b) {
@@ -85,6 +91,9 @@ std::string compare_platforms(const HostPlatform& to, const VmPlatform& vm,
     return "has a CPU of " + to.vendor + ", but the VM has one of " + from.vendor;
   if (lacks(to.machine_types, vm.machine_type)) return "lacks the machine type " + vm.machine_type;
   if (lacks(to.known_models, vm.cpu_model)) return "does not know the CPU model " + vm.cpu_model;
+  if (changes_multicore_features(to, vm))
+    return "has QEMU " + to.qemu_version +
+           ", where a VM with several cores in one socket has other CPU features";
   const bool knows_cpus = !to.cpu.model.empty() && !from.cpu.model.empty();
   NameList lost = knows_cpus ? names_without(from.cpu.features, to.cpu.features) : "";
   if (to.libvirt_version != from.libvirt_version) lost = without_vmx_details(lost);

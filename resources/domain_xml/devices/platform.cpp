@@ -145,6 +145,9 @@ VmPlatform read_vm_platform(const std::string& xml, const ModelFeatures& feature
   platform.machine_type = value_of(domain.child("os").child("type"), "machine");
   platform.has_host_cpu =
       has_value(cpu, "mode", "host-passthrough") || has_value(cpu, "mode", "maximum");
+  for (const char* level : {"dies", "clusters", "cores", "threads"}) {
+    if (cpu.child("topology").attribute(level).as_int() > 1) platform.is_multicore = true;
+  }
   if (platform.has_host_cpu || !cpu.child("model")) return platform;
   platform.cpu_model = cpu.child_value("model");
   platform.cpu_features = apply_cpu_features(cpu, features_of(platform.cpu_model));

@@ -49,11 +49,20 @@ void limit_disk(xml_node disk, const IoLimits& limits) {
 
 }  // namespace
 
-void use_one_cpu_socket(xml_node domain, const VmSettings& vm) {
-  const int cores = std::max(vm.vcpus, vm.vcpus_max);
-  if (cores == 1 || !is_pc(domain) || domain.child("cpu").child("topology")) return;
+// The machine type decides, so that the guest sees the same on each host. The desktop editions of
+// Windows use at most two sockets.
+void set_cpu_topology(xml_node domain, const DomainInput& input) {
+  const int vcpus = std::max(input.instance.vcpus, input.instance.vcpus_max);
+  if (vcpus == 1 || !is_pc(domain) || domain.child("cpu").child("topology")) return;
+  const std::string machine = value_of(domain.child("os").child("type"), "machine");
+  int version = major_version(machine.substr(machine.rfind('-') + 1));
+  if (version == 0) version = static_cast<int>(input.qemu_version / 1'000'000);
+  const bool has_one_socket =
+      input.instance.os == GuestOs::windows || version >= qemu_with_multicore_features;
   add_child(child(domain, "cpu"), "topology",
-            {{"sockets", "1"}, {"cores", std::to_string(cores)}, {"threads", "1"}});
+            {{"sockets", std::to_string(has_one_socket ? 1 : vcpus)},
+             {"cores", std::to_string(has_one_socket ? vcpus : 1)},
+             {"threads", "1"}});
 }
 
 void tune_disks(xml_node domain, const DomainInput& input) {

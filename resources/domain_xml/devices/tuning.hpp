@@ -6,8 +6,9 @@
 
 namespace cierzo {
 
-// Makes all vCPUs cores of one socket. The domain must have its final <cpu>.
-void use_one_cpu_socket(pugi::xml_node domain, const VmSettings& vm);
+// Makes the vCPUs cores of one socket, unless that would prevent a live migration to a newer QEMU.
+// The domain must have its final <cpu> and machine type.
+void set_cpu_topology(pugi::xml_node domain, const DomainInput& input);
 
 // Sets direct I/O, the I/O thread and the limits. The domain must have its disks and SCSI
 // controllers, but not yet the firmware volume.

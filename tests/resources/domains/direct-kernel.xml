@@ -47,7 +47,7 @@
   <currentMemory unit="KiB">163840</currentMemory>
   <vcpu>2</vcpu>
   <cpu mode="host-passthrough">
-    <topology sockets="1" cores="2" threads="1" />
+    <topology sockets="2" cores="1" threads="1" />
   </cpu>
   <metadata>
     <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" image="web.qcow2" memory_kib="163840" vcpus="2" ssh="yes" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">

@@ -21,7 +21,7 @@
   </features>
   <cpu mode="custom" match="exact" check="partial">
     <model fallback="forbid">qemu64</model>
-    <topology sockets="1" cores="2" threads="1" />
+    <topology sockets="2" cores="1" threads="1" />
   </cpu>
   <on_poweroff>destroy</on_poweroff>
   <devices>

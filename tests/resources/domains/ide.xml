@@ -18,7 +18,7 @@
     <model fallback="forbid">qemu64</model>
     <feature policy="require" name="hypervisor" />
     <feature policy="disable" name="svm" />
-    <topology sockets="1" cores="2" threads="1" />
+    <topology sockets="2" cores="1" threads="1" />
   </cpu>
   <clock offset="localtime" />
   <devices>

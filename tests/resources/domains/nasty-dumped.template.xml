@@ -22,7 +22,7 @@
     <apic />
   </features>
   <cpu mode="maximum">
-    <topology sockets="1" cores="2" threads="1" />
+    <topology sockets="2" cores="1" threads="1" />
   </cpu>
   <on_poweroff>destroy</on_poweroff>
   <devices>

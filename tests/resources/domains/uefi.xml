@@ -39,7 +39,7 @@
     <smm state="on" />
   </features>
   <cpu mode="maximum">
-    <topology sockets="1" cores="2" threads="1" />
+    <topology sockets="2" cores="1" threads="1" />
   </cpu>
   <clock offset="utc">
     <timer name="rtc" tickpolicy="catchup" />
