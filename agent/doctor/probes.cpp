@@ -10,7 +10,9 @@
 #include <fstream>
 #include <sstream>
 
+#include <sys/utsname.h>
 #include "manifests/join.hpp"
+#include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
@@ -84,6 +86,20 @@ void look_for_kvm(const Question&, Facts& facts) {
   facts.set_lacks_kvm(detect_virtualization() != "kvm");
 }
 
+// Debian's testing and unstable have a code name, but no version.
+void identify_system(const Question&, Facts& facts) {
+  std::map<std::string, std::string> values{{"ID", "linux"}};
+  std::ifstream file(path_exists("/etc/os-release") ? "/etc/os-release" : "/usr/lib/os-release");
+  for (std::string line; std::getline(file, line);) {
+    const std::size_t equals = line.find('=');
+    values[line.substr(0, equals)] = trimmed(line.substr(equals + 1), "\"'");
+  }
+  const std::string& version =
+      values[values.contains("VERSION_ID") ? "VERSION_ID" : "VERSION_CODENAME"];
+  facts.set_distribution(values["ID"] + (version.empty() ? "" : " ") + version);
+  if (utsname kernel{}; ::uname(&kernel) == 0) facts.set_architecture(kernel.machine);
+}
+
 void read_clock_state(const Question&, Facts& facts) {
   timex state{};
   facts.set_clock_unsynchronized(::adjtimex(&state) >= 0 &&
@@ -105,6 +121,7 @@ HostProbes make_host_probes(const Config& config, const HostNetworks& networks,
        {measure, "space", std::bind_front(measure_space, std::vector{config.state, config.images})},
        {measure, "nfs", require_nfs_locks},
        {measure, "kvm", look_for_kvm},
+       {measure, "platform", identify_system},
        {measure, "clocks", read_clock_state},
        {Question::READ_LOGS, "logs",
         [](const Question&, Facts& facts) { facts.set_logs(read_host_logs()); }}}};

@@ -195,6 +195,34 @@ void check_versions(const Checkup& checkup, const Findings& found) {
   }
 }
 
+void check_platform(const Checkup& checkup, const Findings& found) {
+  // What `tests/run full` runs on.
+  const std::set<std::string> tested = {"debian 12", "debian 13", "x86_64",    "QEMU 7",
+                                        "QEMU 10",   "libvirt 9", "libvirt 11"};
+  constexpr std::pair<QemuFeature, const char*> features[] = {
+      {QemuFeature::replication, "replication"},
+      {QemuFeature::firmware_state, "UEFI or TPM"},
+      {QemuFeature::ceph, "Ceph disks"}};
+  const auto release_of = [](const std::string& program, const std::string& version) {
+    return version.empty() ? "" : program + " " + std::to_string(major_version(version));
+  };
+  for (const CheckedHost& host : checkup.hosts) {
+    for (const std::string& name : {host.facts.distribution(), host.facts.architecture(),
+                                    release_of("QEMU", host.platform.qemu_version),
+                                    release_of("libvirt", host.platform.libvirt_version)}) {
+      if (name.empty() || tested.contains(name)) continue;
+      found.warn(host, "Cierzo has not been tested with " + name,
+                 "use Debian 12 or 13 on amd64, or test the hosts with: agentctl selftest");
+    }
+    for (const auto& [feature, name] : features) {
+      const std::string parts = host.platform.list_missing_parts(feature);
+      if (parts.empty()) continue;
+      found.warn(host, "QEMU lacks " + parts + ", so the host offers no " + name,
+                 "install Debian's build of QEMU");
+    }
+  }
+}
+
 // Calls `report` with each target, its fault, and a phrase that names all hosts that have seen it.
 void for_each_path_fault(const Checkup& checkup, doctor::PathFault::Kind kind, auto report) {
   using Key = std::tuple<std::uint32_t, std::uint32_t, std::string>;
@@ -449,6 +477,7 @@ constexpr struct {
     {"kvm", check_kvm},
     {"cpus", check_cpus},
     {"versions", check_versions},
+    {"platform", check_platform},
     {"ports", check_ports, "check `replication.ports` in agentd.yaml, and the host's name server"},
     {"mtu", check_mtus},
     {"links", check_links, "check the host's name server"},

@@ -343,6 +343,7 @@ void describe(Table<HostPlatform>& table) {
   table.add("machine_types", &HostPlatform::machine_types);
   table.add("qemu_version", &HostPlatform::qemu_version);
   table.add("libvirt_version", &HostPlatform::libvirt_version);
+  table.add("missing_qemu_parts", &HostPlatform::missing_qemu_parts);
 }
 
 void describe(Table<VmPlatform>& table) {

@@ -51,4 +51,13 @@ int major_version(std::string_view version) {
   return number;
 }
 
+std::string HostPlatform::list_missing_parts(QemuFeature feature) const {
+  std::string names;
+  for (const QemuPart& part : optional_qemu_parts) {
+    if (part.feature == feature && lists_name(missing_qemu_parts, part.name))
+      names += (names.empty() ? "" : " and ") + std::string(part.name);
+  }
+  return names;
+}
+
 }  // namespace cierzo

@@ -34,6 +34,24 @@ struct GuestCpu {
   auto operator<=>(const GuestCpu&) const = default;
 };
 
+// The features that need a part of QEMU which some distributions leave out.
+enum class QemuFeature { replication, firmware_state, ceph };
+struct QemuPart {
+  enum class Kind { block_driver, device, object };
+  const char* name;
+  Kind kind;
+  QemuFeature feature;
+};
+inline constexpr QemuPart optional_qemu_parts[] = {
+    {"quorum", QemuPart::Kind::block_driver, QemuFeature::replication},
+    {"blkdebug", QemuPart::Kind::block_driver, QemuFeature::replication},
+    {"null-co", QemuPart::Kind::block_driver, QemuFeature::replication},
+    {"nbd", QemuPart::Kind::block_driver, QemuFeature::replication},
+    {"tls-creds-psk", QemuPart::Kind::object, QemuFeature::replication},
+    {"usb-bot", QemuPart::Kind::device, QemuFeature::firmware_state},
+    {"rbd", QemuPart::Kind::block_driver, QemuFeature::ceph},
+};
+
 // What a host's hypervisor provides. An empty member is unknown, and rules nothing out.
 struct HostPlatform {
   std::string virtualization{};  // "kvm" or "qemu"
@@ -49,6 +67,9 @@ struct HostPlatform {
   NameList usable_models{};                       // Those of which the host has every feature.
   NameList machine_types{};                       // For x86_64.
   std::string qemu_version{}, libvirt_version{};  // Such as "7.2.22".
+  NameList missing_qemu_parts{};  // Those of `optional_qemu_parts` that QEMU says it does not have.
+  // Returns the missing parts that the feature needs, such as "quorum and nbd"; usually empty.
+  [[nodiscard]] std::string list_missing_parts(QemuFeature feature) const;
   [[nodiscard]] bool is_probed() const { return !machine_types.empty(); }
   auto operator<=>(const HostPlatform&) const = default;
 };

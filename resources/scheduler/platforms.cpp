@@ -61,6 +61,18 @@ std::string cpu_model_problem(const HostPlatform& host, const Instance& instance
   return lacks ? "lacks the CPU model " + instance.cpu_model : "";
 }
 
+// Replication is a Capability of the host instead, because a VM can run without its replica.
+std::string qemu_parts_problem(const HostPlatform& host, const Instance& instance) {
+  if (host.missing_qemu_parts.empty()) return {};
+  if (const std::string parts = host.list_missing_parts(QemuFeature::firmware_state);
+      !parts.empty() && instance.volumes.contains(firmware_volume))
+    return "has a QEMU without " + parts + ", which UEFI and TPM need";
+  if (const std::string parts = host.list_missing_parts(QemuFeature::ceph);
+      !parts.empty() && storage_traits(instance.disk).pooled)
+    return "has a QEMU without " + parts + ", which Ceph disks need";
+  return {};
+}
+
 // Only newer versions of libvirt list the details of VMX, which must not make a CPU look newer.
 NameList without_vmx_details(const NameList& features) {
   std::set<std::string> kept;
@@ -219,6 +231,7 @@ std::string choose_machine_version(const std::string& pinned, const std::vector<
 
 std::string platform_problem(const HostView& host, const Instance& instance) {
   if (host.lacks_kvm) return "lacks KVM";
+  if (std::string lack = qemu_parts_problem(host.platform, instance); !lack.empty()) return lack;
   const std::string problem = cpu_model_problem(host.platform, instance);
   return problem.empty() ? machine_type_problem(host.platform, instance) : problem;
 }

@@ -137,6 +137,10 @@ void read_host_cpu(const std::string& domain_capabilities, const ModelFeatures& 
                   names_without(apply_cpu_features(best, of_model), "invtsc"), of_model};
 }
 
+std::string read_emulator_path(const std::string& capabilities) {
+  return parse_xml(capabilities).document_element().child_value("path");
+}
+
 VmPlatform read_vm_platform(const std::string& xml, const ModelFeatures& features_of) {
   const pugi::xml_document document = parse_xml(xml);
   const xml_node domain = document.document_element(), cpu = domain.child("cpu");

@@ -37,4 +37,7 @@ void read_host_cpu(const std::string& domain_capabilities, const ModelFeatures& 
 // `xml` is that of a running domain, in which libvirt has recorded what QEMU really provides.
 [[nodiscard]] VmPlatform read_vm_platform(const std::string& xml, const ModelFeatures& features_of);
 
+// Returns the path of the QEMU that libvirt's domain capabilities describe.
+[[nodiscard]] std::string read_emulator_path(const std::string& capabilities);
+
 }  // namespace cierzo

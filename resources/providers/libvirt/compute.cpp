@@ -236,6 +236,9 @@ HostPoll LibvirtCompute::poll() {
     if (!qemu_probe_) return;
     (void)guarded([&] { qemu_probe_->refresh(hypervisor_.link, poll.repairs); });
     poll.host.platform = qemu_probe_->platform();
+    if (const std::string parts = poll.host.platform.list_missing_parts(QemuFeature::replication);
+        !parts.empty())
+      poll.host.capabilities[Capability::replication] = "its QEMU lacks " + parts;
     poll.host.vm_platforms = group_by_platform(rows);
   });
   if (is_outdated()) poll.outcome = outdated;

@@ -2,7 +2,9 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include "resources/os/host_info.hpp"
+#include "resources/os/subprocess.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -12,6 +14,29 @@ std::string dotted_version(int (*get)(virConnectPtr, unsigned long*),
   unsigned long number = 0;
   if (get(connection.get(), &number) != 0) return {};
   return fmt::format("{}.{}.{}", number / 1'000'000, number / 1'000 % 1'000, number % 1'000);
+}
+
+// Asks QEMU itself, because libvirt lists none of these parts. No answer rules nothing out.
+NameList find_missing_qemu_parts(const std::string& emulator) {
+  using Kind = QemuPart::Kind;
+  const std::map<Kind, std::vector<std::string>> questions = {
+      {Kind::block_driver, {emulator, "-nodefaults", "-display", "none", "-drive", "format=help"}},
+      {Kind::device, {emulator, "-device", "help"}},
+      {Kind::object, {emulator, "-object", "help"}}};
+  std::set<std::string> missing;
+  for (const auto& [kind, words] : questions) {
+    const ProgramResult result =
+        run_program(words, std::chrono::seconds(5), {}, {.output_max = 1 << 20});
+    if (!result.ok) continue;
+    std::string listed = result.output.substr(0, result.output.find("formats (read-only)"));
+    std::ranges::replace_if(
+        listed, [](char c) { return c == '"' || c == '\n'; }, ' ');
+    for (const QemuPart& part : optional_qemu_parts) {
+      if (part.kind == kind && listed.find(fmt::format(" {} ", part.name)) == listed.npos)
+        missing.insert(part.name);
+    }
+  }
+  return to_name_list(missing);
 }
 
 }  // namespace
@@ -46,6 +71,7 @@ HostPlatform probe_platform(const Connection& connection, const HostPlatform& de
   HostPlatform platform = detected;
   platform.machine_types = to_name_list(read_machine_types(host.get())["x86_64"]);
   read_host_cpu(domain.get(), model_features(connection), platform);
+  platform.missing_qemu_parts = find_missing_qemu_parts(read_emulator_path(domain.get()));
   platform.qemu_version = dotted_version(virConnectGetVersion, connection);
   platform.libvirt_version = dotted_version(virConnectGetLibVersion, connection);
   return platform.libvirt_version.empty() ? detected : platform;  // libvirtd has ended meanwhile.
