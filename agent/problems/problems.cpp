@@ -486,6 +486,15 @@ void add_problem_rows(api::StatusView& view) {
 }
 
 notify::Observation observe(const api::StatusView& view) {
+  // The job that has made a temporary VM reports its faults.
+  if (std::ranges::any_of(view.resources(), &api::ResourceRow::temporary)) {
+    api::StatusView lasting = view;
+    lasting.clear_resources();
+    for (const api::ResourceRow& resource : view.resources()) {
+      if (!resource.temporary()) *lasting.add_resources() = resource;
+    }
+    return observe(lasting);
+  }
   notify::Observation made{find_problems(view)};
   const bool has_outage = std::ranges::any_of(made.problems, &Problem::is_outage);
   // The status shows this one above the others.

@@ -186,7 +186,7 @@ void TelemetryCollector::host_lost(const std::string& name) {
 void TelemetryCollector::action_issued(const Action& action) {
   registry_.count_issued_action(action, action_name(action.work));
   const auto* start = std::get_if<StartVm>(&action.work);
-  if (start == nullptr || !start->replaces) return;
+  if (start == nullptr || !start->replaces || temporary_.contains(action.resource)) return;
   const std::string host = node_.members().name(action.on);
   run_hooks({.event = "instance-replaced",
              .host = host,
@@ -211,6 +211,11 @@ void TelemetryCollector::backup_failed(const std::string& resource, const std::s
 }
 
 void TelemetryCollector::status_computed(std::vector<ResourceStatus> status) {
+  temporary_.clear();
+  for (const ResourceStatus& resource : status) {
+    if (resource.temporary) temporary_.insert(resource.name);
+  }
+  std::erase_if(status, [](const ResourceStatus& resource) { return resource.temporary; });
   registry_.record_resource_status(executor_.now(), std::move(status));
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include <set>
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/cluster/host_table.hpp"
 #include "agent/leader/leader.hpp"
@@ -54,6 +55,7 @@ class TelemetryCollector final : public LeaderObserver {
   const std::string host_name_;
   EventHooks* const hooks_;
   MetricsRegistry registry_;
+  std::set<ResourceName> temporary_;  // These resources get neither metrics nor hooks.
 };
 
 }  // namespace cierzo

@@ -16,6 +16,7 @@ HostFaults find_hung_starts(const ClusterState& cluster) {
   std::map<HostId, std::set<ResourceName>> resources;
   for (const Observed& hung : cluster.observed) {
     if (!hung.start.timed_out || cluster.now - hung.start.last > hung_start_window) continue;
+    if (cluster.is_temporary(hung.name)) continue;  // A test must not move other VMs.
     if (!index) index.emplace(cluster);
     std::set<HostId> have_started;
     const Observed* moved = nullptr;

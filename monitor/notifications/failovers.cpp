@@ -27,6 +27,7 @@ void FailoverDetector::update_last_hosts(const ClusterState& cluster) {
   std::map<InstanceName, HostId> homes;
   std::set<InstanceName> wanted;
   for (const DesiredResource& desired : cluster.desired) {
+    if (desired.resource->temporary) continue;
     const Rollback* rollback =
         cluster.snapshots ? find_value(cluster.snapshots->rollbacks, desired.resource->name)
                           : nullptr;

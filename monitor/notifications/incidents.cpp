@@ -65,7 +65,7 @@ std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& pl
                                      std::int64_t now) {
   std::vector<Incident> found;
   for (const Action& action : plan.actions) {
-    if (!may_follow_incident(action.work)) continue;
+    if (!may_follow_incident(action.work) || cluster.is_temporary(action.instance)) continue;
     const Observed* vm = find_value(cluster.cloud.vms, action.instance);
     for (const Observed& seen : cluster.observed) {
       if (seen.name == action.instance && (!vm || seen.incarnation > vm->incarnation)) vm = &seen;
@@ -76,7 +76,7 @@ std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& pl
       found.push_back(*one);
   }
   for (const Observed& seen : cluster.observed) {
-    if (seen.disk_closed) {
+    if (seen.disk_closed && !cluster.is_temporary(seen.name)) {
       found.push_back({"closed-disk/" + seen.name.value,
                        seen.name.value + " has lost access to its disk",
                        to_string(seen.incarnation), true});
@@ -113,7 +113,7 @@ std::vector<Incident> UnwatchedCrashes::take(const ClusterState& cluster, const 
       return seen.name == entry.first && seen.presence != Presence::absent;
     };
     if (std::ranges::any_of(cluster.observed, may_exist)) return false;
-    if (agent->boot == vm.agent.boot)
+    if (agent->boot == vm.agent.boot && !cluster.is_temporary(entry.first))
       found.push_back(crash_incident(entry.first, vm.incarnation, "on " + host->name));
     return true;
   });

@@ -50,6 +50,7 @@ class Reporter {
     status.type = desired.type->name;
     status.name = desired.resource->name;
     status.ensure = desired.resource->ensure;
+    status.temporary = desired.resource->temporary;
     for (const std::size_t which : in_order(desired)) {
       InstanceStatus& one =
           status.instances.emplace_back(report(resource, which, index_.copies(resource, which)));

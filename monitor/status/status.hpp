@@ -99,6 +99,7 @@ struct ResourceStatus {
   std::vector<InstanceStatus> instances;
   std::vector<RoleScale> scale;
   std::string quarantine{};  // Quarantined::error
+  bool temporary = false;    // Resource::temporary
 };
 
 // Returns the status of every desired resource, in order, and then of the quarantined ones. `plan`

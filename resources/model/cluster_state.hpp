@@ -243,6 +243,12 @@ struct ClusterState {
   [[nodiscard]] const InstanceRequest* find_drill(const InstanceName& name) const {
     return find_request(name, InstanceRequest::Kind::drill);
   }
+  // True if the instance belongs to a temporary resource (Resource::temporary).
+  [[nodiscard]] bool is_temporary(const InstanceName& name) const {
+    return std::ranges::any_of(desired, [&](const DesiredResource& candidate) {
+      return candidate.resource->temporary && find_by(candidate.instances, &Instance::name, name);
+    });
+  }
   // Returns the entry of `desired`, or nullptr.
   [[nodiscard]] const DesiredResource* find_desired(const ResourceName& name) const {
     return find_by(

@@ -250,8 +250,8 @@ struct Resource : VmSettings {
   // capacity is reserved for failover.
   std::set<InstanceName> in_cloud{};
   std::optional<BackupPolicy> backup{};
-  // It is the VM of an image build. The leader deletes it unless a running build names it, and
-  // keeps no history of it.
+  // It is the VM of an image build or a self-test. The leader deletes it unless a running job names
+  // it, keeps no history of it, and raises no alarm for it.
   bool temporary = false;
   // What its VM is a copy of: the UUID of a libvirt domain (OriginalVm), or the absolute path of an
   // OVA. Usually empty.

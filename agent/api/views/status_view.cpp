@@ -313,6 +313,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
     row.set_name(resource.name.value);
     row.set_ensure(desired_state(resource.ensure));
     row.set_quarantine(resource.quarantine);
+    if (resource.temporary) row.set_temporary(true);
     row.set_state(from_word(api::ResourceState::Value_Parse, to_string(resource.state)));
     for (const InstanceStatus& instance : resource.instances) {
       api::InstanceRow& made = *row.add_instances();

@@ -71,19 +71,13 @@ manifests::Hash make_inventory(const Context& context, const InventoryGroups& gr
   return inventory;
 }
 
-// The name only saves requests, because a user's resource may have the same prefix.
-bool is_image_build(const Context& context, const std::string& name) {
-  return name.starts_with("build-") && fetch_resource(context, name).resource.temporary;
-}
-
 int run_inventory(Context& context, const InventoryOptions& options) {
   // One host's view lacks VMs, and a play would skip them without a word.
   const auto status = get_leader_status(context);
   InventoryGroups groups;
   manifests::Hash hosts;
   for (const api::ResourceRow& resource : status.resources()) {
-    if (resource.ensure() != api::DesiredState::running) continue;
-    if (is_image_build(context, resource.name())) continue;
+    if (resource.ensure() != api::DesiredState::running || resource.temporary()) continue;
     for (const api::InstanceRow& row : resource.instances()) {
       if (row.address().empty()) continue;
       hosts.push_back({row.name(), host_variables(resource, row)});

@@ -160,13 +160,11 @@ TEST_F(Automation, InventoryGroupsByResourceRoleAndType) {
 }
 
 TEST_F(Automation, InventorySkipsTheVmOfAnImageBuild) {
-  store(two_stores_);
-  Declarations build = declarations_in(last_request().body);
-  script("GET /v1/status", message<api::StatusView>(R"(
-      resources { name: 'build-a' ensure: running instances { name: 'x' address: 'a' } })"));
+  auto status = message<api::StatusView>(R"(
+      resources { name: 'build-a' ensure: running instances { name: 'x' address: 'a' } })");
   for (const bool temporary : {false, true}) {
-    build.resources.front().temporary = temporary;
-    script("GET /v1/resources/build-a", {ApiResponse{200, api::to_json(to_request(build))}});
+    status.mutable_resources(0)->set_temporary(temporary);
+    script("GET /v1/status", status);
     EXPECT_EQ(run({"inventory"}), exit_done) << err_;
     EXPECT_EQ(out_.find("build-a") == out_.npos, temporary) << out_;
   }
