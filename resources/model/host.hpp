@@ -192,7 +192,13 @@ struct HostView : HostFacts, HostInventory {
   std::optional<std::set<InstanceName>> drain_restarts{};  // DrainOrder::restarts
   // The host is `lost` only in a simulation, so messages must not present the loss as a fact.
   bool is_loss_assumed = false;
+  ResourceName drain_exemption{};  // The self-test that may use the host despite its drain.
 
+  // True if the drain keeps this instance off the host. A shutdown exempts nothing.
+  [[nodiscard]] bool is_drained_for(const Instance& instance) const {
+    return drain != HostDrain::no &&
+           (shutdown_at || drain_exemption.value.empty() || drain_exemption != instance.resource);
+  }
   void set_drain(const DrainOrder& order) {
     drain_restarts = order.restarts;
     drain = order.vms;
@@ -211,8 +217,8 @@ struct HostView : HostFacts, HostInventory {
 
 // True when the host's drain moves its replicas too. A host that is shutting down keeps them until
 // it is off, because the VMs' own hosts may be next.
-[[nodiscard]] inline bool drain_moves_replicas(const HostView& host) {
-  return host.drain != HostDrain::no && !host.drained_for_reboot && !host.shutdown_at;
+[[nodiscard]] inline bool drain_moves_replicas(const HostView& host, const Instance& instance) {
+  return host.is_drained_for(instance) && !host.drained_for_reboot && !host.shutdown_at;
 }
 
 // Returns the host's shortage of the space that the instance's disks use, or null.

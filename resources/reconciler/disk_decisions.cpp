@@ -146,7 +146,7 @@ bool is_based_on(const RetainedDisk& disk, const std::string& image) {
 const HostView* find_restore_host(const ClusterState& cluster, const Instance& instance,
                                   const std::string& id, const Observed* vm) {
   const auto suitability = [&](const HostView& host) {
-    return std::pair(StateIndex::answers(host) && host.drain == HostDrain::no &&
+    return std::pair(StateIndex::answers(host) && !host.is_drained_for(instance) &&
                          !host.maintenance && pool_rank(instance, host),
                      vm && vm->host == host.id);
   };
@@ -291,7 +291,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   if (!StateIndex::answers(*host)) {
     return {Verdict::refused, on_host + "is offline", "bring the host back, then try again"};
   }
-  if (host->drain != HostDrain::no) {
+  if (host->is_drained_for(instance)) {
     return {Verdict::refused, on_host + "is drained",
             "undrain it first: agentctl host undrain " + host->name};
   }

@@ -48,7 +48,8 @@ std::string state_problem(const HostView& host) {
 std::string closed(const HostView& host, const PlacementRequest* request = nullptr) {
   if (request && request->leaves == host.id) return "is its current host";
   if (request && request->only && request->only != host.id) return "is not the requested host";
-  if (host.drain != HostDrain::no) return describe_drain(host);
+  if (request ? host.is_drained_for(*request->instance) : host.drain != HostDrain::no)
+    return describe_drain(host);
   return host.maintenance ? "is in maintenance" : "";
 }
 

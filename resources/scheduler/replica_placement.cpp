@@ -29,7 +29,7 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   if (Reason why = why_host_cannot_run_given_image(capacity, instance);
       !why.empty() && !(is_reusable && request.is_urgent && could_run_if_empty(host, instance)))
     return why.text;
-  if (host.drain != HostDrain::no && !(is_reusable && request.is_urgent && !host.shutdown_at))
+  if (host.is_drained_for(instance) && !(is_reusable && request.is_urgent && !host.shutdown_at))
     return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
   if (host.degraded && !request.is_urgent) return "is degraded";
@@ -121,7 +121,7 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
         request.in_turn_after ? host.id.value - request.in_turn_after->value : 0U;
     const std::tuple key(host.misses_commands || stalls_transfers(host), request.avoid == host.id,
                          is_last_resort, turn, !request.reusable.contains(host.id), lacks_capacity,
-                         host.drain != HostDrain::no, is_beside_copy, lacks_space,
+                         host.is_drained_for(instance), is_beside_copy, lacks_space,
                          !ledger.affinity().describe_violated_rule(instance, host.id).empty(),
                          !live_platform_problem(host, instance.name, *request.primary).empty(),
                          !host.images.contains(request.image), usable.held.memory_kib,

@@ -137,7 +137,8 @@ Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
     // A shared disk may not exist until it is restored.
     if (problem.empty() && storage_traits(instance.disk).managed)
       problem = ledger.storage_problem(instance, host);
-    if (problem.empty() && (host.drain != HostDrain::no || host.maintenance || cluster.maintenance))
+    if (problem.empty() &&
+        (host.is_drained_for(instance) || host.maintenance || cluster.maintenance))
       problem = {ReasonCode::maintenance, "is drained or in maintenance"};
     if (!problem.empty()) {
       refusals += (refusals.empty() ? ": " : "; ") + host.name + " " + problem.text;
@@ -177,7 +178,7 @@ Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
                                instance.name.value;
     return may_pass ? wait_for(advice) : give_up(advice);
   }
-  if (host->drain != HostDrain::no)
+  if (host->is_drained_for(instance))
     return give_up(text + "is drained; undrain it first: agentctl host undrain " + name);
   return give_up(text + (host->maintenance ? "is in maintenance; end the maintenance first"
                                            : "cannot take the VM; see: agentctl describe " +

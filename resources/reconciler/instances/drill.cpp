@@ -47,7 +47,7 @@ DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
   if (!damage_warning(ctx.cluster, s.name).empty()) return {"its disk may be damaged"};
   const HostView& host = *one->host;
   std::string why =
-      host.drain != HostDrain::no ? describe_drain(host) : why_cannot_start(ctx, s, host);
+      host.is_drained_for(s.instance) ? describe_drain(host) : why_cannot_start(ctx, s, host);
   // A real failover has no choice, and ignores these two.
   if (why.empty()) why = ctx.ledger().affinity().describe_violated_rule(s.instance, host.id);
   if (!state_of_network(host.network_states, s.instance.address, s.instance.interfaces)

@@ -68,7 +68,7 @@ RequestProblem check_start_on(Context& ctx, const Subject& s, const HostView& to
             (needs_replica_host(s.instance) ? ", and " + to.name + " has no replica in sync" : ""),
         "a running VM moves with its disk: agentctl migrate " + s.name.value + " --to " + to.name};
   } else {
-    why = to.drain != HostDrain::no ? describe_drain(to) : why_cannot_start(ctx, s, to);
+    why = to.is_drained_for(s.instance) ? describe_drain(to) : why_cannot_start(ctx, s, to);
     if (why.empty()) why = ctx.ledger().affinity().describe_violated_rule(s.instance, to.id);
   }
   return why.empty() ? RequestProblem{}

@@ -67,7 +67,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   if (awaited) return awaited->retained ? "" : awaited->where;
   if (!can_restart_on_replica(ctx, s)) return {};
   if (is_requested(ctx, s, *find_promotable(ctx, s))) return "it is to start on another host";
-  if (primary->drain != HostDrain::no) return "host " + name + " " + describe_drain(*primary);
+  if (primary->is_drained_for(s.instance)) return "host " + name + " " + describe_drain(*primary);
   const HostedReplica& replica = *find_promotable(ctx, s);
   if (may_restart_on_standby(ctx, s) && !replica.host->degraded && !replica.replica->unverified &&
       find_ready_standby(ctx, s, replica.host->id))
@@ -162,7 +162,7 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
   }
   const HostView* primary = ctx.index.host(record.host);
   std::string reason = "it takes over from the disk on " + ctx.index.host_name(record.host);
-  if (primary && primary->drain != HostDrain::no)
+  if (primary && primary->is_drained_for(s.instance))
     reason = "host " + primary->name + " " + describe_drain(*primary);
   if (primary && primary->state == HostState::lost)
     reason = "host " + primary->name + " " + describe_loss(*primary);
@@ -218,7 +218,7 @@ bool has_superseded_vm(const Context& ctx, const Subject& s) {
 bool can_restart_on_replica(Context& ctx, const Subject& s) {
   if (!is_in_sync(ctx, ctx.disk_record(s).replication)) return false;
   const HostedReplica* replica = find_promotable(ctx, s);
-  return replica && replica->host->drain == HostDrain::no &&
+  return replica && !replica->host->is_drained_for(s.instance) &&
          why_cannot_start(ctx, s, *replica->host).empty();
 }
 

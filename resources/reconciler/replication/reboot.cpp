@@ -40,7 +40,8 @@ std::optional<Leaving> wait_for_replica_host(const Context& ctx, const Subject& 
   std::optional<Leaving> blocked;
   for (const RecordedReplica& replica : ctx.disk_record(s).replication.replicas) {
     const HostView* host = ctx.index.host(replica.host);
-    if (!host || drain_moves_replicas(*host) || host->degraded || !pool_rank(s.instance, *host))
+    if (!host || drain_moves_replicas(*host, s.instance) || host->degraded ||
+        !pool_rank(s.instance, *host))
       continue;
     const auto entry = [&](Leaving::State state, const std::string& why) {
       return Leaving{

@@ -73,7 +73,7 @@ bool lacks_virtual_hardware(const HostView& host, const Instance& instance) {
 bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& replica) {
   const HostView* host = ctx.index.host(replica.host);
   return host &&
-         (drain_moves_replicas(*host) || !pool_rank(s.instance, *host) ||
+         (drain_moves_replicas(*host, s.instance) || !pool_rank(s.instance, *host) ||
           replica_leaves_degraded_host(ctx, s, *host) || lacks_virtual_hardware(*host, s.instance));
 }
 
@@ -112,7 +112,8 @@ std::vector<const HostView*> find_awaited_hosts(const Context& ctx, const Subjec
     const bool is_away = !could_run_if_empty(*host, s.instance) ||
                          find_unreported_external_disk(s.instance, *host) || host->shutdown_at ||
                          host->maintenance;
-    if (is_away && !drain_moves_replicas(*host) && (!host->confirmed_lost || host->vacated))
+    if (is_away && !drain_moves_replicas(*host, s.instance) &&
+        (!host->confirmed_lost || host->vacated))
       hosts.push_back(host);
   }
   return hosts;

@@ -93,7 +93,7 @@ class InstanceRollback {
                         "end the maintenance first: agentctl maintenance off");
     }
     if (copy.place == SourcePlace::disk || copy.holder->pooled) return {};
-    if (host.drain != HostDrain::no)
+    if (host.is_drained_for(instance_))
       return impossible(on_host + "is drained",
                         "undrain it first: agentctl host undrain " + host.name);
     if (pool_rank(instance_, host)) return {};

@@ -91,7 +91,7 @@ const HostView* find_booting_host(const Context& ctx, const Subject& s) {
 bool is_displaced(const Context& ctx, const Subject& s) {
   const HostView* from =
       ctx.index.host(s.vm ? s.vm->host : previous_host_of(s.copies).value_or(HostId{}));
-  if (from && from->drain != HostDrain::no) return true;
+  if (from && from->is_drained_for(s.instance)) return true;
   if (s.vm || has_local_data(s.instance)) return false;
   return s.copies.lost ||
          std::ranges::any_of(ctx.index.observed(s.name), [&](const Observed* seen) {

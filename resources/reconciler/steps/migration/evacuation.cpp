@@ -68,7 +68,7 @@ bool has_finished_move(const Context& ctx, const Subject& s) {
 
 std::string evacuation_reason(const Context& ctx, const Subject& s, const Observed& there) {
   const HostView* host = ctx.index.host(there.host);
-  if (host != nullptr && host->drain != HostDrain::no)
+  if (host != nullptr && host->is_drained_for(s.instance))
     return "host " + host->name + " " + describe_drain(*host);
   const InstanceRequest* asked = ctx.cluster.find_request(s.name, InstanceRequest::Kind::migrate);
   if (asked && asked->from == there.host && there.presence == Presence::present)

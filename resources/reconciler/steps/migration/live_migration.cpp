@@ -59,8 +59,8 @@ std::string pending_report(const Context& ctx, const Subject& s, const HostView&
   std::string unread;
   bool has_target = false;
   for (const HostView& host : ctx.cluster.hosts) {
-    const bool counts = host.id == home.id ||
-                        (host.supports(Capability::live_migration) && host.drain == HostDrain::no);
+    const bool counts = host.id == home.id || (host.supports(Capability::live_migration) &&
+                                               !host.is_drained_for(s.instance));
     if (!counts || !StateIndex::answers(host)) continue;
     if (const ExternalDisk* disk = find_unreported_external_disk(s.instance, host)) {
       return host.name + " has not reported on " + disk->source + " yet";
