@@ -124,7 +124,8 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
   if (!is_process_of(words, name)) return false;
   const bool dma = has_passed_through_device(words);
   epoll_event event{};
-  event.events = EPOLLIN;
+  // A closed descriptor stays in the set while a child that is being started has a copy of it.
+  event.events = EPOLLIN | EPOLLONESHOT;
   event.data.u64 = next_number_;
   if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, pidfd.get(), &event) != 0) return false;
   numbers_[next_number_++] = name;
@@ -217,7 +218,7 @@ void ProcessWatch::run() {
       const ProcessName name = numbers_.extract(number).mapped();
       Process& process = processes_.at(name);
       process.dead = true;
-      process.pidfd = UniqueFd();  // Closing it takes it out of the epoll set.
+      process.pidfd = UniqueFd();
       const Incarnation incarnation = process.incarnation;
       lock.unlock();
       died_(name.domain, incarnation);

@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <semaphore>
 #include <thread>
 
 #include "resources/os/host_info.hpp"
@@ -99,6 +100,23 @@ TEST_F(ProcessWatchTest, IgnoresTheProcessOfAnotherStart) {
   ProcessWatch watch(directory_, [](const std::string&, const Incarnation&) {});
   EXPECT_FALSE(watch.follow({"a", name.uuid, 1}, {}));
   EXPECT_TRUE(watch.follow({"a", name.uuid, 12}, {}));
+}
+
+TEST_F(ProcessWatchTest, ReportsAnExitOnceWhileAChildHasItsDescriptors) {
+  std::counting_semaphore<> exits(0);
+  ProcessWatch watch(directory_, [&](const std::string&, const Incarnation&) { exits.release(); });
+  start({});
+  ASSERT_TRUE(watch.follow(name, {}));
+  const pid_t child = fork();
+  if (child == 0) _exit(static_cast<int>(sleep(60)));
+  start({});  // This ends the first process.
+  EXPECT_TRUE(exits.try_acquire_for(std::chrono::seconds(30)));
+  EXPECT_TRUE(watch.follow(name, {}));
+  end();
+  EXPECT_TRUE(exits.try_acquire_for(std::chrono::seconds(30)));
+  EXPECT_FALSE(exits.try_acquire());
+  ::kill(child, SIGKILL);
+  waitpid(child, nullptr, 0);
 }
 
 TEST_F(ProcessWatchTest, IgnoresAPidOfAnotherProcess) {
