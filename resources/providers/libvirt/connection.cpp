@@ -112,8 +112,10 @@ class Registrations {
     // This fails harmlessly on the test driver, which has no guest agents.
     add(VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_agent), sink);
     auto* opaque = new SharedErrors(errors);
+    // RESUME counts as an error: if another program resumes a VM whose disk is closed, virtio-blk
+    // rejects the guest's requests without any event.
     monitor_id_ = virConnectDomainQemuMonitorEventRegister(
-        connection_, nullptr, "QUORUM_REPORT_BAD|BLOCK_IO_ERROR|BLOCK_IMAGE_CORRUPTED",
+        connection_, nullptr, "QUORUM_REPORT_BAD|BLOCK_IO_ERROR|BLOCK_IMAGE_CORRUPTED|RESUME",
         on_disk_error, opaque, free_errors, VIR_CONNECT_DOMAIN_QEMU_MONITOR_EVENT_REGISTER_REGEX);
     if (monitor_id_ < 0) free_errors(opaque);
   }

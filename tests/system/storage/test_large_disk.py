@@ -16,6 +16,7 @@ from harness.vms import arguments
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
 
 ADDRESS, GIB = "10.77.9.1", 512
+BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -47,8 +48,10 @@ def writer_fixture(vm):
 
 def test_both_hosts_have_the_cache_and_count_it_after_a_migration(cluster, vm, writer):
     files = {path.stat().st_ino for path in large_disks.volume_files(vm)}
+    boot = vm.shell(BOOT_ID)
     cluster.agentctl(cluster.leader(), "migrate", vm.name, seconds=samples.BOOT_SECONDS)
     writer.wait_for_writes()
+    assert vm.shell(BOOT_ID) == boot
     assert {path.stat().st_ino for path in large_disks.volume_files(vm)} == files
     replica = vm.wait_until_in_sync()
     for process in (vm.pid(), replica.server):

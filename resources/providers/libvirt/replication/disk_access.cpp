@@ -48,7 +48,7 @@ void DiskAccessChecker::update(const std::vector<DomainRow>& rows) {
                 [&](const auto& entry) { return !find_by(rows, &DomainRow::name, entry.first); });
   for (const DomainRow& row : rows) {
     if (!row.metadata || states_[row.name] != DiskAccess::open) continue;
-    // A running guest with a closed disk soon causes another event.
+    // A file server that hangs would freeze a running guest, so mere doubt is no reason to ask.
     const bool is_local = storage_traits(row.metadata->disk).copied_on_migration;
     if (failing.contains(row.name.domain) ||
         (has_missed_events && (is_local || row.run == RunState::paused)))
