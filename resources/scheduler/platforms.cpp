@@ -83,8 +83,10 @@ NameList without_vmx_details(const NameList& features) {
 }
 
 // libvirt compares no features of a VM that has the CPU of its host.
-bool changes_multicore_features(const HostPlatform& to, const VmPlatform& vm) {
-  return vm.is_multicore && !vm.cpu_features.empty() && !lists_name(vm.cpu_features, "ht") &&
+bool changes_multicore_features(const HostPlatform& to, const VmPlatform& vm,
+                                const HostPlatform& from) {
+  return vm.is_multicore && !vm.has_host_cpu && !from.qemu_version.empty() &&
+         major_version(from.qemu_version) < qemu_with_multicore_features &&
          major_version(to.qemu_version) >= qemu_with_multicore_features;
 }
 
@@ -103,12 +105,14 @@ std::string compare_platforms(const HostPlatform& to, const VmPlatform& vm,
     return "has a CPU of " + to.vendor + ", but the VM has one of " + from.vendor;
   if (lacks(to.machine_types, vm.machine_type)) return "lacks the machine type " + vm.machine_type;
   if (lacks(to.known_models, vm.cpu_model)) return "does not know the CPU model " + vm.cpu_model;
-  if (changes_multicore_features(to, vm))
+  if (changes_multicore_features(to, vm, from))
     return "has QEMU " + to.qemu_version +
            ", where a VM with several cores in one socket has other CPU features";
   const bool knows_cpus = !to.cpu.model.empty() && !from.cpu.model.empty();
   NameList lost = knows_cpus ? names_without(from.cpu.features, to.cpu.features) : "";
   if (to.libvirt_version != from.libvirt_version) lost = without_vmx_details(lost);
+  // QEMU 7.2 emulates this instruction, which no CPU ever had and no guest uses. QEMU 10 does not.
+  if (vm.has_host_cpu) lost = names_without(lost, "pcommit");
   // Further features are no obstacle, or no update of the microcode or the kernel could be rolling.
   if (vm.has_host_cpu && (!lost.empty() || (uses_kvm && differ(to.processor, from.processor))))
     return "has a different CPU, and the VM uses that of its host (see cpu_model)";

@@ -127,5 +127,45 @@ TEST_F(Platforms, AHostOffersOnlyMigratableFeatures) {
                                 .usable_models = "A"}));
 }
 
+TEST_F(Platforms, OnlyWindowsWithSeveralCoresNeedsARestartForQemu10) {
+  newer.platform.qemu_version = "7.2.22";  // The VM runs there.
+  older.platform.qemu_version = "10.0.2";
+  vm.vcpus = 2;
+  EXPECT_FALSE(boot().is_multicore);
+  EXPECT_EQ(obstacle(), "");
+  vm.os = GuestOs::windows;
+  EXPECT_TRUE(boot().is_multicore);
+  EXPECT_TRUE(obstacle().starts_with("has QEMU 10.0.2, where a VM with several cores"));
+  newer.platform.qemu_version = "10.0.1";
+  EXPECT_EQ(obstacle(), "");
+}
+
+TEST_F(Platforms, AnEmulatedVmDoesNotMissPcommit) {
+  older.platform = newer.platform;
+  newer.vm_platforms = {{{.has_host_cpu = true}, {vm.name}}};
+  newer.platform.cpu.features = "aes pcommit";
+  older.platform.cpu.features = "aes sha-ni";
+  EXPECT_EQ(obstacle(), "");
+  older.platform.cpu.features = "sha-ni";
+  EXPECT_TRUE(obstacle().starts_with("has a different CPU"));
+}
+
+TEST_F(Platforms, TheTopologyFollowsTheMachineTypeAndNotTheHost) {
+  vm.vcpus = 2;
+  input.qemu_version = 10'000'002;
+  EXPECT_FALSE(boot().is_multicore);
+  vm.machine_version = "10.0";
+  EXPECT_TRUE(boot().is_multicore);
+}
+
+TEST_F(Platforms, AMissingPartOfQemuExcludesOnlyTheVmsThatNeedIt) {
+  older.platform.missing_qemu_parts = "rbd usb-bot";
+  EXPECT_EQ(platform_problem(older, vm), "");
+  vm.disk = Disk::rbd;
+  EXPECT_EQ(platform_problem(older, vm), "has a QEMU without rbd, which Ceph disks need");
+  vm.volumes[firmware_volume] = {};
+  EXPECT_EQ(platform_problem(older, vm), "has a QEMU without usb-bot, which UEFI and TPM need");
+}
+
 }  // namespace
 }  // namespace cierzo::test::platforms_test
