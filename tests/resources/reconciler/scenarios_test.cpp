@@ -446,6 +446,8 @@ class Scenario {
                                              : HostDrain::all;
       else if (name == "maintenance")
         host.maintenance = value == "yes";
+      else if (name == "exempt")
+        host.drain_exemption = {value};
       else if (name == "for-reboot")
         host.drained_for_reboot = value == "yes";
       else if (name == "rebooting")

@@ -58,3 +58,24 @@ def test_a_vm_starts_although_the_probe_hangs(tmp_path, client):
         samples.wait_for_state(cluster, "first", "running", seconds=45)
         log = host.daemons["agentd"].log.read_text(encoding="utf-8")
         assert log.count("libvirt's probe of QEMU hung") == 1, log
+
+
+# As RHEL builds it.
+WITHOUT_QUORUM = """#!/bin/sh
+case "$*" in *help) /usr/bin/qemu-system-x86_64 "$@" | sed 's/ quorum//; /usb-bot/d'; exit ;; esac
+exec /usr/bin/qemu-system-x86_64 "$@"
+"""
+
+
+def test_a_host_offers_no_feature_that_its_qemu_lacks(tmp_path):
+    emulator = tmp_path / "qemu-system-x86_64"
+    emulator.write_text(WITHOUT_QUORUM, encoding="utf-8")
+    emulator.chmod(0o755)
+    with Cluster(hosts=2, types=[samples.TYPES], own={"/usr/local/bin": tmp_path}, probed=False) as cluster:
+        cluster.start_agents()
+        cluster.wait_until(lambda: "offers no UEFI or TPM" in cluster.agentctl(cluster.leader(), "doctor"), 60,
+                           "doctor names the missing device")
+        samples.apply(cluster, cluster.leader(),
+                      samples.manifest("bare", "db", {"node": "10.77.1.10"}, disk="replicated"), "--no-wait")
+        cluster.wait_until(lambda: "its QEMU lacks quorum" in str(cluster.status()), 60,
+                           "the status says why there is no replica")
