@@ -1,11 +1,8 @@
 #include "resources/providers/bridge/neighbors.hpp"
 
 #include <arpa/inet.h>
-#include <fcntl.h>
-#include <linux/if_bridge.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
-#include <linux/if_tun.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <poll.h>
@@ -23,6 +20,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/os/vlans.hpp"
 #include "resources/providers/bridge/packet_socket.hpp"
+#include "resources/providers/bridge/tap.hpp"
 
 namespace cierzo::bridge {
 namespace {
@@ -119,22 +117,9 @@ NeighborProbe::Wire NeighborProbe::open_bridge(const std::string& bridge) {
 
 NeighborProbe::Wire NeighborProbe::open_vlan(const Link& link) {
   if (!vlan_filtering_problem(link.first).empty()) return {};
-  Wire wire{UniqueFd(::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)),
-            parse_mac(derive_mac(random_hex(32))).value(), "czp" + random_hex(8)};
-  ifreq request{};
-  wire.tap.copy(request.ifr_name, sizeof request.ifr_name - 1);
-  request.ifr_flags = IFF_TAP | IFF_NO_PI;
-  if (!wire.fd || ::ioctl(wire.fd.get(), TUNSETIFF, &request) != 0) return {};
-  // A bridge takes the lowest MAC address of its ports, and must keep its own.
-  request.ifr_hwaddr.sa_family = ARPHRD_ETHER;
-  (bytes_of(0xfeff, 2) + bytes_of(wire.mac, 4)).copy(request.ifr_hwaddr.sa_data, ETH_ALEN);
-  if (::ioctl(wire.fd.get(), SIOCSIFHWADDR, &request) != 0 ||
-      !guarded([&] {
-         attach_with_tag({wire.tap, link.first, {}, link.second});
-       }).ok()) {
-    return {};
-  }
-  return wire;
+  Tap tap;
+  if (!guarded([&] { tap = open_bridge_port(link.first, link.second); }).ok()) return {};
+  return {std::move(tap.fd), parse_mac(derive_mac(random_hex(32))).value(), tap.name};
 }
 
 void NeighborProbe::open_wires(const NeighborRequests& requests) {
@@ -184,10 +169,7 @@ NeighborReplies NeighborProbe::ask(const NeighborRequests& requests, int attempt
     for (const auto& [target, senders] : requests) {
       if (attempt % 2 != 0 || (replies.contains(target) && !replies[target].empty())) continue;
       const Wire& wire = wires_.at({target.bridge, target.vlan});
-      if (target.vlan != 0 &&
-          read_interface_number(wire.tap, "brport/state") != BR_STATE_FORWARDING) {
-        continue;
-      }
+      if (target.vlan != 0 && !is_forwarding(wire.tap)) continue;
       if (target.address.is_v6) {
         send(target, wire, attempt, neighbor_solicitation(wire.mac, target.address));
         continue;

@@ -13,6 +13,7 @@
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/vlans.hpp"
+#include "resources/providers/bridge/tap.hpp"
 
 namespace cierzo::bridge {
 namespace {
@@ -40,8 +41,7 @@ std::set<std::string> find_uplinks(const std::string& bridge) {
 }
 
 bool forwards(const std::string& port) {
-  return read_interface_number(port, "carrier") == 1 &&
-         read_interface_number(port, "brport/state") == BR_STATE_FORWARDING;
+  return read_interface_number(port, "carrier") == 1 && is_forwarding(port);
 }
 
 // Returns the ports on which the bridge has seen each of these MAC addresses.
