@@ -49,7 +49,7 @@ cierzo_library(worker worker worker/backup worker/network worker/checks worker/j
   worker/upgrade worker/disk
   DEPENDS cluster remote_storage)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/planning leader/snapshots
-  leader/clone leader/rehearsal leader/upgrade telemetry
+  leader/clone leader/rehearsal leader/selftest leader/upgrade telemetry
   DEPENDS clouds cluster LINKS ${CCTZ})
 add_subdirectory(ui)
 cierzo_library(http_server http DEPENDS runtime ui LINKS OpenSSL::SSL)
@@ -60,9 +60,12 @@ target_link_options(cierzo-front PRIVATE -Wl,--as-needed)
 cierzo_library(api api api/access api/console api/handlers api/http api/jobs api/notify api/manifests
   api/openapi api/usage api/views
   DEPENDS http_server leader worker SEPARATE api/http/client.cpp api/type_list.cpp)
-cierzo_library(agent store . DEPENDS images libvirt net LINKS SQLiteCpp EXCEPT main.cpp)
+cierzo_library(selftest selftest DEPENDS images libvirt EXCEPT selftest/recorder.cpp)
+add_executable(cierzo-recorder selftest/recorder.cpp)
+target_link_libraries(cierzo-recorder PRIVATE cierzo_options)
+cierzo_library(agent store . DEPENDS net selftest LINKS SQLiteCpp EXCEPT main.cpp)
 add_executable(agentd main.cpp)
-add_dependencies(agentd cierzo-front)
+add_dependencies(agentd cierzo-front cierzo-recorder)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
@@ -76,7 +79,7 @@ target_link_libraries(agentctl PRIVATE cierzo_ctl)
 # agentctl starts for every command, so it does not load shared libraries that it does not use.
 target_link_options(agentctl PRIVATE -Wl,--as-needed)
 
-foreach(program agentd agentctl cierzo-front cierzo-guard)
+foreach(program agentd agentctl cierzo-front cierzo-guard cierzo-recorder)
   target_compile_options(${program} PRIVATE ${cierzo_light_optimization} ${cierzo_hardening})
   # The programs run as root or listen on the network, so resolve all symbols at startup.
   target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now,-z,noexecstack)

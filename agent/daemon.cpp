@@ -33,6 +33,7 @@
 #include "agent/runtime/log.hpp"
 #include "agent/runtime/priority.hpp"
 #include "agent/runtime/sd_notify.hpp"
+#include "agent/selftest/task.hpp"
 #include "agent/store/event_store.hpp"
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
@@ -263,6 +264,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         return perform_scrub(running, *drivers_->scrub);
       case jobs::BUILD:
         return images::perform_build(running, config.socket);
+      case jobs::SELFTEST:
+        return selftest::perform_task(running, config.socket, networks_.list());
       case jobs::CLONE:
         return backups_.clone(running, *drivers_);
       case jobs::REHEARSAL:

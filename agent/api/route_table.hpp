@@ -199,6 +199,9 @@ void rehearse_change(const Call&, Leader*);
 // ../jobs/drill_job.cpp
 void drill_resource(const Call&, Leader&, const DrillRequest&);
 
+// ../jobs/selftest_job.cpp
+void begin_selftest(const Call&, Leader&, const SelftestRequest&);
+
 // ../jobs/instance_jobs.cpp
 void start_instance(const Call&, Leader&, const InstanceJobRequest&);
 void stop_instance(const Call&, Leader&, const InstanceJobRequest&);
@@ -460,6 +463,9 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/resources/{resource}/drill", "Begin to test a failover by killing VMs.",
      Role::operating, ServedBy::leader, Mutates::yes, adapt<drill_resource, DrillAnswer>,
      Scope::resource},
+    // It adds an image, and can use a drained host.
+    {"POST", "/v1/selftest", "Begin to test the hosts with a throwaway VM.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<begin_selftest, JobRow, Body::optional>},
     {"GET", "/v1/jobs", "List the current and recent jobs.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_jobs, JobsView>},
     // The output can come from a guest, like its logs.

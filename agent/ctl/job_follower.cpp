@@ -133,6 +133,18 @@ bool JobFollower::await_end_unless(const std::function<bool()>& gives_up) {
   return is_over(job_);
 }
 
+bool JobFollower::cancel_unless(const std::function<bool()>& gives_up) {
+  const std::string id = job_.id();
+  context_.err << "\ncanceling job " << id << std::endl;
+  Waiting waiting(context_, answer_deadline);
+  while (!waiting.poll<api::JobRow>("POST", job_path(id) + "/cancel")) {
+    if (!gives_up() && waiting.again()) continue;
+    context_.err << "the job may continue; to cancel it, run: agentctl job cancel " << id << "\n";
+    return false;
+  }
+  return await_end_unless(gives_up);
+}
+
 const api::JobRow& JobFollower::await_end() {
   (void)await_end_unless([] { return false; });
   return job_;

@@ -27,6 +27,8 @@ class JobFollower {
   [[nodiscard]] std::optional<api::FilePiece> download();
   // Waits until the job has ended. Returns false if `gives_up` returns true before that.
   [[nodiscard]] bool await_end_unless(const std::function<bool()>& gives_up);
+  // The same, but cancels the job first. It also returns false if no leader takes that request.
+  [[nodiscard]] bool cancel_unless(const std::function<bool()>& gives_up);
   // Returns the job once it has ended.
   const api::JobRow& await_end();
   // The same, but prints the job's warnings, and throws its error.

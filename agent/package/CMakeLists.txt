@@ -32,6 +32,7 @@ add_custom_target(package_deb
 # Use Debian's paths regardless of the configured prefix.
 set(doc /usr/share/doc/cierzo)
 install(TARGETS agentd agentctl cierzo-front cierzo-guard DESTINATION /usr/bin)
+install(TARGETS cierzo-recorder DESTINATION /usr/libexec/cierzo)
 install(FILES agentd.service cierzo-filter.service cierzo-guard.service cierzo-shutdown.service
   DESTINATION /usr/lib/systemd/system)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)
@@ -46,7 +47,8 @@ install(FILES copyright agentd.yaml ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE
 install(FILES ${pages}/changelog.gz DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
 install(DIRECTORY ${pages}/puppet/cierzo DESTINATION /usr/share/puppet/modules)
-install(PROGRAMS ansible-inventory hand-over-vms keep-filter upgrade-apt DESTINATION /usr/share/cierzo)
+install(PROGRAMS ansible-inventory hand-over-vms keep-filter upgrade-apt upgrade-to-trixie
+  DESTINATION /usr/share/cierzo)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
   DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS)
@@ -78,10 +80,10 @@ systemd | systemd-standalone-tmpfiles, libpam-modules, libpam-runtime, tzdata")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last five.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 # Backups need restic, and virsh to thaw a guest if the agent dies. Their extraction needs e2fsprogs,
-# and fuse3 to fetch only what it reads. guestfish reads NTFS, XFS and LVM.
+# and fuse3 to fetch only what it reads. guestfish reads NTFS, XFS and LVM. The self-test needs BusyBox.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
 curl, xz-utils, iproute2, nftables, restic, fuse3, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd, \
-ovmf, swtpm, swtpm-tools")
+ovmf, swtpm, swtpm-tools, busybox | busybox-static")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, guestfish, openssh-client, \
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 # agentd embeds these libraries. CPack has no variable for Built-Using, so the field follows another.

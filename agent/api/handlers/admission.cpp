@@ -642,10 +642,11 @@ Declared declared(const Declarations& request, const Desired& desired,
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), stored, made.errors);
     if (was) {
-      // The leader deletes a temporary resource with its disks when no build uses it.
+      // The leader deletes a temporary resource with its disks when no job uses it.
       if (stored->temporary != merged.temporary)
-        made.errors.push_back(title + merged.name.value +
-                              ": an image build and a resource cannot share a name");
+        made.errors.push_back(
+            title + merged.name.value +
+            ": the VM of an image build or a self-test and a resource cannot share a name");
       const std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
       if (!original.empty())
         made.errors.push_back(setting_place(places, "imported_from") + original);

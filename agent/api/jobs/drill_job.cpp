@@ -91,7 +91,8 @@ struct CheckedDrill {
     }
     const DrillPlan drill = plan_drill(cluster, resource, from->id);
     problem = drill.problem;
-    if (problem.text.empty())
+    // The VM of a self-test does not stay, and uses only spare capacity.
+    if (problem.text.empty() && !cluster.find_desired(resource)->resource->temporary)
       problem = {why_drill_lacks_capacity(cluster, drill), "stop a VM or add a host"};
     if (!problem.text.empty()) return;
     answer.set_host(host);
@@ -138,6 +139,9 @@ void submit_drill(const Call& call, Leader& leader, const DrillRequest& body,
     return submit_job(call, leader, job, with_job);
   }
   for (const auto& [id, other] : leader.jobs().records()) {
+    // An upgrade moves no VM while it waits for its self-test.
+    const jobs::Job* test = find_value(leader.jobs().records(), other.upgrade().selftest_job());
+    if (test && uses_temporary_resource(*test, name)) continue;
     const bool moves_vms = other.has_drill() || other.has_upgrade() || other.has_rebalance();
     if (!has_ended(other.state()) && (moves_vms || concerns(other, name))) {
       return refuse("job " + id + " (" + kind_name(other.kind()) + ") has not ended",

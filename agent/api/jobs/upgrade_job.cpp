@@ -24,6 +24,7 @@ std::optional<jobs::Upgrade::Options> upgrade_options(const UpgradeRequest& requ
   }
   options.set_new_disks(request.new_disks());
   options.set_abandon_snapshots(request.abandon_snapshots());
+  options.set_selftest(request.selftest());
   const auto given_or = [](std::uint32_t given, std::uint32_t usual) {
     return given ? given : usual;
   };
@@ -66,6 +67,9 @@ std::string upgrade_response(const JobRow& row) {
 void upgrade_hosts(const Call& call, Leader& leader, const UpgradeRequest& request) {
   const auto options = upgrade_options(request);
   if (!options) return call.answer(usage("reboot must be auto, always or never"));
+  if (request.selftest() && call.cluster.addresses().networks.empty())
+    return call.answer(
+        refused("a self-test needs a guest network", {}, "see: agentctl network list"));
   jobs::Upgrade wanted;
   *wanted.mutable_options() = *options;
   const Upgrades& upgrades = leader.jobs().upgrades();

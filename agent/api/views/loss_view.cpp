@@ -228,7 +228,10 @@ api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& clust
   const auto losses = list_next_losses(facts, static_cast<std::size_t>(number));
   std::string fatal;
   const bool is_complete = simulate_each_host_loss(
-      cluster, losses, [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
+      cluster, losses, [&](const std::set<HostId>& lost, std::vector<LossEffect> effects) {
+        std::erase_if(effects, [&](const LossEffect& one) {
+          return one.to.empty() && cluster.is_temporary(one.instance);  // Nobody would miss it.
+        });
         const api::LossView loss = judge_loss(facts, cluster, lost, effects);
         if (!loss.survives()) fatal = describe_fatal_loss(loss);
         return loss.survives();

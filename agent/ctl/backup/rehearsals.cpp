@@ -1,10 +1,10 @@
 #include "agent/ctl/backup/rehearsals.hpp"
 
-#include <csignal>
 #include <thread>
 
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/postponed_signals.hpp"
 #include "agent/proto/image_rows.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/storage/storage_traits.hpp"
@@ -44,52 +44,6 @@ RehearsedImages read_image_checksums(Context& context, RehearsedImages images) {
                 "see: agentctl image list"};
 }
 
-// Postpones Ctrl-C, a hangup and SIGTERM until its destruction.
-class PostponedSignals {
- public:
-  PostponedSignals() {
-    sigemptyset(&held_);
-    for (const int number : {SIGINT, SIGHUP, SIGTERM}) {
-      struct sigaction action {};
-      ::sigaction(number, nullptr, &action);
-      if (action.sa_handler != SIG_IGN) sigaddset(&held_, number);  // nohup ignores one.
-    }
-    ::pthread_sigmask(SIG_BLOCK, &held_, &former_);
-  }
-  PostponedSignals(const PostponedSignals&) = delete;
-  ~PostponedSignals() {
-    if (taken_ != 0) std::raise(taken_);
-    ::pthread_sigmask(SIG_SETMASK, &former_, nullptr);
-  }
-
-  // Returns whether a signal has arrived since the last call.
-  bool take() {
-    const timespec no_wait{};
-    const int number = ::sigtimedwait(&held_, nullptr, &no_wait);
-    if (number > 0) taken_ = number;
-    return number > 0;
-  }
-
- private:
-  sigset_t held_{}, former_{};
-  int taken_ = 0;
-};
-
-// Waits through a change of the leader, and until the copy is gone. A second signal ends the wait.
-void cancel_rehearsal(Context& context, const std::string& id, JobFollower& follower,
-                      const std::function<bool()>& is_interrupted) {
-  context.err << "\ncanceling job " << id << std::endl;
-  Waiting waiting(context, answer_deadline);
-  while (!waiting.poll<api::JobRow>("POST", job_path(id) + "/cancel")) {
-    if (!is_interrupted() && waiting.again()) continue;
-    context.err << "the job may continue; to cancel it, run: agentctl job cancel " << id << "\n";
-    return;
-  }
-  if (!follower.await_end_unless(is_interrupted)) return;
-  print_warnings(context, follower.await_end().warnings());
-  context.err << "the rehearsal was canceled, and nothing was changed\n";
-}
-
 void rehearse_resource(Context& context, const std::string& name,
                        const api::RehearsalRequest& request) {
   PostponedSignals signals;  // Before the request, so that no job is left behind.
@@ -98,7 +52,10 @@ void rehearse_resource(Context& context, const std::string& name,
   JobFollower follower(context, job);
   try {
     if (!follower.await_end_unless(is_interrupted)) {
-      cancel_rehearsal(context, job.id(), follower, is_interrupted);
+      if (follower.cancel_unless(is_interrupted)) {
+        print_warnings(context, follower.await_end().warnings());
+        context.err << "the rehearsal was canceled, and nothing was changed\n";
+      }
       throw Declined{};
     }
     context.messages() << follower.await_success().message() << std::endl;

@@ -1,6 +1,7 @@
 // agentctl job list, show, wait and cancel: the long operations of the cluster.
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/output/selftest.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -30,6 +31,7 @@ std::string show_job(const api::JobRow& job) {
   *view.add_jobs() = job;
   std::string text = show_jobs(view);
   if (job.state() == api::JobState::succeeded) text += job.message() + "\n";
+  text += show_selftest(job.selftest());
   text += warning_lines(job.warnings());
   for (const std::string& error : job.errors()) text += error + "\n";
   if (!job.hint().empty()) text += job.hint() + "\n";

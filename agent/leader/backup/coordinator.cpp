@@ -7,6 +7,7 @@
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/local_time.hpp"
+#include "agent/leader/selftest/jobs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
@@ -192,8 +193,9 @@ bool has_open_job(const JobRound& round, const std::string& resource, jobs::Kind
 }  // namespace
 
 void BackupCoordinator::announce_end(const jobs::Job& job) const {
-  // A mistyped path of an extraction is no reason for an alarm.
-  if (job.kind() == jobs::EXTRACT) return deps_.events.add("job", job.resource(), job.message());
+  // A mistyped path of an extraction is no reason for an alarm, and a self-test has its own report.
+  if (job.kind() == jobs::EXTRACT || jobs_.selftests().has_marker(job.resource()))
+    return deps_.events.add("job", job.resource(), job.message());
   const bool failed = job.state() == jobs::FAILED;
   deps_.events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
   for (const std::string& warning : job.warnings())
@@ -269,6 +271,8 @@ jobs::Task BackupCoordinator::task_of(JobRound& round, const jobs::Job& job, int
   task.set_all_clusters(job.backup().all_clusters());
   task.set_lineage(job.backup().lineage());
   task.set_full_reason(job.backup().full_reason());
+  if (jobs_.selftests().has_marker(job.resource()))
+    task.mutable_selftest()->set_resource(job.resource());
   *task.mutable_extraction() = job.backup().extraction();
   *task.mutable_confirmed() = job.backup().confirmed();
   *task.mutable_part() = job.parts(part);

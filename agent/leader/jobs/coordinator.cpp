@@ -6,6 +6,7 @@
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/scrubs.hpp"
+#include "agent/leader/selftest/jobs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/leader/upgrade/upgrades.hpp"
 #include "resources/common/lookup.hpp"
@@ -224,7 +225,7 @@ jobs::Status JobCoordinator::progress(const jobs::Job& job) const {
     if (task == tasks_.end() || task->second.status.state() != jobs::RUNNING) continue;
     const jobs::Status& status = task->second.status;
     if (sum.message().empty()) sum.set_message(status.message());
-    sum.set_progress(status.progress());
+    if (sum.progress().empty()) sum.set_progress(status.progress());
     sum.set_bytes(sum.bytes() + status.bytes());
     sum.set_done_bytes(sum.done_bytes() + std::min(status.done_bytes(), status.bytes()));
   }
@@ -354,6 +355,10 @@ const SnapshotCoordinator& JobCoordinator::snapshots() const {
 
 const Scrubs& JobCoordinator::scrubs() const {
   return static_cast<Scrubs&>(*kinds_.at(jobs::Job::kScrub));
+}
+
+const SelftestJobs& JobCoordinator::selftests() const {
+  return static_cast<SelftestJobs&>(*kinds_.at(jobs::Job::kSelftest));
 }
 
 Upgrades& JobCoordinator::upgrades() const {

@@ -26,6 +26,7 @@ namespace cierzo {
 
 class BackupCoordinator;
 class Scrubs;
+class SelftestJobs;
 class SnapshotCoordinator;
 class Upgrades;
 
@@ -106,6 +107,7 @@ class JobCoordinator final : public Controller {
   [[nodiscard]] BackupCoordinator& backups() const;
   [[nodiscard]] const SnapshotCoordinator& snapshots() const;
   [[nodiscard]] const Scrubs& scrubs() const;
+  [[nodiscard]] const SelftestJobs& selftests() const;
   [[nodiscard]] Upgrades& upgrades() const;
   // Returns a job that waits to begin. The caller sets its details, and stores it under job_key().
   [[nodiscard]] jobs::Job make_job(const std::string& id, jobs::Kind kind) const;

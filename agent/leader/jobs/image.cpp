@@ -154,14 +154,12 @@ void ImageJobs::advance(JobRound& round, jobs::Job job) {
   finish_once_vm_is_deleted(round, std::move(job));
 }
 
-// Deletes each temporary resource that no running build uses.
+// Deletes each temporary resource that no running build or self-test uses.
 void ImageJobs::end_round(JobRound& round) {
   for (const auto& [name, desired] : round.deps.desired.resources()) {
     const Resource& resource = *desired.resource;
     const auto uses_it = [&resource](const auto& entry) {
-      const jobs::Job& job = entry.second;
-      return job.kind() == jobs::BUILD && job.resource() == resource.name.value &&
-             (job.state() == jobs::WAITING || job.state() == jobs::RUNNING);
+      return uses_temporary_resource(entry.second, resource.name.value);
     };
     if (!resource.temporary || resource.ensure == Ensure::absent ||
         std::ranges::any_of(round.jobs, uses_it))

@@ -2,6 +2,7 @@
 
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/scrubs.hpp"
+#include "agent/leader/selftest/jobs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/leader/upgrade/upgrades.hpp"
 
@@ -24,6 +25,7 @@ constexpr std::pair<jobs::Job::DetailsCase, JobKindFactory*> job_kinds[] = {
     {jobs::Job::kClone, make_clone_jobs},
     {jobs::Job::kDrill, make_drill_jobs},
     {jobs::Job::kRehearsal, make_rehearsal_jobs},
+    {jobs::Job::kSelftest, make_kind<SelftestJobs>},
 };
 
 }  // namespace

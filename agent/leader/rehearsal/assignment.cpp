@@ -109,9 +109,11 @@ ClusterState with_test_vms(ClusterState cluster, HostId host, const jobs::Rehear
 }
 
 // Returns why the host cannot spare the capacity for test VMs that have yet to boot, as a phrase
-// that follows its name. `unprotected` is the result of count_unprotected().
+// that follows its name. `unprotected` is the result of count_unprotected(), or none to skip the
+// simulation.
 std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
-                                   const jobs::Rehearsal& rehearsal, int unprotected) {
+                                   const jobs::Rehearsal& rehearsal,
+                                   std::optional<int> unprotected) {
   const StateIndex index(cluster);
   CapacityLedger ledger(cluster, index);
   const FreeCapacity& left = *ledger.of(host);
@@ -122,7 +124,7 @@ std::string spare_capacity_problem(const ClusterState& cluster, HostId host,
     return "can spare only " + std::to_string(spare / 1024) + " MiB and " +
            counted(std::max(left.cpus_free, 0), "vCPU");
   }
-  return count_unprotected(with_test_vms(cluster, host, rehearsal, 1)) > unprotected
+  return unprotected && count_unprotected(with_test_vms(cluster, host, rehearsal, 1)) > *unprotected
              ? "needs that capacity for a failover"
              : "";
 }
@@ -282,6 +284,28 @@ Assignment assign_rehearsal(const ClusterState& cluster, jobs::Rehearsal& rehear
                           counted(rehearsal.cpus(), "vCPU") + " on one host, but " +
                           manifests::join(problems, ", and ") +
                           ". Free capacity on a host, and try again");
+}
+
+std::map<HostId, std::string> find_hosts_without_spare_capacity(const ClusterState& cluster,
+                                                                std::uint64_t memory_kib,
+                                                                int cpus) {
+  jobs::Rehearsal load;
+  load.set_vms(1);
+  load.set_memory_kib(memory_kib);
+  load.set_cpus(cpus);
+  // If all hosts together can spare it, none needs a simulation of its own.
+  ClusterState loaded = cluster;
+  for (const HostView& host : cluster.hosts)
+    loaded = with_test_vms(std::move(loaded), host.id, load, 1);
+  std::optional<int> unprotected = count_unprotected(cluster);
+  if (count_unprotected(std::move(loaded)) <= *unprotected) unprotected.reset();
+  std::map<HostId, std::string> found;
+  for (const HostView& host : cluster.hosts) {
+    if (!StateIndex::answers(host)) continue;
+    if (std::string why = spare_capacity_problem(cluster, host.id, load, unprotected); !why.empty())
+      found[host.id] = std::move(why);
+  }
+  return found;
 }
 
 }  // namespace cierzo

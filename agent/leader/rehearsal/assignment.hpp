@@ -16,6 +16,11 @@ namespace cierzo {
 
 // The following functions simulate the loss of each host, and must not run on the main loop.
 
+// Returns why each reporting host cannot spare the capacity for one test VM of this size, as a
+// phrase that follows its name. Hosts that can are left out.
+[[nodiscard]] std::map<HostId, std::string> find_hosts_without_spare_capacity(
+    const ClusterState& cluster, std::uint64_t memory_kib, int cpus);
+
 enum class RehearsalCapacity {
   spare,   // The test VMs may boot.
   taken,   // They may not boot, but may keep running. Their host reports them as load.

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "agent/leader/drain_view.hpp"
+#include "agent/leader/selftest/plan.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/model/state_index.hpp"
@@ -221,6 +222,10 @@ Findings preview_host_upgrade(const Facts& facts, const jobs::Upgrade& upgrade, 
     if (id == host.id.value) break;
     HostView* earlier = find_by(then.hosts, &HostView::id, HostId{id});
     if (earlier && facts.find(id)->is_drained_by_upgrade) earlier->set_drain({});
+  }
+  if (upgrade.options().selftest()) {
+    if (const std::string why = selftest::plan_tour(then, host.id).obstacle; !why.empty())
+      found.obstacles.push_back("the self-test of " + host.name + " cannot run: " + why);
   }
   if (host.is_drained && !host.is_drained_by_upgrade) {
     found.warnings.push_back(host.name + " was drained before the upgrade, and stays drained");

@@ -31,7 +31,8 @@ struct Host {
 struct Facts {
   ClusterState cluster;
   election::Members members;
-  std::vector<Host> hosts;  // Ordered by ID.
+  std::vector<Host> hosts;              // Ordered by ID.
+  std::optional<jobs::Job> selftest{};  // The job that Upgrade.selftest_job names.
 
   // Returns null unless the host is a member.
   [[nodiscard]] const Host* find(std::uint32_t id) const {

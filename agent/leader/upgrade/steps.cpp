@@ -26,7 +26,9 @@ class Round {
   }
 
   Decision take(const std::string& canceled) && {
-    const bool needs_drain = state_.step() >= Upgrade::DRAIN && state_.step() <= Upgrade::REBOOT;
+    const bool needs_drain =
+        (state_.step() >= Upgrade::DRAIN && state_.step() <= Upgrade::REBOOT) ||
+        state_.step() == Upgrade::SELFTEST;
     if (!canceled.empty()) {
       fail(canceled);
     } else if (needs_drain && runs_vms() && !host_.is_drained) {
@@ -54,6 +56,8 @@ class Round {
         return reboot();
       case Upgrade::RETURN:
         return await_return();
+      case Upgrade::SELFTEST:
+        return await_selftest();
       case Upgrade::RESYNC:
         return await_resync();
       default:
@@ -186,6 +190,29 @@ class Round {
     Findings found;
     if (std::string fault = find_regression(); !fault.empty()) found.waits.push_back(fault);
     if (!await_settled(found, state_.options().reboot_seconds())) return;
+    if (!state_.options().selftest() || !runs_vms()) return undrain();
+    enter(Upgrade::SELFTEST);
+    decision_.begins_selftest = true;
+    print("running the self-test");
+  }
+
+  // The self-test has its own time limits.
+  void await_selftest() {
+    show("running the self-test");
+    const auto& test = facts_.selftest;
+    if (!test) return fail("the result of the self-test of " + host_.name + " is lost");
+    if (!has_ended(test->state())) return;
+    for (const std::string& warning : test->warnings()) warn(warning);
+    if (test->state() == jobs::FAILED) {
+      if (!test->hint().empty()) edit().add_errors("likely cause: " + test->hint());
+      edit().add_errors("for the whole report, run: agentctl job show " + test->id());
+      return fail("the self-test of " + host_.name + " has failed: " + test->message());
+    }
+    print("the self-test " + test->id() + " has passed: " + test->message());
+    undrain();
+  }
+
+  void undrain() {
     if (host_.is_drained_by_upgrade) decision_.drain = DrainOrder{};
     enter(Upgrade::RESYNC);
   }
@@ -284,7 +311,7 @@ class Round {
   // first.
   [[nodiscard]] bool may_take_vms() const {
     if (state_.step() == Upgrade::BEFORE_REBOOT)
-      return job_.canceled().empty() && find_regression().empty();
+      return job_.canceled().empty() && !state_.options().selftest() && find_regression().empty();
     return (state_.step() == Upgrade::DRAIN || cannot_start_program()) && !state_.was_drained();
   }
   [[nodiscard]] bool cannot_start_program() const {
@@ -335,6 +362,7 @@ class Round {
     if (options.reboot() == Upgrade::NEVER) words += " --reboot never";
     if (options.new_disks()) words += " --new-disks";
     if (options.abandon_snapshots()) words += " --abandon-snapshots";
+    if (options.selftest()) words += " --selftest";
     return " To go on, run: agentctl host upgrade" + words;
   }
 

@@ -22,6 +22,7 @@ struct Decision {
   std::optional<DrainOrder> drain{};  // Its new drain.
   jobs::UpgradeOrder::Action action = jobs::UpgradeOrder::INSPECT;
   std::string note{}, progress{};  // As in JobCoordinator::Live.
+  bool begins_selftest = false;    // A job that tests `host` is stored together with `job`.
 };
 
 // Decides the next step of a committed job that has not ended. A reason in `canceled` ends it at

@@ -57,7 +57,7 @@ std::string find_upgrade_of(const JobRecords& records, HostId host) {
   if (job == nullptr) return {};
   const jobs::Upgrade& state = job->upgrade();
   const bool needs_drain =
-      state.step() >= jobs::Upgrade::DRAIN && state.step() <= jobs::Upgrade::RETURN;
+      state.step() >= jobs::Upgrade::DRAIN && state.step() != jobs::Upgrade::RESYNC;
   const bool is_current =
       state.done() < state.hosts_size() && state.hosts(state.done()) == host.value;
   return needs_drain && is_current ? job->id() : "";
@@ -135,9 +135,12 @@ std::optional<upgrade::Decision> Upgrades::decide(JobRound& round, const jobs::J
   if (!canceled.empty()) return upgrade::decide(collect_facts(round.jobs), job, canceled, timers_);
   const election::Members members = deps_.election->members();
   const std::vector<upgrade::Host> hosts = collect_hosts(round.jobs);
-  const auto work = [members, hosts, job, before = timers_](const ClusterState& then) {
+  std::optional<jobs::Job> selftest;
+  if (const jobs::Job* found = find_value(round.jobs, job.upgrade().selftest_job()))
+    selftest = *found;
+  const auto work = [members, hosts, selftest, job, before = timers_](const ClusterState& then) {
     upgrade::Timers timers = before;
-    upgrade::Decision decision = upgrade::decide({then, members, hosts}, job, {}, timers);
+    upgrade::Decision decision = upgrade::decide({then, members, hosts, selftest}, job, {}, timers);
     return std::pair(std::move(decision), timers);
   };
   auto result = round.compute(job, work, summarize_hosts(members, hosts));
@@ -156,6 +159,9 @@ void Upgrades::advance(JobRound& round, jobs::Job job) {
   upgrade::Decision& decision = *decided;
   jobs_.transient_state(job).note = decision.note;
   jobs_.transient_state(job).progress = decision.progress;
+  if (const jobs::Job* selftest = find_value(round.jobs, job.upgrade().selftest_job());
+      selftest && !has_ended(selftest->state()))
+    jobs_.transient_state(job).progress = jobs_.progress(*selftest).message();
   if (decision.action != jobs::UpgradeOrder::INSPECT && deps_.may_act()) send_orders(job, decision);
   if (decision.drain == DrainOrder{}) {
     round.changes[drain_key(decision.host)] = std::nullopt;
@@ -165,6 +171,14 @@ void Upgrades::advance(JobRound& round, jobs::Job job) {
   }
   if (!decision.job) return;
   jobs::Job& next = *decision.job;
+  if (decision.begins_selftest) {
+    jobs::Job selftest = jobs_.make_job(deps_.random_id(), jobs::SELFTEST);
+    selftest.set_user(job.user());
+    selftest.mutable_selftest()->set_only_host(decision.host.value);
+    selftest.mutable_selftest()->set_upgrade_job(job.id());
+    next.mutable_upgrade()->set_selftest_job(selftest.id());
+    round.put(selftest);
+  }
   if (next.started_at() == 0) next.set_started_at(deps_.wall_seconds());
   if (next.output().end() > job.output().end())
     deps_.events.add("job", deps_.election->members().name(decision.host),

@@ -3,6 +3,7 @@
 //   job/ID          jobs::Job
 //   snapshot/ID     jobs::Snapshot
 //   scrub/INSTANCE  jobs::ScrubResult
+//   selftest/NAME   jobs::SelftestMarker
 #pragma once
 #include <map>
 #include <string>
@@ -19,6 +20,9 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
 [[nodiscard]] inline std::string scrub_key(const std::string& instance) {
   return "scrub/" + instance;
 }
+[[nodiscard]] inline std::string selftest_key(const std::string& resource) {
+  return "selftest/" + resource;
+}
 [[nodiscard]] inline std::string task_id(const jobs::Job& job, int part) {
   return job.id() + "." + std::to_string(part);
 }
@@ -34,6 +38,12 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
 
 [[nodiscard]] inline bool boots_test_vms(const jobs::Job& job) {
   return job.kind() == jobs::VERIFY || job.has_rehearsal();
+}
+
+// True if the job still needs that temporary resource.
+[[nodiscard]] inline bool uses_temporary_resource(const jobs::Job& job, const std::string& name) {
+  return (job.kind() == jobs::BUILD ? job.resource() : job.selftest().resource()) == name &&
+         (job.state() == jobs::WAITING || job.state() == jobs::RUNNING);
 }
 
 // True if the job changes or copies that resource.

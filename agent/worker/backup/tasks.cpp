@@ -98,6 +98,8 @@ void prune_backups(const TaskContext& context) {
   }
   if (task.dry_run() || (snapshots.empty() && task.scheduled())) return;
   context.control.begin_step("removing expired backups");
+  // Freeing the space can lock a large repository for hours, which a self-test must not do.
+  if (task.has_selftest()) return context.repository.forget(snapshots);
   context.repository.remove(snapshots);
 }
 

@@ -496,7 +496,7 @@ void Restic::check_mount(const Child& restic) const {
   if (const std::string errors = restic.errors(); find_symptom(errors)) fail(errors);
 }
 
-void Restic::remove(const Words& snapshots) {
+void Restic::forget(const Words& snapshots) {
   for (std::size_t at = 0; at < snapshots.size(); at += forget_ids_max) {
     const auto part =
         std::span(snapshots).subspan(at, std::min(forget_ids_max, snapshots.size() - at));
@@ -504,6 +504,10 @@ void Restic::remove(const Words& snapshots) {
     arguments.insert(arguments.end(), part.begin(), part.end());
     retry_after_unlock([&] { run(arguments, bulk_limit); });
   }
+}
+
+void Restic::remove(const Words& snapshots) {
+  forget(snapshots);
   retry_after_unlock([&] { run({"prune", "--quiet"}, bulk_limit); });
 }
 

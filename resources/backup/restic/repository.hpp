@@ -87,6 +87,7 @@ class Restic {
   // Throws if the restic process from mount() has reported a problem of the repository.
   void check_mount(const Child& restic) const;
 
+  void forget(const Words& snapshots);  // Their data stays.
   // Removes the snapshots, and then the data that no snapshot needs.
   void remove(const Words& snapshots);
   // Removes all locks, also those of programs that still run.

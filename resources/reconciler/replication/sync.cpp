@@ -54,6 +54,7 @@ std::vector<const HostedReplica*> find_references(const Context& ctx, const Subj
 // Two outdated copies agree too, so only one that was given up for a start is audited.
 void order_audit(const Context& ctx, const Subject& s, const HostedReplica& target,
                  Replicate& copy) {
+  if (ctx.cluster.is_temporary(s.name)) return;  // The saved blocks would outlast the VM.
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const FormerCopy* former = find_by(record.former, &FormerCopy::host, target.host->id);
   // A damaged VM often ends again before its resync. Two copies can still show the difference.

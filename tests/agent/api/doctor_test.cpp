@@ -72,6 +72,17 @@ class CheckupTest : public testing::Test {
   problems::Checkup checkup_{std::vector<problems::CheckedHost>(3), election::default_timing()};
 };
 
+TEST_F(CheckupTest, AnUntestedPlatformIsNamedEvenIfAllHostsHaveIt) {
+  for (problems::CheckedHost& host : checkup_.hosts) host.platform.libvirt_version = "12.1.0";
+  node(1).facts.set_distribution("debian 13");
+  node(2).facts.set_distribution("rhel 9.4");
+  node(2).platform.missing_qemu_parts = "quorum";
+  EXPECT_EQ(findings(),
+            "warning platform node1,node2,node3: Cierzo has not been tested with libvirt 12\n"
+            "warning platform node2: Cierzo has not been tested with rhel 9.4\n"
+            "warning platform node2: QEMU lacks quorum, so the host offers no replication");
+}
+
 TEST_F(CheckupTest, AHealthyClusterWithADrainedHostHasNoFinding) {
   node(1).row.add_reason_codes(api::HostReason::drained);
   node(1).row.set_reason("drained");

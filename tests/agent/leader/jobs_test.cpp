@@ -37,6 +37,7 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
       host.name = "node" + std::to_string(id);
       host.state = HostState::online;
       host.inventory_known = has_reports_;
+      host.capacity = capacity_;
     }
     state.observed = vms_;
     return state;
@@ -82,6 +83,15 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
     moves.mutable_rebalance();
     store(moves);
   }
+  void begin_selftest(const std::string& id) {
+    capacity_.memory_free_kib = 1 << 20;
+    capacity_.cpus_free = 4;
+    jobs::Job test = leader_->make_job(id, jobs::SELFTEST);
+    test.mutable_selftest();
+    store(test);
+    run_for(2s);
+    if (tasks_.contains(id + ".0")) declare("selftest-" + id, true);
+  }
   jobs::Job job(const std::string& id) const { return leader_->records().at(id); }
   Ensure ensure(const std::string& name) const {
     return desired_.resources().at({name}).resource->ensure;
@@ -96,6 +106,7 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
   Desired desired_;
   std::vector<Observed> vms_;
   bool has_reports_ = true;
+  HostCapacity capacity_;  // That of each host.
   std::optional<JobCoordinator> leader_;
   std::map<std::string, jobs::Status> tasks_;  // Those of the host.
   std::set<std::string> canceled_;
@@ -491,6 +502,30 @@ TEST_F(ScrubJobs, ConfirmAnUnverifiedReplicaOnItsHost) {
   EXPECT_EQ(job("1").state(), jobs::SUCCEEDED);
   run_for(2h);
   EXPECT_EQ(leader_->records().size(), 1U);
+}
+
+TEST_F(Jobs, ASelftestThatItsHostHasForgottenFailsAndKeepsItsMarkerUntilAllIsRemoved) {
+  begin_selftest("a");
+  begin_selftest("b");
+  change_leader();
+  run_for(5s);
+  EXPECT_EQ(starts_, 2) << "the test and its client, and nothing of the second job";
+  EXPECT_EQ(ensure("selftest-a"), Ensure::running);
+  tasks_.clear();
+  change_leader();
+  run_for(5s);
+  EXPECT_FALSE(tasks_.contains("a.0"));
+  EXPECT_EQ(ensure("selftest-a"), Ensure::absent);
+  tasks_.at("a.cleanup-1").set_state(jobs::SUCCEEDED);
+  run_for(5s);
+  EXPECT_EQ(job("a").message(), "on node1: the agent was restarted");
+  EXPECT_TRUE(catalog_.entries.contains("selftest/selftest-a"));
+  tasks_.at("b.0").set_state(jobs::SUCCEEDED);
+  run_for(5s);
+  tasks_.at("b.cleanup-1").add_removed("selftest-a");
+  tasks_.at("b.cleanup-1").set_state(jobs::SUCCEEDED);
+  run_for(5s);
+  EXPECT_FALSE(catalog_.entries.contains("selftest/selftest-a"));
 }
 
 }  // namespace

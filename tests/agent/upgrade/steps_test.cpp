@@ -76,5 +76,25 @@ TEST_F(UpgradeSteps, DrainedHostComesFirstAndTheClientsHostAfterTheLeader) {
   EXPECT_EQ(default_order(facts_, {2}, "node1"), (std::vector<HostId>{{3}, {2}, {1}}));
 }
 
+TEST_F(UpgradeSteps, OnlyAPassedSelftestUndrainsTheHost) {
+  facts_.hosts[0].is_drained = facts_.hosts[0].is_drained_by_upgrade = true;
+  facts_.selftest.emplace().set_state(jobs::DELETING);
+  EXPECT_FALSE(take(Upgrade::SELFTEST).job);
+  facts_.selftest->set_state(jobs::FAILED);
+  EXPECT_EQ(take(Upgrade::SELFTEST).job.value().state(), jobs::FAILED);
+  EXPECT_FALSE(take(Upgrade::SELFTEST).drain);
+  facts_.selftest->set_state(jobs::SUCCEEDED);
+  EXPECT_EQ(take(Upgrade::SELFTEST).drain, DrainOrder{});
+}
+
+TEST_F(UpgradeSteps, UntestedHostStaysDrainedIfAnotherHostStopsTheUpgrade) {
+  facts_.hosts[0].is_drained = facts_.hosts[0].is_drained_by_upgrade = true;
+  facts_.hosts[2].report.reset();
+  (void)take(Upgrade::BEFORE_REBOOT);
+  EXPECT_TRUE(take(Upgrade::BEFORE_REBOOT, std::chrono::minutes(1)).drain);
+  job_.mutable_upgrade()->mutable_options()->set_selftest(true);
+  EXPECT_FALSE(take(Upgrade::BEFORE_REBOOT).drain);
+}
+
 }  // namespace
 }  // namespace cierzo::upgrade::steps_test
