@@ -16,7 +16,7 @@ import shutil
 import signal
 import subprocess
 
-from . import enclosure, virtualization
+from . import enclosure, kernel, virtualization
 from .host import Host
 from .loop_disk import LoopDisk
 from .network import Network, Switch, run
@@ -106,6 +106,8 @@ class Cluster:
         self.directory.mkdir()
         self.switch = Switch(network, links)
         self.listed_links = links
+        if not kernel.has_kernel():
+            own = {**(own or {}), **kernel.kernel_mounts(IMAGES, CACHE)}
         self.hosts = [Host(number, self.directory / f"node{number}", self.switch, own)
                       for number in range(1, hosts + 1)]
         self._keys = {}

@@ -23,15 +23,21 @@ class Webhook(http.server.BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def cluster_with_webhook(**options):
-    """Yields a running cluster, the URL of a webhook, and the titles that it has received."""
-    with Cluster(types=[samples.TYPES], **options) as cluster, \
-            http.server.ThreadingHTTPServer((cluster.network.control, 8080), Webhook) as web:
-        cluster.start_agents()
-        cluster.wait_until_online()
+def webhook(cluster):
+    """Yields the URL of a webhook, and the titles that it has received."""
+    with http.server.ThreadingHTTPServer((cluster.network.control, 8080), Webhook) as web:
         web.titles = []
         threading.Thread(target=web.serve_forever, daemon=True).start()
         try:
-            yield cluster, f"http://{cluster.network.control}:8080/hook", web.titles
+            yield f"http://{cluster.network.control}:8080/hook", web.titles
         finally:
             web.shutdown()
+
+
+@contextlib.contextmanager
+def cluster_with_webhook(**options):
+    """Yields a running cluster, the URL of a webhook, and the titles that it has received."""
+    with Cluster(types=[samples.TYPES], **options) as cluster, webhook(cluster) as (url, titles):
+        cluster.start_agents()
+        cluster.wait_until_online()
+        yield cluster, url, titles

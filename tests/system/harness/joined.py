@@ -1,0 +1,42 @@
+"""A cluster as an administrator makes it: with `cluster init`, `host join` and their defaults."""
+
+from .cluster import TIMING, Cluster
+from .waiting import SLOWDOWN
+
+OWN = {"/etc/cierzo": "cierzo", "/var/lib/cierzo": "cierzo/state"}
+
+
+class JoinedCluster(Cluster):
+    """Hosts without images. `form` starts their agents, and `settings` extends their agentd.yaml."""
+
+    def __init__(self, hosts=3, **options):
+        super().__init__(hosts, own=OWN, **options)
+
+    def form(self, *options):
+        """Creates the cluster with these options of `cluster init`, and returns it."""
+        first = self.hosts[0]
+        for host in self.hosts:
+            # Debian's installer writes this. libvirt looks its host up at each start, and DNS would time out.
+            host.run("sh", "-ec", "echo 127.0.0.1 localhost >/run/hosts; echo 127.0.1.1 $(hostname) >>/run/hosts\n"
+                     "mount --bind /run/hosts /etc/hosts")
+            host.run("ip", "route", "add", "default", "via", self.network.control)
+            host.run("mkdir", "-p", "/var/lib/cierzo/images")  # The package does that.
+            if host is first:
+                self.agentctl(host, "cluster", "init", "--no-start", *options)
+            else:
+                self.agentctl(host, "host", "join", "--no-start", self.agentctl(first, "host", "invite").strip())
+            # The test machine's /dev/kvm may be unable to boot a guest.
+            lines = [f"virtualization: {self.virtualization}", self.settings]
+            if SLOWDOWN > 1 and host is first:
+                lines.append(f"timing: {{{TIMING}}}")
+            with open(host.directory / "cierzo/agentd.yaml", "a", encoding="utf-8") as file:
+                print(*lines, sep="\n", file=file)
+            self.start_agent(host)
+            self.wait_until_online()
+        if len(self.hosts) == 3:
+            self.wait_until(lambda: all(row["voter"] for row in self.status()["hosts"]), 60, "all vote")
+        return self
+
+    def start_agent(self, host):
+        self.start_guard(host)
+        host.start("agentd", *host.clock, self.programs / "agentd")
