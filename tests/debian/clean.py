@@ -8,7 +8,9 @@ import subprocess
 import tempfile
 
 from harness import enclosure
+from harness.cluster import CACHE, IMAGES
 from harness.host import LIBVIRTD_CONF, Host
+from harness.kernel import kernel_mounts
 
 ROOT = enclosure.REPOSITORY / "build" / "debian" / "root"
 PARTS = ("usr", "etc", "var")  # Private to each host. The harness provides /run, /dev and /proc.
@@ -79,7 +81,8 @@ def clean_host(number, directory, switch, images):
     system.install()
     own = {f"/{part}": str(system.root / part) for part in PARTS}
     own["/var/lib/cierzo/images"] = str(images)
-    host = Host(number, directory / f"node{number}", switch, own)
+    host = Host(number, directory / f"node{number}", switch, own | kernel_mounts(IMAGES, CACHE))
+    host.system = system
     power_on(host)
     return host
 

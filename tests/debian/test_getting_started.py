@@ -203,12 +203,13 @@ def follow(document, hosts):
 
 def test_twelve_commands_end_in_ssh_to_a_replicated_vm(hosts):
     lines = follow(GUIDE, hosts)
-    commands = [found[2] for found in map(COMMAND.fullmatch, lines) if found]
+    *commands, selftest = [found[2] for found in map(COMMAND.fullmatch, lines) if found]
     assert len(commands) <= 12 and not re.search("[;&|]", "".join(commands))
     login = commands[-1]
     assert login.startswith("ssh ") and f"    {login}" in lines, "create prints the command"
     assert MIRROR in hosts.type("node1", f"{login} getent hosts {MIRROR}")
     assert "in sync" in hosts.type("node1", "agentctl status wiki")
+    assert selftest == "agentctl selftest" and "    the self-test has passed: 10 steps passed, 2 skipped" in lines
 
 
 def test_every_command_of_the_tutorial_succeeds(hosts):

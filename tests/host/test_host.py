@@ -104,6 +104,12 @@ def test_cluster_init_starts_the_units(host):
     assert "<title>" in host.type("curl -sSfk https://10.0.2.15:7480/")
 
 
+def test_the_self_test_works_within_the_limits_of_the_unit_and_of_apparmor(host):
+    report = json.loads(host.type("agentctl selftest --output json 2>/dev/null"))
+    assert [row["step"] for row in report["steps"] if row["result"] == "passed"] == ["boot", "snapshot", "rollback"]
+    assert host.type("virsh list --all --name") == ""
+
+
 # The replica needs a second host. It is a copy of the packaged unit with a libvirtd of its own, so
 # it has the restrictions of a real agent. It runs no VMs and therefore needs no guard. It gets no
 # nft, because the two agents would keep replacing each other's packet filter.

@@ -29,6 +29,14 @@ TIERS = {
     "bench": ["bench", "--short"],
 }
 
+# The modules that also run on Debian 13, as debian13/NAME. The module `debian13` has the main promises.
+ON_DEBIAN_13 = ("host/test_host.py", *(f"system/{name}.py" for name in (
+    "backup/test_backup_changes", "backup/test_incremental", "failover/test_standby", "fencing/test_guard",
+    "guests/test_firmware_replicated", "guests/test_tuning", "migration/test_migration",
+    "migration/test_migration_faults", "selftest/test_selftest", "storage/test_closed_disk",
+    "storage/test_incremental_resync", "storage/test_large_disk", "storage/test_rbd", "storage/test_replication",
+    "storage/test_shared_block_device", "storage/test_snapshots")))
+
 # `code` is a production_digest(). Times are in UTC, and sort as text after "-", which means never.
 Result = collections.namedtuple("Result", "result commit code seconds skipped last_run last_pass")
 NEVER = Result("never-run", "-", "-", "0", "0", "-", "-")
@@ -44,6 +52,7 @@ def find_modules():
             modules[str(file.relative_to("tests"))] = [tier, str(file)]
     if "CIERZO_TORQUE_IMAGE" not in os.environ:  # Debian has no TORQUE; see CONTRIBUTING.md.
         modules.pop("types/test_torque.py", None)
+    modules |= {f"debian13/{name}": ["debian13", *modules[name]] for name in matching(modules, ON_DEBIAN_13)}
     return modules | TIERS
 
 
