@@ -273,7 +273,6 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
 bool LossSimulation::place_all_instances() {
   std::vector<Placed> missing;
   for (const std::size_t i : resource_indexes_by_priority(cluster_.desired)) {
-    if (cluster_.desired[i].resource->temporary) continue;  // It needs no failover.
     for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
     for (const auto& [name, surplus] : cluster_.desired[i].surplus) {
       const Observed* going = index_.may_run(name);
