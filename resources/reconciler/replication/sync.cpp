@@ -36,11 +36,16 @@ bool is_too_slow_for_audit(const HostView& host) {
   return host.degraded && host.degraded != HostFault::Kind::hung_starts;
 }
 
+// The files of an audit would outlast a temporary VM.
+bool is_audited(const Context& ctx, const Subject& s) { return !ctx.cluster.is_temporary(s.name); }
+
 // Returns the replicas that the disk is compared with, because a copy of it is about to replace
 // one. The move does not wait for a host that is unfit or about to go. (rule 25.15: saved blocks)
 std::vector<const HostedReplica*> find_references(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.disk_record(s);
-  if (std::ssize(record.replication.replicas) < s.instance.replication.copies) return {};
+  if (std::ssize(record.replication.replicas) < s.instance.replication.copies ||
+      !is_audited(ctx, s))
+    return {};
   std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, record);
   std::erase_if(found, [&](const HostedReplica* one) {
     const HostView& host = *one->host;
@@ -54,7 +59,7 @@ std::vector<const HostedReplica*> find_references(const Context& ctx, const Subj
 // Two outdated copies agree too, so only one that was given up for a start is audited.
 void order_audit(const Context& ctx, const Subject& s, const HostedReplica& target,
                  Replicate& copy) {
-  if (ctx.cluster.is_temporary(s.name)) return;  // The saved blocks would outlast the VM.
+  if (!is_audited(ctx, s)) return;
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const FormerCopy* former = find_by(record.former, &FormerCopy::host, target.host->id);
   // A damaged VM often ends again before its resync. Two copies can still show the difference.
