@@ -29,7 +29,7 @@ void set_short_timeouts(const UniqueFd& socket) {
   const auto set = [&](int level, int option, auto value) {
     ::setsockopt(socket.get(), level, option, &value, sizeof value);
   };
-  set(SOL_SOCKET, SO_SNDTIMEO, timeval{0, 300'000});  // It also limits connect().
+  set(SOL_SOCKET, SO_SNDTIMEO, timeval{0, 300'000});  // This timeout also limits connect().
   set(SOL_SOCKET, SO_RCVTIMEO, timeval{answer_limit / std::chrono::seconds(1), 0});
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
   set(IPPROTO_TCP, TCP_KEEPIDLE, 1);
@@ -57,7 +57,7 @@ GuestClient::GuestClient(const NetworkConfig& network, const TaskControl& contro
   }
 }
 
-// It moves the calling thread into the namespace.
+// Moves the calling thread into the namespace.
 void GuestClient::create_namespace() {
   if (::unshare(CLONE_NEWNET) != 0) refuse_errno("creating a network namespace");
   namespace_ = UniqueFd(::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));

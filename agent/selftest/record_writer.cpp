@@ -27,7 +27,8 @@ void RecordWriter::keep_writing(const std::stop_token& stop) {
   UniqueFd connection;
   while (!stop.stop_requested()) {
     if (!connection || !write_next(connection)) connection = client_.connect(address_);
-    // The pace spares the disks of other VMs, and makes the test disk last for three hours.
+    // This sleep is a rate limit, because writes at full speed would slow down the disks of other
+    // VMs. At this rate, the test disk lasts for three hours.
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
 }

@@ -1,5 +1,5 @@
 // Writes numbered records to the test VM on a thread of its own, as the client of a database would.
-// It reconnects until its destruction. Thread-safe.
+// The writer reconnects until its destruction. Thread-safe.
 #pragma once
 #include <mutex>
 #include <vector>

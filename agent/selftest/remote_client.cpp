@@ -10,7 +10,8 @@ namespace cierzo::selftest {
 namespace {
 
 constexpr Duration remote_connect_limit = std::chrono::seconds(15);
-constexpr Duration remote_answer_limit = std::chrono::seconds(100);  // It may wait for STP too.
+// The remote client's bridge port may have to wait for the spanning tree protocol.
+constexpr Duration remote_answer_limit = std::chrono::seconds(100);
 
 void signal_other_task(const RunningTask& running, const std::string& text) {
   const jobs::Task& task = running.task;

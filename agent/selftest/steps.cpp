@@ -17,7 +17,7 @@ using Result = api::SelftestResult;
 using Step = api::SelftestStep;
 
 constexpr std::size_t writes_per_step = 25;
-constexpr Duration silence_limit = std::chrono::minutes(2);  // It includes an emulated boot.
+constexpr Duration silence_limit = std::chrono::minutes(2);  // Enough for an emulated boot.
 // A guest that has answered ARP for this long would also have accepted a connection.
 constexpr Duration filtered_after = std::chrono::seconds(15);
 constexpr int failures_with_details_max = 3;  // The catalog stores the report.
@@ -247,7 +247,7 @@ class Steps {
     if (!report_.address().empty() && !answers_arp()) return report_.address();
     if (!test_.ip().empty())
       throw TaskError{"another system uses the address " + test_.ip(),
-                      "a mistake in --ip, which needs a free address"};
+                      "a typo in --ip, which needs a free address"};
     const bool has_dhcp = !network_.dhcp_servers.empty();
     report_.set_address(has_dhcp ? "" : random_link_local_address());
     return has_dhcp ? "dhcp" : "unmanaged";

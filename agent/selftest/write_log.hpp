@@ -12,7 +12,7 @@
 namespace cierzo::selftest {
 
 struct AcknowledgedWrite {
-  std::uint64_t number = 0;  // That of its record. No number is written twice.
+  std::uint64_t number = 0;  // The record's number. No number is written twice.
   std::uint64_t boot = 0;    // Identifies the boot of the guest.
   Duration flush{};          // As the guest has measured it.
   Time at{};                 // When the client had the answer.
@@ -31,8 +31,8 @@ using StoredRecords = std::map<std::uint64_t, std::uint64_t>;
 
 // When a snapshot or a backup was taken. The records between the two numbers may be in it or not.
 struct CapturePoint {
-  std::uint64_t last_before = 0;  // It was acknowledged before the capture began.
-  std::uint64_t first_after = 0;  // It was sent after the capture had ended.
+  std::uint64_t last_before = 0;  // The last record acknowledged before the capture began.
+  std::uint64_t first_after = 0;  // The first record sent after the capture had ended.
   std::uint64_t boot = 0;
 };
 

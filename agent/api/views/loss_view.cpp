@@ -229,8 +229,8 @@ api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& clust
   std::string fatal;
   const bool is_complete = simulate_each_host_loss(
       cluster, losses, [&](const std::set<HostId>& lost, std::vector<LossEffect> effects) {
-        std::erase_if(effects, [&](const LossEffect& one) {
-          return one.to.empty() && cluster.is_temporary(one.instance);  // Nobody would miss it.
+        std::erase_if(effects, [&](const LossEffect& effect) {
+          return effect.to.empty() && cluster.is_temporary(effect.instance);
         });
         const api::LossView loss = judge_loss(facts, cluster, lost, effects);
         if (!loss.survives()) fatal = describe_fatal_loss(loss);

@@ -8,7 +8,7 @@
 namespace cierzo::bridge {
 
 struct Tap {
-  UniqueFd fd;  // It carries Ethernet frames, and does not block.
+  UniqueFd fd;  // A non-blocking descriptor for Ethernet frames.
   std::string name;
 };
 
