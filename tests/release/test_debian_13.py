@@ -9,6 +9,7 @@ import os
 import pathlib
 import re
 import shutil
+import subprocess
 
 import pytest
 
@@ -123,9 +124,10 @@ def test_vms_migrate_between_the_releases(cluster):
 
 def test_the_dry_run_names_the_vm_that_must_restart(cluster):
     assert cluster.upgrade(from_guide("agentctl host upgrade node2"))["state"] == "succeeded"
-    text = cluster.agentctl(cluster.leader(), *from_guide("agentctl host drain node1").split()[1:])
+    command = cluster.agentctl_command(cluster.leader(), *from_guide("agentctl host drain node1").split()[1:])
+    text = subprocess.check_output(command, stderr=subprocess.STDOUT, text=True, timeout=SECONDS)
     print(text)
-    assert {name for name in VMS if re.search(f"{name}-vm-1.*restart", text)} == {"windows"}
+    assert {name for name in VMS if f"the drain restarts {name}-vm-1" in text} == {"windows"}
     assert "several cores in one socket" in text
 
 
