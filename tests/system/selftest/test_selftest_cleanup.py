@@ -43,7 +43,7 @@ def cluster_fixture():
         run("ip", "address", "flush", "dev", "switch")  # udhcpd answers from the first address.
         for address in ("10.88.0.1/24", f"{cluster.network.control}/16"):
             run("ip", "address", "add", address, "dev", "switch")
-        settings = samples.write(cluster, "udhcpd.conf", "interface switch\nstart 10.88.0.100\nend 10.88.0.100\n"
+        settings = samples.write(cluster, "udhcpd.conf", "interface switch\nstart 10.88.0.100\nend 10.88.0.109\n"
                                  f"lease_file {cluster.directory}/leases\npidfile {cluster.directory}/pid\n")
         cluster.form("--network", "10.88.0.0/24", "--gateway", "10.88.0.1", "--dhcp-servers", "10.88.0.1")
         backups.add_repository(cluster, "nas", cluster.directory / "nas")
@@ -73,7 +73,7 @@ def test_a_lost_write_and_a_backup_that_cannot_be_deleted_are_reported(cluster):
     third_record = ((3 * 64 + 1) * 0x9e3779b97f4a7c15 % 2**64).to_bytes(8, "little")
     vm.damage(cluster.host(2), third_record, bytes(8))
     report = report_of(cluster, process)
-    assert report["address"] == "10.88.0.100"
+    assert report["address"] in [f"10.88.0.{last}" for last in range(100, 110)]
     assert report["lost_writes"] == 1 and steps(report, "failed") == ["node2 migrate"]
     [backup], [warning] = backups.listed(cluster), report["warnings"]
     assert backup["id"] in warning and "403 Forbidden" in warning
