@@ -17,7 +17,7 @@ using Result = api::SelftestResult;
 using Step = api::SelftestStep;
 
 constexpr std::size_t writes_per_step = 25;
-constexpr Duration silence_limit = std::chrono::minutes(2);  // Enough for an emulated boot.
+constexpr Duration silence_limit = std::chrono::minutes(2);
 // A guest that has answered ARP for this long would also have accepted a connection.
 constexpr Duration filtered_after = std::chrono::seconds(15);
 constexpr int failures_with_details_max = 3;  // The catalog stores the report.
@@ -180,11 +180,11 @@ class Steps {
   }
 
   // Waits for further writes, and returns all so far.
-  std::vector<AcknowledgedWrite> await_writes() {
+  std::vector<AcknowledgedWrite> await_writes(Duration timeout = silence_limit) {
     is_writing_ = false;
     const RecordWriter::Progress before = writer_->progress();
     Duration last_without_arp{};
-    for (const images::Polling polling(running_.control, silence_limit); polling.again();) {
+    for (const images::Polling polling(running_.control, timeout); polling.again();) {
       if (const std::string error = writer_->take_error(); !error.empty())
         throw TaskError{"the guest cannot write to its disk: " + error, hypervisor_cause};
       RecordWriter::Progress now = writer_->progress();
@@ -195,7 +195,7 @@ class Steps {
           !client_->connect(report_.address()))
         throw Filtered{};
     }
-    const std::string limit = format_duration(silence_limit);
+    const std::string limit = format_duration(timeout);
     if (client_->connect(report_.address()))
       throw TaskError{"the guest's writes have stalled for " + limit,
                       "the disk of the host or of the replica hangs; check dmesg there"};
@@ -220,7 +220,8 @@ class Steps {
   // Ends each step: waits for the VM, reads all records back, and adds the measurements.
   void verify(Step& step, Guest expected, const CapturePoint* rewound_to = nullptr) {
     host_ = vm_.await_ready().host();
-    const std::vector<AcknowledgedWrite> all = await_writes();
+    const std::vector<AcknowledgedWrite> all =
+        await_writes(expected == Guest::boots ? boot_limit : silence_limit);
     const Writes writes(all);
     const bool has_booted = std::exchange(boot_, all.back().boot) != all.back().boot;
     const StoredRecords stored = read_records(all.back().number);

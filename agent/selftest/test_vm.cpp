@@ -23,7 +23,7 @@ using convergence::find_named;
 using convergence::prefixed;
 using images::Polling;
 
-constexpr Duration build_limit = std::chrono::minutes(1), ready_limit = std::chrono::minutes(3);
+constexpr Duration build_limit = std::chrono::minutes(1);
 constexpr Duration job_limit = std::chrono::minutes(5), deletion_limit = std::chrono::minutes(1);
 // A refusal may be due to a report that is about to arrive.
 constexpr Duration refusal_limit = std::chrono::seconds(10);
@@ -161,7 +161,7 @@ void TestVm::declare(const std::vector<std::string>& hosts, const std::string& n
 
 api::InstanceRow TestVm::await_ready() const {
   std::string state = "the cluster has no leader";
-  for (const Polling polling(running_.control, ready_limit); polling.again();) {
+  for (const Polling polling(running_.control, boot_limit); polling.again();) {
     api::StatusView status;
     if (agent_.try_ask("GET", "/v1/status", {}, status) || status.local_view()) continue;
     const api::ResourceRow* resource = find_named(status.resources(), resource_);
@@ -181,7 +181,7 @@ api::InstanceRow TestVm::await_ready() const {
       return *vm;
     }
   }
-  throw TaskError{"after " + format_duration(ready_limit) + ", " + state};
+  throw TaskError{"after " + format_duration(boot_limit) + ", " + state};
 }
 
 void TestVm::migrate(const std::string& host) const {

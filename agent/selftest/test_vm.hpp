@@ -9,6 +9,9 @@
 
 namespace cierzo::selftest {
 
+// The time for a boot of the guest, which can take minutes under nested virtualization.
+inline constexpr Duration boot_limit = std::chrono::minutes(6);
+
 // The cluster has refused a request, so nothing was tried.
 struct RequestRefused : TaskError {};
 // A step cannot run, through no fault of a host.
