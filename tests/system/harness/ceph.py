@@ -102,7 +102,8 @@ class Ceph:
         with open(self.directory / f"{program}.out", "ab") as log:
             self._daemons.append(subprocess.Popen(
                 [program, "--conf", self._conf, "-f", "-i", name], stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, start_new_session=True))
+                stdout=log, stderr=log, start_new_session=True,
+                cwd="/"))  # Debian 13's OSD finds its plugins by a relative path.
 
     def __enter__(self):
         return self
