@@ -15,7 +15,7 @@ from harness.host import children_of
 from harness.joined import JoinedCluster
 from harness.network import run
 from harness.replication import Instance
-from harness.selftests import await_step, begin, remains, report_of, selftest, steps
+from harness.selftests import SECONDS, await_step, begin, remains, report_of, selftest, steps
 
 # An append-only repository.
 RESTIC = """#!/bin/sh
@@ -69,8 +69,10 @@ def test_ctrl_c_removes_everything(cluster):
 def test_a_lost_write_and_a_backup_that_cannot_be_deleted_are_reported(cluster):
     cluster.refusal.touch()
     process = begin(cluster, "--repo", "nas")
-    vm = Instance(cluster, await_step(cluster, "node1: network")["subject"] + "-vm-1")
+    vm = Instance(cluster, await_step(cluster, "node1: boot")["subject"] + "-vm-1")
     third_record = ((3 * 64 + 1) * 0x9e3779b97f4a7c15 % 2**64).to_bytes(8, "little")
+    cluster.wait_until(lambda: any(third_record in path.read_bytes() for path in vm.files_on(cluster.host(2))),
+                       SECONDS, "the replica has the record")
     vm.damage(cluster.host(2), third_record, bytes(8))
     report = report_of(cluster, process)
     assert report["address"] in [f"10.88.0.{last}" for last in range(100, 110)]
