@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 
 namespace cierzo::reconciler {
@@ -83,6 +84,19 @@ std::set<InstanceName> instances_delaying_shutdown(const ClusterState& cluster, 
   std::set<InstanceName> names = instances_using(cluster, host);
   for (const Observed& seen : cluster.observed) {
     if (seen.host == host && awaits_resume(cluster, seen)) names.insert(seen.name);
+  }
+  // A restarted agent may not have reached its hypervisor yet. Until then, the catalog says which
+  // VMs the host is likely to run.
+  const auto view = std::ranges::find(cluster.hosts, host, &HostView::id);
+  if (view != cluster.hosts.end() && !view->inventory_known) {
+    for (const DesiredResource* desired : cluster.declared()) {
+      if (desired->resource->ensure != Ensure::running) continue;
+      for (const Instance& instance : desired->instances) {
+        const DiskRecord* record = find_value(cluster.disk_records, instance.name);
+        if (record != nullptr && (record->host == host || record->next_host == host))
+          names.insert(instance.name);
+      }
+    }
   }
   // Without quorum, the guards of the other hosts would pause the guests in mid-shutdown.
   for (const HostView& other : cluster.hosts) {
