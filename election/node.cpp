@@ -84,6 +84,10 @@ bool Node::State::accepts_message(HostId from, const Message& message) {
       message.cluster == record.cluster ||
       (message.cluster.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
       is_from_recovered_cluster(message);
+  // A host of a cluster that this one was recovered from is only yet to join.
+  if (!here && !message.cluster.empty() && members.is_member(from) &&
+      std::ranges::count(former_clusters(catalog), message.cluster) == 0)
+    rivals_seen[from] = last_now;
   // A leader may be missing from this host's membership, because a quorum decides who leads. The
   // transport has already authenticated the sender. (rule 23: membership changes)
   return here && (members.is_member(from) ||

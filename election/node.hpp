@@ -45,6 +45,18 @@ namespace cierzo::election {
 // The caller's ID for a write, unique per Node.
 using WriteId = Id<struct WriteTag, std::uint64_t>;
 
+// What a host knows, apart from its state, of a cluster that it has belonged to.
+// (rule 22: bootstrap and recovery)
+struct FormerCluster {
+  std::string id;                  // Empty if only disks of that cluster are left.
+  std::uint64_t term_counter = 0;  // A term that the cluster has reached.
+};
+
+// A recovery skips so many terms, to get beyond any that the lost voters may have reached. Their
+// commands are then older than all new ones.
+// (rule 16: resume and incarnations; rule 17: command fencing)
+inline constexpr std::uint64_t terms_skipped = 1'000'000;
+
 struct Config {
   HostId self;
   // The initial members, until the catalog has some. The list must be valid and include `self`.
@@ -60,6 +72,9 @@ struct Config {
   std::string run;
   Time guard_deadline{};  // The guard's deadline from an earlier run, or zero.
   Mutations mutations{};  // For tests only.
+  // Set if this host has lost its state. No cluster is founded with such a voter, because an empty
+  // catalog would make orphans of its VMs.
+  std::optional<FormerCluster> former_cluster{};
 };
 
 struct Send {
@@ -213,7 +228,7 @@ struct Recovery {
 };
 
 enum class RecoveryRefusal {
-  no_vote,  // This host is no voter, or has lost its state.
+  no_vote,  // This host is no voter, or has lost a state that another voter may still have.
   has_leader,
   had_leader_recently,  // Less than a host lease has passed since the last leader or the start.
   others_have_quorum,   // The remaining voters could elect a leader without this host.
@@ -261,7 +276,7 @@ class Node {
   // same `now`. The hosts in `lost` are confirmed lost; the others are unknown until they join.
   [[nodiscard]] Output recover(Time now, const Recovery& recovery);
 
-  // True if the host leads a rival cluster and has called this host recently.
+  // True if the host has recently sent a message as a member of a rival cluster.
   // (rule 22: bootstrap and recovery)
   bool is_rival(HostId host, Time now) const;
 

@@ -248,6 +248,7 @@ struct Node::State {
   void ask_for_members(Time now);
   Time ask_members_at() const;
   void consider_founding();
+  bool is_state_lost_everywhere(Time now, const std::set<HostId>& lost) const;
   void resend_found_message(Time now);
   void handle_admission(Time now, HostId from, const std::string& cluster, const Store& store);
   void on(Time now, HostId from, const StateQuery& message);
@@ -272,7 +273,7 @@ struct Node::State {
   bool voter = false;   // In either set of voters. (rule 23: membership changes)
   Time started{};
   Time wait_until{};  // The end of the wait after a restart. (rule 7: voter restart)
-  std::map<HostId, Time> rivals_seen;  // When each leader of record.rivals last called.
+  std::map<HostId, Time> rivals_seen;  // The last message of each rival cluster's host.
   // No candidacy or vote until then, after a call to join. (rule 22: bootstrap and recovery)
   Time suspended_until{};
 

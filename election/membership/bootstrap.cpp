@@ -8,6 +8,9 @@
 //
 // If other voters have state, the leader admits the voter with a whole Store that names its state
 // ID.
+//
+// A voter that has lost its state founds nothing. It also withholds its state ID from the founder,
+// so the only way to a new cluster is a recovery, which keeps the VMs.
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -18,7 +21,13 @@ void Node::State::ask_for_state(Time now) {
   if (now < state_round.next) return;
   state_round.at = std::max(now, state_round.at + Duration{1});
   state_round.next = now + std::max(timing.heartbeat, timeouts.round_timeout(timing));
-  send_to_voters(StateQuery{state_round.at, members.voters(), configuration(members.version())});
+  const StateQuery query{state_round.at, members.voters(), configuration(members.version())};
+  // The remembered members may be outdated, and any host can correct them.
+  if (config.former_cluster) {
+    send_to_all(query);
+  } else {
+    send_to_voters(query);
+  }
   consider_founding();  // A single voter gets no answers.
 }
 
@@ -36,7 +45,7 @@ Time Node::State::ask_members_at() const {
 
 void Node::State::on(Time, HostId from, const StateQuery& message) {
   StateAnswer answer{message.at, !record.cluster.empty(), message.voters == members.voters(),
-                     record.state_id};
+                     config.former_cluster ? "" : record.state_id};
   if (members_as_of > message.members.as_of)
     answer.members = configuration(message.members.version);
   send(from, std::move(answer));
@@ -54,13 +63,15 @@ void Node::State::on(Time now, HostId from, const StateAnswer& message) {
 }
 
 void Node::State::consider_founding() {
-  if (!record.cluster.empty() || members.voters().front() != config.self) return;
+  if (!record.cluster.empty() || config.former_cluster || members.voters().front() != config.self)
+    return;
   std::map<HostId, std::string> others;
   for (const HostId id : members.voters()) {
     if (id == config.self) continue;
     const auto answer = state_round.answers.find(id);
     if (answer == state_round.answers.end() || answer->second.at != state_round.at) return;
-    if (answer->second.has_state || !answer->second.same_voters) return;
+    if (answer->second.has_state || !answer->second.same_voters || answer->second.state_id.empty())
+      return;
     others[id] = answer->second.state_id;
   }
   record.cluster = config.fresh_cluster_id;
@@ -119,6 +130,14 @@ StateStatus Node::State::state_status(Time now) const {
     if (!answer->second.same_voters) status.disagree.push_back(id);
   }
   return status;
+}
+
+// True if this host has lost its state, and each other voter has none or is confirmed as gone.
+bool Node::State::is_state_lost_everywhere(Time now, const std::set<HostId>& lost) const {
+  if (!config.former_cluster || !record.cluster.empty()) return false;
+  const StateStatus status = state_status(now);
+  return status.with_state.empty() &&
+         std::ranges::all_of(status.silent, [&](HostId id) { return lost.contains(id); });
 }
 
 }  // namespace cierzo::election

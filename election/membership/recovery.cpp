@@ -18,9 +18,7 @@
 namespace cierzo::election {
 namespace {
 
-// Skip beyond any term that the lost voters may have reached, so that their commands are older than
-// all new ones. (rule 16: resume and incarnations; rule 17: command fencing)
-constexpr std::uint64_t terms_skipped = 1'000'000;
+constexpr const char* unknown_cluster = "unknown";
 constexpr std::size_t former_max = 16;  // Remembered former clusters.
 constexpr std::size_t rivals_max = 16;  // Remembered rival clusters.
 // Several calls arrive during a voter's wait. (rule 7: voter restart)
@@ -45,9 +43,11 @@ bool Node::State::is_from_recovered_cluster(const Message& message) const {
 
 std::optional<RecoveryRefusal> Node::State::recovery_refusal(Time now,
                                                              const std::set<HostId>& lost) const {
-  if (!voter || !record.votes) return RecoveryRefusal::no_vote;
+  const bool has_no_catalog = is_state_lost_everywhere(now, lost);
+  if (!voter || (!record.votes && !has_no_catalog)) return RecoveryRefusal::no_vote;
   if (lead || known_leader) return RecoveryRefusal::has_leader;
   if (!is_leaderless(now)) return RecoveryRefusal::had_leader_recently;
+  if (has_no_catalog) return std::nullopt;  // Voters without state form no quorum.
   // During a change of voters, the others may be using either set. (rule 23: membership changes)
   const auto suffice = [&](const std::vector<HostId>& voters) {
     const auto others = std::count_if(voters.begin(), voters.end(), [&](HostId id) {
@@ -76,7 +76,12 @@ void Node::State::leave_cluster(Time now, const std::string& cluster) {
 }
 
 void Node::State::recover_cluster(Time now, const Recovery& recovery) {
-  const std::string former = record.cluster;
+  std::string former = record.cluster;
+  if (former.empty() && config.former_cluster) {
+    former = config.former_cluster->id.empty() ? unknown_cluster : config.former_cluster->id;
+    seen_counter = std::max(seen_counter, config.former_cluster->term_counter);
+    record.votes = true;
+  }
   leave_cluster(now, recovery.cluster);
   seen_counter += terms_skipped;
   const Term term{++seen_counter, config.self};
