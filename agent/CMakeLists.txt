@@ -42,7 +42,7 @@ target_compile_definitions(cierzo_runtime PUBLIC BOOST_ASIO_SEPARATE_COMPILATION
 target_link_libraries(cierzo_runtime PUBLIC Threads::Threads)
 
 cierzo_library(cluster guard/client cluster notify login links usage doctor problems
-  DEPENDS guard os proto runtime schema LINKS OpenSSL::Crypto PkgConfig::CURL ${PAM}
+  DEPENDS guard local_storage proto runtime schema LINKS OpenSSL::Crypto PkgConfig::CURL ${PAM}
   SEPARATE login/pam.cpp notify/curl_sender.cpp)
 cierzo_library(net net tunnel DEPENDS cluster LINKS OpenSSL::SSL PkgConfig::ZMQ)
 cierzo_library(worker worker worker/backup worker/network worker/checks worker/jobs worker/standby

@@ -111,6 +111,10 @@ election::Config Agent::election_config() const {
                             false, host.more_addresses});
     if (host.id == config_.self) made.key = host.key;
   }
+  if (const auto& former = deps_.former_membership) {
+    made.members = choose_initial_members(config_.self, made.members, former->members);
+    made.former_cluster = former->cluster;
+  }
   made.timing = config_.timing;
   made.boot = boot_;
   made.fresh_cluster_id = deps_.process.random_id();
@@ -218,6 +222,7 @@ void Agent::tick() {
   // A host that was removed has no leader for good.
   notifier_.tick(node_.members().is_member(config_.self) ? leaderless_since_ : std::nullopt);
   deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
+  if (deps_.membership_file) deps_.membership_file->update(node_.record(), node_.members());
   // The local catalog may be outdated. The leader checks each invitation again.
   std::set<std::string> open = invitations(node_.local_view(), wall_seconds()).open;
   if (open != invited_) {

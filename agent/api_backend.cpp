@@ -215,6 +215,9 @@ std::string ApiBackend::explain_removal() const {
 std::string ApiBackend::explain_no_leader() const {
   if (const std::string out = explain_removal(); !out.empty()) return out;
   const auto state = node_.state_status(now());
+  if (const auto& former = parts_.dependencies.former_membership;
+      former && node_.record().cluster.empty())
+    return explain_lost_state(*former, state, node_.members());
   const election::QuorumStatus quorum_status = node_.quorum_status(now());
   std::string text = election::to_string(quorum_status, node_.members());
   if (!state.has_state && !state.silent.empty()) {
@@ -222,6 +225,8 @@ std::string ApiBackend::explain_no_leader() const {
         "; this host has no state, and a new cluster starts only when every voter is reachable; "
         "unreachable:";
     for (const HostId host : state.silent) text += " " + node_.members().name(host);
+  } else if (!state.has_state && state.with_state.empty()) {
+    text += "; no voter has a state. If this lasts, run agentctl status on the other voters";
   }
   return text;
 }

@@ -150,6 +150,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         check_probe_(io),
         executor_(io),
         hooks_(executor_, hook_directory(config.hooks)),
+        membership_file_(executor_, config),
         agent_(config, boot_, dependencies(config)),
         transport_config_(transport_config(config)),
         tunnel_(tunnel_config(config), log_),
@@ -288,6 +289,11 @@ class Daemon final : private PeerNetwork, private AgentProcess {
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
     made.may_fork = true;
 #endif
+    made.membership_file = &membership_file_;
+    if (store_.loaded().durable.record.cluster.empty())
+      made.former_membership = find_former_membership(config);
+    if (made.former_membership)
+      log::warning("this host has lost its state, and waits for its cluster; see: agentctl status");
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
     made.logins = &logins_;
@@ -443,6 +449,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;
   notify::CurlSender notification_sender_;
+  MembershipFile membership_file_;
   Agent agent_;  // May precede the transport, since it sends nothing before start().
   TransportConfig transport_config_;
   std::optional<Transport> transport_;  // Empty only after use_secret_key() has thrown.

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 
+#include "agent/cluster/membership_file.hpp"
 #include "agent/guard/client/guard.hpp"
 #include "agent/leader/controllers/autoscale_host.hpp"
 #include "agent/leader/controllers/fence_agent.hpp"
@@ -83,6 +84,8 @@ struct AgentDependencies {
   Migrator::Departed on_departure{};  // Without it the backup after a live migration is full.
   doctor::Service* doctor = nullptr;  // Without it no host can be checked.
   HostNetworks networks{};            // The agent sets them for the drivers.
+  MembershipFile* membership_file = nullptr;  // Without it a lost state looks like a first start.
+  std::optional<FormerMembership> former_membership{};  // Set if this host has lost its state.
 };
 
 }  // namespace cierzo

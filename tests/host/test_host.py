@@ -102,6 +102,8 @@ def test_cluster_init_starts_the_units(host):
                "node1 is the leader",
                host.log)
     assert "<title>" in host.type("curl -sSfk https://10.0.2.15:7480/")
+    wait_until(lambda: host.shell("test -s /etc/cierzo/membership/node1")[0] == 0, 60,
+               "the agent has written the second copy of the membership", host.log)
 
 
 def test_the_self_test_works_within_the_limits_of_the_unit_and_of_apparmor(host):

@@ -18,9 +18,8 @@ std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std
   switch (why) {
     case election::RecoveryRefusal::no_vote:
       return "this host is not a voter or has lost its state. Run the recovery on a voter that "
-             "still has its state. If there is none, start a new cluster: stop all agents, delete "
-             "state.db* from the state directory (/var/lib/cierzo) on every host, and start the "
-             "agents";
+             "still has its state. If there is none, run it on a former voter while the agents of "
+             "the other voters run, or name those that are permanently off with --lost HOST";
     case election::RecoveryRefusal::has_leader:
       return "the cluster has a leader and needs no recovery; see: agentctl host list";
     case election::RecoveryRefusal::had_leader_recently:

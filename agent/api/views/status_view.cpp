@@ -130,8 +130,8 @@ api::DesiredState::Value desired_state(Ensure ensure) {
 
 std::string rival_cluster(const std::string& host) {
   return host +
-         " was recovered as a separate cluster (split brain). On that host, stop the agent and "
-         "delete state.db* from the state directory (/var/lib/cierzo); see "
+         " belongs to a cluster with another ID (split brain), so VMs may run twice. Decide which "
+         "cluster to keep, and follow \"Repair a split cluster\" in "
          "docs/guides/disaster-recovery.md";
 }
 

@@ -1,5 +1,6 @@
 // agentctl cluster init: creates a cluster that consists of this host. It detects and prints the
 // settings that are not given. Running it again changes nothing.
+#include "agent/cluster/membership_file.hpp"
 #include "agent/cluster/networks.hpp"
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
@@ -64,6 +65,16 @@ void require_same_network(const InitOptions& options, const Config& config) {
                 describe_network_change(first, wanted)};
 }
 
+void warn_of_lost_state(const std::string& file, Warnings& warnings) {
+  const ConfigRead read = load_config(file);
+  if (!read.config || is_path_taken(read.config->state + "/state.db")) return;
+  if (const auto former = find_former_membership(*read.config)) {
+    warnings.Add(former->evidence +
+                 " shows that this host has been in a cluster, so no new one is created yet; for "
+                 "the next step, see: agentctl status");
+  }
+}
+
 int check_existing_config(Context& context, const InitOptions& options) {
   const ConfigRead read = load_config(options.config);
   Refusal refusal{exit_failed, options.config + " exists; nothing was changed"};
@@ -81,6 +92,7 @@ int check_existing_config(Context& context, const InitOptions& options) {
     throw refusal;
   }
   require_same_network(options, *read.config);
+  warn_of_lost_state(options.config, *view.mutable_warnings());
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   finish_setup(context, view);
@@ -202,6 +214,7 @@ int run_cluster_init(Context& context, const InitOptions& options) {
                 << manifests::join(describe_network_change({}, network_of_row(network)), "\n  ")
                 << "\n";
   }
+  warn_of_lost_state(options.config, *view.mutable_warnings());
   set_up_console(view);
   view.set_started(start_units(options, *view.mutable_warnings()));
   finish_setup(context, view);

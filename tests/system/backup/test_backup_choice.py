@@ -80,6 +80,8 @@ def replace_cluster(cluster):
         host.stop("agentd")
         for file in host.directory.glob("cierzo/state/*.db*"):
             file.unlink()
+        host.run("rm", "-rf", *(host.directory / "cierzo" / name for name in (
+            "membership", "state/membership", "state/disks/retained", "state/disks/replicas")))
     for host in cluster.hosts:
         cluster.start_agent(host)
     cluster.wait_until_online()
