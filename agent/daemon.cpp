@@ -98,6 +98,7 @@ LibvirtConfig provider_config(const Config& config, const HostNetworks& networks
   made.virtualization = config.virtualization;
   made.shared_storage = config.shared_storage;
   made.storage_classes = config.storage_classes;
+  made.host_name = config.name;
   made.replication = config.replication;
   made.replication.hash_rate = config.bandwidth_limit.value_or(0) * hash_rate_factor;
   const std::string listens_on = host_of(endpoint_of(config.listen.front()).value_or(""));

@@ -376,7 +376,10 @@ api::ProblemRow problem_row(const Problem& problem) {
   row.set_text(problem.text.substr(problem.text.starts_with(repeated) ? repeated.size() : 0));
   row.set_hint(problem.hint);
   row.set_critical(problem.is_outage || first.key.starts_with("failed/") ||
-                   first.key == "mass-failure");
+                   first.key == "mass-failure" ||
+                   std::ranges::any_of(problem.subjects, [](const notify::Subject& subject) {
+                     return subject.key.ends_with("/storage_unavailable");
+                   }));
   for (const notify::Remedy& remedy : problem.remedies) {
     api::RemedyRow& added = *row.add_remedies();
     added.set_action(remedy.action);

@@ -581,6 +581,7 @@ void Worker::note_poll_outcome(const Outcome& outcome, unsigned poll) {
   if (outcome.ok()) return deps_.log.info("the hypervisor is responding");
   if (disk_.health().stalled || outcome.text == slow_disk_error)
     return deps_.log.warn("the disk of the VMs does not respond. Check `dmesg`");
+  if (disks_unreadable_) return deps_.log.warn("the storage is unavailable: " + outcome.text);
   deps_.log.warn("the hypervisor is not responding: " + outcome.text +
                  ". The state of this host's VMs is unknown, and no VM starts here. Check "
                  "`systemctl status libvirtd`");

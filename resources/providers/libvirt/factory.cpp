@@ -29,7 +29,8 @@ struct Host {
   }
 
   const LibvirtConfig config;
-  const Disks disks{config.images_directory, config.state_directory, config.storage_classes};
+  const Disks disks{config.images_directory, config.state_directory, config.storage_classes,
+                    config.host_name};
   FileImageStore images{disks, config.images_directory, config.state_directory};
   LocalStorage files{disks, {config.images_directory, config.shared_storage}};
   rbd::RbdStorage ceph{

@@ -33,6 +33,7 @@ struct LibvirtConfig {
   std::string keeper_program = "agentd";  // It runs the firmware keepers and the disk probe.
   ClassDirectories storage_classes{};     // `storage.classes` of agentd.yaml.
   std::string saved_rules_file{};         // For agent/package/keep-filter; empty for none.
+  std::string host_name{};                // For the claims on the directories of the disks.
 };
 
 // The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls

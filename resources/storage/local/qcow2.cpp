@@ -198,13 +198,13 @@ std::string file_identity(const std::string& path) {
 }
 
 Disks::Disks(std::string images_directory, std::string state_directory,
-             const ClassDirectories& classes)
+             const ClassDirectories& classes, const std::string& host)
     : state_directory_(state_directory),
       images_directory_(std::move(images_directory)),
       console_directory_(state_directory + "/console"),
       seeds_directory_(state_directory + "/seeds"),
       nvram_directory_(state_directory + "/nvram"),
-      classes_(state_directory, classes) {
+      classes_(state_directory, classes, host) {
   make_qemu_directory(console_directory_);
   make_qemu_directory(seeds_directory_);
   make_qemu_directory(nvram_directory_);

@@ -33,9 +33,9 @@ class Disks {
  public:
   // Creates disks/, console/, seeds/ and nvram/ in the state directory. Cleans up after an earlier
   // process, or leaves that to overlays() if the disks are not mounted yet. Precondition: no other
-  // process uses the directory.
+  // process uses the directory. `host` is as for DirectoryClaims.
   Disks(std::string images_directory, std::string state_directory,
-        const ClassDirectories& classes = {});
+        const ClassDirectories& classes = {}, const std::string& host = {});
 
   // Maps the name and the absolute path of each image (*.qcow2, *.raw, *.img) to its
   // file_identity().

@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include <functional>
 #include "resources/os/error.hpp"
 #include "resources/os/files.hpp"
 
@@ -101,9 +102,10 @@ DiskSpace space_in(const std::string& directory) {
 }
 
 StorageClasses::StorageClasses(const std::string& state_directory,
-                               const ClassDirectories& configured)
+                               const ClassDirectories& configured, const std::string& host)
     : directories_(directories_of_classes(state_directory, configured)),
-      notes_directory_(state_directory + "/classes") {
+      notes_directory_(state_directory + "/classes"),
+      claims_(state_directory, host) {
   if (const std::string& disks = directories_.at(""); !path_exists(disks + mount_mark_suffix)) {
     make_qemu_directory(disks);
     if (is_in_fstab(disks)) write_whole_file(disks + mount_mark_suffix, "");
@@ -134,8 +136,10 @@ bool StorageClasses::is_suspended(const std::string& storage_class) const {
 }
 
 std::string StorageClasses::problem_of(const std::string& storage_class) const {
-  if (!is_suspended(storage_class)) return class_problem(directories_, storage_class);
-  return directories_.at(storage_class) + " completes no write; on that host, run: dmesg";
+  if (is_suspended(storage_class))
+    return directories_.at(storage_class) + " completes no write; on that host, run: dmesg";
+  const std::string problem = class_problem(directories_, storage_class);
+  return problem.empty() ? claims_.describe_sharing(directories_.at(storage_class)) : problem;
 }
 
 void StorageClasses::notice_mounts() const {
@@ -149,6 +153,9 @@ void StorageClasses::notice_mounts() const {
       // After a failure, the class stays unavailable.
       if (::mkdir(directory.c_str(), 0711) == 0) sync_directory(parent);
     }
+    // A full or read-only class must still be listed. The next call tries again.
+    if (class_problem(directories_, name).empty())
+      (void)guarded(std::bind_front(&DirectoryClaims::renew, &claims_, name, directory));
   }
 }
 

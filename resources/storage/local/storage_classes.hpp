@@ -14,6 +14,7 @@
 #include "resources/model/storage/disk.hpp"
 #include "resources/model/storage/storage_class.hpp"
 #include "resources/os/files.hpp"
+#include "resources/storage/local/directory_claims.hpp"
 
 namespace cierzo {
 
@@ -33,9 +34,11 @@ namespace cierzo {
 
 class StorageClasses {
  public:
-  StorageClasses(const std::string& state_directory, const ClassDirectories& configured);
+  // `host` is as for DirectoryClaims. A class whose directory another host uses is unavailable.
+  StorageClasses(const std::string& state_directory, const ClassDirectories& configured,
+                 const std::string& host = {});
 
-  // Sets up the classes that are mounted for the first time. Call it regularly.
+  // Sets up the classes that are mounted for the first time, and claims them. Call it regularly.
   void notice_mounts() const;
   // Makes exactly these classes unavailable, without touching them. It does not block.
   void suspend(std::set<std::string> classes) const;
@@ -82,6 +85,7 @@ class StorageClasses {
 
   const ClassDirectories directories_;
   const std::string notes_directory_;
+  const DirectoryClaims claims_;
   bool keeps_notes_ = false;
   mutable std::mutex mutex_;  // For the members below. It is never held during I/O.
   mutable std::map<InstanceName, DiskUse> notes_;

@@ -181,7 +181,7 @@ def state_files(host):
     inner = "replicas", "standbys", "scrubbed"
     return [file for directory in ("disks", *(f"disks/{name}" for name in inner), "console")
             for file in sorted((state / directory).glob("*"))
-            if file.name not in (*inner, "retained", ".probe", ".cierzo-reserve")
+            if file.name not in (*inner, "retained", "claims", ".probe", ".cierzo-reserve")
             and not file.match("scrubbed/*.resync-*")]  # An audit is kept like a retained disk.
 
 

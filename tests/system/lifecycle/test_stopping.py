@@ -98,7 +98,7 @@ def test_delete_removes_the_disks_and_nothing_else(cluster, foreign):
         wait_until_deleted(cluster, name)
     remaining = {file.name for host in cluster.hosts for directory in ("disks", "console")
                  for file in pathlib.Path(host.directory, "cierzo/state", directory).iterdir()}
-    assert remaining - {".probe", ".cierzo-reserve"} == {file.name for file in foreign[1]}
+    assert remaining - {"claims", ".probe", ".cierzo-reserve"} == {file.name for file in foreign[1]}
     assert cluster.status()["resources"] == []
 
 
