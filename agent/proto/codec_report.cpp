@@ -180,6 +180,7 @@ void describe(Table<ClassCapacity>& table) {
   table.add("total_bytes", &ClassCapacity::total_bytes);
   table.add("free_bytes", &ClassCapacity::free_bytes);
   table.add("problem", &ClassCapacity::problem);
+  table.add("file_server", &ClassCapacity::file_server);
 }
 
 void describe(Table<HostCapacity>& table) {

@@ -48,11 +48,13 @@ HostCapacity reported_capacity(const HostPoll& poll) {
     std::string problem = usage.problem;
     if (problem.size() > problem_bytes_max)
       problem.resize(std::min(problem.find(';'), problem_bytes_max));
-    capacity.classes.push_back({name, space.total, free - free % step, problem});
+    capacity.classes.push_back({name, space.total, free - free % step, problem, usage.file_server});
   }
   capacity.disk_total_bytes = capacity.space_of("").total_bytes;
   capacity.disk_free_bytes = capacity.space_of("").free_bytes;
-  if (capacity.classes.size() == 1 && !capacity.has_unavailable_class()) capacity.classes.clear();
+  if (capacity.classes.size() == 1 && !capacity.has_unavailable_class() &&
+      capacity.classes.front().file_server.empty())
+    capacity.classes.clear();
   return capacity;
 }
 

@@ -20,6 +20,24 @@ bool lacks_replica_space(const ReplicaRequest& request, const FreeCapacity& capa
               .empty();
 }
 
+// Two files on one file server are lost together, so they are not two copies.
+std::string file_server_problem(const ReplicaRequest& request, const CapacityLedger& ledger,
+                                const HostView& host) {
+  const Instance& instance = *request.instance;
+  const std::string server = host.capacity.space_of(instance.storage_class).file_server;
+  if (server.empty()) return {};
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const HostView& other = *capacity.host;
+    // The only replica is replaced by the new one, so it may be on the same server.
+    const bool keeps_copy = other.id == request.primary->id ||
+                            (instance.replication.copies > 2 && request.taken.contains(other.id) &&
+                             find_by(other.replicas, &Replica::instance, instance.name) != nullptr);
+    if (keeps_copy && other.capacity.space_of(instance.storage_class).file_server == server)
+      return "keeps its disks on the same file server as " + other.name + " (" + server + ")";
+  }
+  return {};
+}
+
 std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger& ledger,
                             const FreeCapacity& capacity) {
   const HostView& host = *capacity.host;
@@ -38,6 +56,7 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
     return "cannot keep replicas" + (why.empty() ? "" : ": " + why);
   }
   if (Reason why = ledger.storage_problem(instance, host); !why.empty()) return why.text;
+  if (std::string why = file_server_problem(request, ledger, host); !why.empty()) return why;
   const bool can_be_sent = request.image == instance.image && !request.image.starts_with('/');
   if (!host.images.contains(request.image) && !can_be_sent) return "has no image " + request.image;
   if (is_same_image(*request.primary, host, request.image) == false) {

@@ -30,6 +30,7 @@ struct ClassUsage {
   std::uint64_t promised_bytes = 0;  // The part of `space.free` that declared sizes may still take.
   // Why the class is unavailable; usually empty. Only its current disks are listed then.
   std::string problem{};
+  std::string file_server{};  // As in ClassCapacity.
 };
 using ClassUsages = std::map<std::string, ClassUsage>;  // By storage class.
 

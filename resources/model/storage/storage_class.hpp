@@ -33,7 +33,8 @@ struct ClassCapacity {
   // A total of 0 means unknown, and refuses no VM. The free space excludes what is promised to
   // declared sizes but not yet allocated, and is rounded down.
   std::uint64_t total_bytes = 0, free_bytes = 0;
-  std::string problem{};  // Why the class is unavailable, and what to do; usually empty.
+  std::string problem{};      // Why the class is unavailable, and what to do; usually empty.
+  std::string file_server{};  // The address of the NAS that stores it; empty for a local drive.
 };
 
 // Moves the disk of an instance that has no VM into another class of its host. One action copies

@@ -50,6 +50,8 @@ class LocalStorage : public StorageDriver {
       disks.classes[name] = problem.empty() ? ClassUsage{space_in(disks_.classes().directory(name)),
                                                          disks_.promised_bytes(name)}
                                             : ClassUsage{.problem = problem};
+      if (problem.empty())
+        disks.classes[name].file_server = file_server_of(disks_.classes().directory(name));
       disks.classes[name].promised_bytes += space_margin(disks.classes[name].space.total);
     }
     disks.wall_time = retention_clock();

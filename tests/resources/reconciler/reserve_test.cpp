@@ -160,6 +160,18 @@ generic:
   EXPECT_NE(fake.find("shop-balancer-1", HostId{3}), nullptr);
 }
 
+TEST_F(Reserve, no_two_copies_are_on_one_file_server) {
+  add_hosts("--", 8);
+  for (const char* name : {"node1", "node2"})
+    fake.host(name).capacity.classes = {{.file_server = "nas"}};
+  declare(1, replicated);
+  ASSERT_EQ(converge(), (Counts{1, 0}));
+  EXPECT_EQ(replicas(), (Counts{0, 0}));
+  fake.host("node2").capacity.classes = {{.file_server = "another"}};
+  converge();
+  EXPECT_EQ(replicas(), (Counts{0, 1}));
+}
+
 TEST_F(Reserve, a_replica_stays_in_its_zone_if_every_sync_to_the_other_fails) {
   add_hosts("abba", 2);
   declare(1, replicated);
