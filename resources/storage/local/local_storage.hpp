@@ -25,6 +25,9 @@ class LocalStorage : public StorageDriver {
 
   Outcome purge(const InstanceName& instance, const std::string& id) override {
     return guarded([&] {
+      VolumePaths files = disks_.retention().volumes(instance, id);
+      files[""] = disks_.retention().disk_path(instance, id);
+      require_no_writer(files);
       discard_restored_shared_disk(disks_.retention(), instance, id);
       disks_.retention().purge(instance, id);
     });
@@ -109,6 +112,7 @@ class LocalStorage : public StorageDriver {
   }
 
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override {
+    require_no_writer(disks_.files(name));
     if (disposal == Disposal::erase) return disks_.remove(name);
     disks_.retain(name, disposal == Disposal::retain_stateful, reason);
   }

@@ -8,6 +8,7 @@
 #include <fstream>
 #include <vector>
 
+#include "resources/os/disk_lock.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -130,6 +131,15 @@ void grow_disk(const std::string& path, std::uint64_t bytes) {
   run_disk_tool({"qemu-img", "resize", "-q", "-f", "qcow2", chain_name(read_chain(path)),
                  std::to_string(bytes)},
                 qemu_img_limit, "qemu-img failed to resize " + path);
+}
+
+void require_no_writer(const VolumePaths& files) {
+  for (const auto& [volume, path] : files) {
+    const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    struct stat status {};
+    if (has_writer(file) && ::fstat(file.get(), &status) == 0 && status.st_nlink == 1)
+      refuse(path + " is left alone, because a VM or another program has it open for writing");
+  }
 }
 
 }  // namespace cierzo

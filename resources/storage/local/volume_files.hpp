@@ -51,4 +51,8 @@ void grow_disk(const std::string& path, std::uint64_t bytes);
 [[nodiscard]] std::string read_small_disk(const std::string& source, const std::string& format,
                                           int cancel_fd = -1);
 
+// Refuses if a QEMU process of any host may write to one of the files. A file with a second name is
+// exempt, because its data outlasts the removal of this one.
+void require_no_writer(const VolumePaths& files);
+
 }  // namespace cierzo
