@@ -51,6 +51,62 @@ std::optional<RecoveryRefusal> refused(const Members& members, const std::set<Ho
   return node(n1, members)->recovery_refusal(later, lost);
 }
 
+// Returns a voter without state.
+std::unique_ptr<Node> blank_node(HostId self, const std::set<std::uint32_t>& ids,
+                                 std::optional<FormerCluster> former) {
+  Config config{
+      self,    voters(ids), "key" + std::to_string(self.value), default_timing(), "boot", "founded",
+      "state", "run"};
+  config.former_cluster = std::move(former);
+  return std::make_unique<Node>(std::move(config), Durable{}, started);
+}
+
+// Delivers the messages of host 1 to host 2, and the answers.
+void ask_second(Node& first, Node& second) {
+  for (const Send& query : first.tick(later).messages) {
+    if (query.to != n2) continue;
+    for (const Send& answer : second.step(later, n1, query.message).messages) {
+      if (answer.to == n1) (void)first.step(later, n2, answer.message);
+    }
+  }
+}
+
+TEST(LostState, NoClusterIsFoundedIfAnyVoterHasBeenAMember) {
+  const auto founded = [](std::optional<FormerCluster> of_first,
+                          std::optional<FormerCluster> of_second) {
+    const auto first = blank_node(n1, {1, 2}, std::move(of_first));
+    ask_second(*first, *blank_node(n2, {1, 2}, std::move(of_second)));
+    return first->record().cluster;
+  };
+  EXPECT_EQ(founded({}, {}), "founded");
+  EXPECT_EQ(founded(FormerCluster{}, {}), "");
+  EXPECT_EQ(founded({}, FormerCluster{}), "");
+}
+
+TEST(LostState, AnEmptyCatalogNeverReplacesOneThatAVoterHas) {
+  const auto first = blank_node(n1, {1, 2, 3}, FormerCluster{"former"});
+  ask_second(*first, *node(n2, Members(voters({1, 2, 3}))));
+  EXPECT_EQ(first->recovery_refusal(later, {n2, n3}), RecoveryRefusal::no_vote);
+}
+
+TEST(LostState, ARecoveryWithoutAnyCatalogContinuesTheFormerTerms) {
+  const auto first = blank_node(n1, {1, 2, 3}, FormerCluster{"former", 2 * terms_skipped});
+  ask_second(*first, *blank_node(n2, {1, 2, 3}, FormerCluster{"former"}));
+  EXPECT_EQ(first->recovery_refusal(later, {}), RecoveryRefusal::no_vote);
+  ASSERT_EQ(first->recovery_refusal(later, {n3}), std::nullopt);
+  (void)first->recover(later, {"new", voters({1, 2, 3}), {n3}});
+  EXPECT_TRUE(first->record().votes);
+  EXPECT_GT(first->record().promised.counter, 3 * terms_skipped);
+}
+
+TEST(LostState, AMemberWithAnUnrelatedClusterIdIsARival) {
+  const auto first = node(n1, Members(voters({1, 2, 3})), {{former_key, "older"}});
+  (void)first->step(later, n2, {"another", StateQuery{}});
+  (void)first->step(later, n3, {"older", StateQuery{}});
+  EXPECT_TRUE(first->is_rival(n2, later));
+  EXPECT_FALSE(first->is_rival(n3, later));
+}
+
 TEST(RecoveryTest, IsRefusedIfTheOthersHaveQuorum) {
   const Members members(voters({1, 2, 3}));
   EXPECT_EQ(refused(members, {}), RecoveryRefusal::others_have_quorum);
