@@ -18,7 +18,7 @@ from harness.cluster import BUILD
 
 ROUNDS = [
     Round("drain", "replicated", "network_cut", "peer", leader=False, delay=1.0, duration=3),
-    Round("backup", "replicated", "power_cut", "own", leader=True, delay=1.0),
+    Round("backup", "replicated", "power_loss", "own", leader=True, delay=1.0),
     Round("restore", "replicated", "agent_kill", "own", leader=True, delay=3.0),
     Round("resync", "replicated", "guest_hang", "own", leader=False, delay=0.3),
     Round("stop_start", "shared", "shutdown", "own", leader=False, delay=2.0),
@@ -35,7 +35,7 @@ def test_the_seed_determines_the_rounds():
 
 
 def test_every_operation_meets_every_fault_before_a_pair_is_repeated():
-    rounds = first(8 * 16, 1)
+    rounds = first(8 * 17, 1)
     assert len({(one.operation, one.fault) for one in rounds}) == len(rounds)
 
 

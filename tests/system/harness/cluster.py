@@ -75,6 +75,7 @@ class Cluster:
     witnesses   the numbers of the witnesses
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
     loop_disks  gives each host's VM disks a file system that can hang; see hardware.py
+    loop_state  with loop_disks, gives the rest of the state directory one too; see Host.power_loss
     state_disks "ext4" or "xfs" for each host, which gets 1 GiB of it for its state and disks
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
     accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
@@ -85,7 +86,7 @@ class Cluster:
                  network=Network(), memory="2 GiB", own=None, timing=TIMING,
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
                  disk_space=None, links=1, cpus=8, accelerator=None, probed=True,
-                 failover_delay="0s", loop_disks=False, state_disks=()):
+                 failover_delay="0s", loop_disks=False, state_disks=(), loop_state=False):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -117,6 +118,9 @@ class Cluster:
         try:
             for host in self.hosts:
                 disks = host.directory / "cierzo" / "state" / "disks"
+                if loop_state:
+                    (host.directory / "state-drive").mkdir()
+                    host.file_systems.append(LoopDisk(host.directory / "state-drive", disks.parent))
                 if loop_disks:
                     host.loop_disk = LoopDisk(host.directory, disks)
                 elif state_disks:
@@ -126,6 +130,7 @@ class Cluster:
                     disks.mkdir(parents=True)
                     run("mount", "-t", "tmpfs", "-o", f"size={disk_space}", "tmpfs", str(disks))
                     self._mounts.append(disks)
+                host.file_systems += filter(None, [host.loop_disk])
                 host.power_on()
                 if probed:
                     host.share_capabilities(CACHE / "emulators")
@@ -156,8 +161,8 @@ class Cluster:
         for host in self.hosts:
             if host.powered:
                 host.power_cut()
-            if host.loop_disk:
-                host.loop_disk.close()
+            for disk in reversed(host.file_systems):
+                disk.close()
         self.switch.close()
         while self._mounts:
             run("umount", "--lazy", str(self._mounts.pop()))

@@ -121,6 +121,7 @@ class Host:
         self._stopped_before = set()  # Processes that were already stopped at the last freeze.
         self.daemons = {}
         self.loop_disk = None  # The LoopDisk with its VM disks, if it has one.
+        self.file_systems = []  # All of its LoopDisks, in the order of their mounts.
         self.clock = []  # Command prefix that gives agent and guard a skewed clock.
         for part in ("etc", "lib", "log", "cache", "cierzo"):
             (directory / part).mkdir(parents=True)
@@ -183,6 +184,19 @@ class Host:
         self.daemons.clear()
         self.pid = None
         self._switch.unplug(self.number)
+        return cut_at
+
+    def power_loss(self):
+        """Like power_cut, but its file systems also lose everything that was not synced."""
+        assert self.file_systems, "this needs Cluster(loop_disks=True)"
+        self._switch.link(self.number, up=False)
+        for disk in self.file_systems:
+            disk.crash()
+        cut_at = self.power_cut()
+        for disk in reversed(self.file_systems):
+            disk.close()
+        for disk in self.file_systems:
+            disk.reopen()
         return cut_at
 
     @property

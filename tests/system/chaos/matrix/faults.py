@@ -29,8 +29,14 @@ TARGET_SECONDS = 60  # The operation may have to start a process before it can b
 
 
 def power_cut(scene):
-    """The victim loses power."""
+    """The victim loses power. Its page cache survives."""
     scene.victim.power_cut()
+    return lambda: scene.workload.boot(scene.victim)
+
+
+def power_loss(scene):
+    """The victim loses power, and with it whatever it has not synced."""
+    scene.victim.power_loss()
     return lambda: scene.workload.boot(scene.victim)
 
 
@@ -168,6 +174,7 @@ class Fault:
 
 FAULTS = {
     "power_cut": Fault(power_cut),
+    "power_loss": Fault(power_loss),
     "shutdown": Fault(shutdown, timed=True, sudden=False),
     "network_cut": Fault(network_cut, timed=True),
     "freeze": Fault(freeze, timed=True),

@@ -93,7 +93,7 @@ class Workload(contextlib.ExitStack):
         self.standby = standby
         self.cluster = self.enter_context(
             Cluster(hosts=3, images=images, programs=programs, settings=SETTINGS,
-                    failover_delay=None, loop_disks=True))
+                    failover_delay=None, loop_disks=True, loop_state=True))
         self.clients = {}
         self.backups = {}  # service -> its latest Backup
         self.freezes = []  # For history.violations.
