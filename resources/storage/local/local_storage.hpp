@@ -112,6 +112,7 @@ class LocalStorage : public StorageDriver {
   }
 
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override {
+    (void)disks_.classes().directory(disks_.classes().locate(name));  // Refuses a shared one.
     require_no_writer(disks_.files(name));
     if (disposal == Disposal::erase) return disks_.remove(name);
     disks_.retain(name, disposal == Disposal::retain_stateful, reason);

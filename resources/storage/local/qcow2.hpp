@@ -131,7 +131,7 @@ class Disks {
   [[nodiscard]] const StorageClasses& classes() const { return classes_; }
   // The directory of the class that has the instance's disk.
   [[nodiscard]] std::string directory_of(const InstanceName& name) const {
-    return classes_.directory(classes_.locate(name));
+    return classes_.directory_of(name);
   }
 
  private:

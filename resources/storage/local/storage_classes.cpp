@@ -179,6 +179,15 @@ std::string StorageClasses::directory(const std::string& storage_class) const {
   return directories_.at(storage_class);
 }
 
+std::string StorageClasses::directory_of(const InstanceName& name) const {
+  const std::string storage_class = locate(name);
+  const std::optional<DiskUse> noted = note_of(name);
+  if (noted && noted->storage_class == storage_class && !is_suspended(storage_class) &&
+      class_problem(directories_, storage_class).empty())
+    return directories_.at(storage_class);
+  return directory(storage_class);
+}
+
 std::string StorageClasses::class_of(const std::string& path) const {
   for (const auto& [name, directory] : directories_) {
     if (!name.empty() && path.starts_with(directory + "/")) return name;

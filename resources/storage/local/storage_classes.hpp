@@ -49,6 +49,9 @@ class StorageClasses {
   [[nodiscard]] ClassDirectories available() const;
   // Refuses if the class is unavailable.
   [[nodiscard]] std::string directory(const std::string& storage_class) const;
+  // Like directory(locate(name)), but a note proves that a disk in a shared directory is this
+  // host's. Its running VM needs the files to be resumed, or detached from a replica.
+  [[nodiscard]] std::string directory_of(const InstanceName& name) const;
   // Returns the class of a path below one of the directories.
   [[nodiscard]] std::string class_of(const std::string& path) const;
   // Returns the path of that entry in the first available class that has it, or none.
