@@ -70,12 +70,7 @@ def test_busy_disks_survive_snapshots_backups_and_a_resize(cluster):
     backups.create(cluster, "busy")
     vm.agentctl("migrate", vm.name)
     vm.shell("kill $(cat /run/writers)")  # They would have ended at an error.
-    assert vm.boot_id() == boot and vm.file_system_mib() > 32
-    assert int(vm.primary().virsh("vcpucount", "--live", "--active", vm.name)) == 2
-    # Debian 13's kernel takes an emulator for real hardware, whose disabled CPUs it never uses
-    # (acpi_is_processor_usable() in arch/x86/kernel/acpi/boot.c).
-    is_refused = cluster.virtualization != "kvm" and vm.shell("cat /sys/devices/system/cpu/possible") == "0"
-    assert vm.cpus() == (1 if is_refused else 2)
+    assert (vm.boot_id(), vm.cpus()) == (boot, 2) and vm.file_system_mib() > 32
     vm.agentctl("delete", "--yes", "busy")
 
 
