@@ -65,6 +65,9 @@ std::optional<FormerMembership> find_former_membership(const Config& config) {
   if (former && !former->members.empty()) return former;
   for (const auto& [name, directory] :
        directories_of_classes(config.state, config.storage_classes)) {
+    // A directory that cannot be read may have disks.
+    if (!former && !guarded([&path = directory] { (void)list_directory(path); }).ok())
+      former = FormerMembership{.evidence = directory};
     for (const std::filesystem::path& file : find_owner_files(directory)) {
       if (!former) former = FormerMembership{.evidence = file};
       std::uint64_t& highest = former->cluster.term_counter;

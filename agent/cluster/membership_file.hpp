@@ -22,8 +22,8 @@ struct FormerMembership {
   std::string evidence{};                   // The path of the note, or of a disk.
 };
 
-// Looks for the note, and for the disks of any cluster. Returns none for a new host. It blocks, and
-// skips what it cannot read.
+// Looks for the note, and for the disks of any cluster. Returns none for a new host. It blocks. A
+// directory of disks that cannot be read counts as one with disks.
 [[nodiscard]] std::optional<FormerMembership> find_former_membership(const Config& config);
 
 // Returns the members that a host without state should ask. The remembered ones are newer than

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <vector>
@@ -136,6 +137,7 @@ void grow_disk(const std::string& path, std::uint64_t bytes) {
 void require_no_writer(const VolumePaths& files) {
   for (const auto& [volume, path] : files) {
     const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    if (!file && errno != ENOENT) refuse_errno(path);
     struct stat status {};
     if (has_writer(file) && ::fstat(file.get(), &status) == 0 && status.st_nlink == 1)
       refuse(path + " is left alone, because a VM or another program has it open for writing");

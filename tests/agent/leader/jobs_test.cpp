@@ -106,7 +106,7 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
   Desired desired_;
   std::vector<Observed> vms_;
   bool has_reports_ = true;
-  HostCapacity capacity_;  // That of each host.
+  HostCapacity capacity_;  // The capacity of each host.
   std::optional<JobCoordinator> leader_;
   std::map<std::string, jobs::Status> tasks_;  // Those of the host.
   std::set<std::string> canceled_;

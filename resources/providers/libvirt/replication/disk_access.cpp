@@ -76,7 +76,7 @@ void DiskAccessChecker::check(const DomainFound& domain) {
 }
 
 void DiskAccessChecker::prepare_resume(const DomainFound& domain) {
-  if (storage_traits(domain.metadata->disk).pooled) return;  // It has no qcow2 files of ours.
+  if (storage_traits(domain.metadata->disk).pooled) return;  // RBD disks are not qcow2.
   const Json reply = ask_for_block_nodes(domain);
   if (judge_block_nodes(reply) == DiskAccess::closed) {
     set_state(domain.name, DiskAccess::closed);

@@ -35,7 +35,7 @@ class DiskAccessChecker {
   const Link& link_;
   mutable std::mutex mutex_;
   std::map<ProcessName, DiskAccess> states_;
-  unsigned connection_count_ = 0;  // That of the link at the last update().
+  unsigned connection_count_ = 0;  // The link's connection count at the last update().
 };
 
 }  // namespace cierzo::libvirt
