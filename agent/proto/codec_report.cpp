@@ -210,6 +210,11 @@ void describe(Table<RequirementAnswer>& table) {
   table.add("text", &RequirementAnswer::text);
 }
 
+void describe(Table<DiskFacts>& table) {
+  table.add("root_bytes", &DiskFacts::root_bytes);
+  table.add("stateful", &DiskFacts::stateful);
+}
+
 void describe(Table<RetainedDisk>& table) {
   table.add("id", &RetainedDisk::id);
   table.add("instance", &RetainedDisk::instance, short_text);
@@ -383,6 +388,7 @@ void describe(Table<HostInventory>& table) {
   table.add("filter", &HostInventory::filter);
   table.add("snapshot_holders", &HostInventory::snapshot_holders);
   table.add("foreign_vms", &HostInventory::foreign_vms);
+  table.add("disk_facts", &HostInventory::disk_facts);
   table.add("platform", &HostInventory::platform);
   table.add("vm_platforms", &HostInventory::vm_platforms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables);

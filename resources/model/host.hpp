@@ -90,6 +90,7 @@ struct HostInventory {
   std::vector<SpaceShortage> space_shortages{};  // By storage class.
   HostPlatform platform{};  // In a HostView it is the last known one, even without a report.
   std::vector<VmsOnPlatform> vm_platforms{};
+  std::map<InstanceName, DiskFacts> disk_facts{};  // Including the disks in the Ceph pool.
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);

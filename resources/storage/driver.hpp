@@ -41,6 +41,7 @@ struct DiskInventory {
   std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
   PoolContents pool{};
   RetentionAges retention_ages{};  // From the last HostStorage::store_retention_ages().
+  std::map<InstanceName, DiskFacts> facts{};
 };
 
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.

@@ -62,6 +62,13 @@ struct PoolContents {
   std::vector<InstanceName> importing{};    // Those with volumes of an unfinished import.
 };
 
+// What a host knows of one of its current disks, with or without a VM.
+struct DiskFacts {
+  std::uint64_t root_bytes = 0;  // The size of the root disk as the guest sees it; 0 if unknown.
+  bool stateful = false;         // A stateful VM has used this local disk last.
+  bool operator==(const DiskFacts&) const = default;
+};
+
 // A volume as a storage driver provides it to the hypervisor.
 struct VolumeDisk {
   std::string name;  // A key of VmSettings::volumes.

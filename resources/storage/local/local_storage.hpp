@@ -47,6 +47,11 @@ class LocalStorage : public StorageDriver {
     disks_.classes().notice_mounts();
     const auto problems = disks_.classes().problems();
     disks.overlays.merge(disks_.overlays());
+    for (const auto& overlay : disks.overlays) {
+      const InstanceName& name = overlay.first;
+      DiskFacts& facts = disks.facts[name] = {.stateful = true};  // Until the owner file is read.
+      (void)guarded([&] { facts = {disks_.size(name), disks_.owner_of(name).stateful}; });
+    }
     const auto retained = disks_.retention().list();
     disks.retained.insert(disks.retained.end(), retained.begin(), retained.end());
     for (const auto& [name, problem] : problems) {

@@ -95,7 +95,10 @@ void PoolMonitor::list(DiskInventory& disks) {
                       : timed_out  ? PoolAccess::timed_out
                                    : PoolAccess::unusable;
   if (health_.ok()) {
-    for (const auto& [instance, set] : index_.disks) disks.pool.disks.push_back(instance);
+    for (const auto& [instance, set] : index_.disks) {
+      disks.pool.disks.push_back(instance);
+      disks.facts[instance].root_bytes = set.root.bytes;
+    }
     for (const auto& [image, instance] : index_.imports) disks.pool.importing.push_back(instance);
   }
   disks.pool.free_bytes = free_bytes_;

@@ -49,7 +49,9 @@ std::int64_t FakeDisks::wall_time() const {
 
 void FakeDisks::list(DiskInventory& disks) const {
   for (const auto& [name, overlay] : overlays) {
-    if (!has_incoming_migration(name)) disks.overlays[name] = overlay.use;
+    if (has_incoming_migration(name)) continue;
+    disks.overlays[name] = overlay.use;
+    disks.facts[name] = {image_bytes, overlay.stateful};
   }
   for (const Retained& one : retained) {
     if (mounted.at(one.listed.storage_class)) disks.retained.push_back(one.listed);
