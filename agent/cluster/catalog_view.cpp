@@ -74,6 +74,10 @@ std::vector<CatalogEntry> entries_under(const election::Catalog& catalog,
 
 std::string resource_key(const ResourceName& name) { return resource_prefix + name.value; }
 
+std::string deletion_key(const Deletion& deletion) {
+  return deletion_prefix + deletion.resource.name.value + "/" + std::to_string(deletion.id);
+}
+
 std::string type_key(const std::string& digest) { return type_prefix + digest; }
 
 std::string breaker_key(const CircuitBreakerKey& key) {
@@ -171,6 +175,7 @@ void Desired::update(const election::Catalog& catalog) {
     stopped_instances_[{entry.name}] = entry.value;
   update_recovered(catalog);
   update_history(catalog);
+  update_deletions(catalog);
   update_resources(catalog);
 }
 
@@ -277,6 +282,26 @@ void Desired::update_history(const election::Catalog& catalog) {
     if (revision) type_of_revision_[entry.value] = revision->resource.type_digest;
   }
   for (const auto& [bytes, type] : type_of_revision_) history_types_.insert(type);
+}
+
+void Desired::update_deletions(const election::Catalog& catalog) {
+  auto known = std::exchange(deletions_, {});
+  for (const CatalogEntry& entry : entries_under(catalog, deletion_prefix)) {
+    if (deletions_.insert(known.extract(entry.value)).inserted) continue;
+    if (auto deletion = decode_entry<Deletion>(entry, errors_))
+      deletions_[entry.value] = std::make_shared<const Deletion>(std::move(*deletion));
+  }
+  for (const auto& [bytes, deletion] : deletions_)
+    history_types_.insert(deletion->resource.type_digest);
+}
+
+std::vector<std::shared_ptr<const Deletion>> Desired::deletions() const {
+  std::vector<std::shared_ptr<const Deletion>> all;
+  for (const auto& [bytes, deletion] : deletions_) all.push_back(deletion);
+  std::ranges::sort(all, {}, [](const auto& deletion) {
+    return std::pair(deletion->resource.name, deletion->id);
+  });
+  return all;
 }
 
 std::vector<election::CatalogChange> Desired::settlement_changes(const ResourceName& name) const {

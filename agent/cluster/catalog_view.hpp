@@ -14,6 +14,7 @@
 //   shutdown/ID            HostShutdownRecord (rule 28: host shutdown)
 //   cluster-shutdown       ClusterShutdownRecord
 //   disk/INSTANCE          DiskRecord
+//   deleted/NAME/ID        Deletion
 //   released/INSTANCE      ReleaseRecord (rule 35: release from self-fencing)
 //   instance-stopped/NAME  the user who has stopped that instance
 //   move                   Move, from `agentctl rebalance`
@@ -62,6 +63,8 @@ template <class Record>
 inline constexpr const char* outputs_prefix = "outputs/";
 inline constexpr const char* disk_prefix = "disk/";
 inline constexpr const char* release_prefix = "released/";
+inline constexpr const char* deletion_prefix = "deleted/";
+[[nodiscard]] std::string deletion_key(const Deletion& deletion);
 [[nodiscard]] std::string resource_key(const ResourceName& name);
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);
@@ -144,7 +147,7 @@ class Desired {
   [[nodiscard]] std::shared_ptr<const Type> type(const std::string& digest) const {
     return value_or(current_.types, digest);
   }
-  // Returns the digests of the types that stored revisions need for a rollback.
+  // Returns the digests of the types that a rollback or an undelete may need.
   [[nodiscard]] const std::set<std::string>& types_of_history() const { return history_types_; }
   [[nodiscard]] const std::vector<std::string>& errors() const { return errors_; }
   // Returns the resources that could not be decoded or are quarantined. Their VMs must not be
@@ -170,6 +173,7 @@ class Desired {
     return disk_records_;
   }
   [[nodiscard]] const std::map<InstanceName, ReleaseRecord>& releases() const { return releases_; }
+  [[nodiscard]] std::vector<std::shared_ptr<const Deletion>> deletions() const;
   // See ClusterState::stopped.
   [[nodiscard]] const std::map<InstanceName, std::string>& stopped_instances() const {
     return stopped_instances_;
@@ -201,6 +205,7 @@ class Desired {
   void add_resource(const Expansion& expansion);
   void update_recovered(const election::Catalog& catalog);
   void update_history(const election::Catalog& catalog);
+  void update_deletions(const election::Catalog& catalog);
 
   Expansions current_, prepared_;
   std::map<ResourceName, DesiredResource> resources_;
@@ -212,6 +217,7 @@ class Desired {
   std::map<InstanceName, std::string> stopped_instances_;
   std::set<std::string> history_types_;
   std::map<std::string, std::string> type_of_revision_;  // By its bytes, so it is decoded once.
+  std::map<std::string, std::shared_ptr<const Deletion>> deletions_;  // By their bytes too.
   std::vector<std::string> errors_;
   std::set<ResourceName> unreadable_;
   std::optional<Recovered> recovered_;

@@ -51,6 +51,7 @@ void Leadership::begin_term(Term term, std::function<void()> started) {
   leader_->add(make_overdue_controller());
   leader_->add(make_recovery_times_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
+  leader_->add(make_deletions_controller(context_, *leader_));
   context_.catalog.prepare_with(std::bind_front(&Leader::expand_resources, leader_.get()));
   leader_->expand_resources(context_.node.committed(), [this, started = std::move(started)] {
     has_started_ = true;

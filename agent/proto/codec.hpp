@@ -14,6 +14,7 @@
 #include "agent/proto/messages.hpp"
 #include "election/durable.hpp"
 #include "resources/model/cluster_state.hpp"
+#include "resources/model/storage/deletion.hpp"
 
 namespace cierzo {
 

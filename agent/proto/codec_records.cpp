@@ -150,6 +150,17 @@ void describe(Table<DiskRecord>& table) {
   table.add("volumes", &DiskRecord::volumes);
   table.add("last_rewind", &DiskRecord::last_rewind);
   table.add("may_be_lost", &DiskRecord::may_be_lost);
+  table.add("undeleted", &DiskRecord::undeleted);
+}
+
+void describe(Table<Deletion>& table) {
+  table.add("resource", &Deletion::resource, required);
+  table.add("id", &Deletion::id, required);
+  table.add("user", &Deletion::user);
+  table.add("deleted_at", &Deletion::deleted_at);
+  table.add("until", &Deletion::until, required);
+  table.add("disk_records", &Deletion::disk_records);
+  table.add("entries", &Deletion::entries);
 }
 
 void describe(Table<ReleaseRecord>& table) {
@@ -263,6 +274,7 @@ wire::MaintenanceRecord stored_as(const MaintenanceRecord&);
 wire::BootRecord stored_as(const BootRecord&);
 wire::OutputsRecord stored_as(const RoleOutputs&);
 wire::DiskRecord stored_as(const DiskRecord&);
+wire::DeletionRecord stored_as(const Deletion&);
 wire::ReleaseRecord stored_as(const ReleaseRecord&);
 wire::BreakerRecord stored_as(const CircuitBreaker&);
 wire::CloudRecord stored_as(const Cloud&);
@@ -298,6 +310,7 @@ template struct RecordCodec<MaintenanceRecord>;
 template struct RecordCodec<BootRecord>;
 template struct RecordCodec<RoleOutputs>;
 template struct RecordCodec<DiskRecord>;
+template struct RecordCodec<Deletion>;
 template struct RecordCodec<ReleaseRecord>;
 template struct RecordCodec<CircuitBreaker>;
 template struct RecordCodec<Cloud>;

@@ -208,6 +208,7 @@ void describe(Table<Resource>& table) {
   table.add("update", &Resource::update);
   table.add("priority", &Resource::priority);
   table.add("recover_within", &Resource::recover_within, duration);
+  table.add("purge", &Resource::purge);
   table.add("revision", &Resource::revision);
   table.add("attributes", &Resource::attributes);
   table.add("secrets", &Resource::secrets);

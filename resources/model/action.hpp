@@ -55,7 +55,7 @@ struct StopVm {
 struct RemoveDisk {
   static constexpr bool loads_host = true;
   Disposal disposal = Disposal::retain;
-  bool switched = false;  // Becomes RetainedDisk::switched.
+  bool switched = false;  // Becomes RetainedDisk::switched, so no start takes the disk back.
   // It removes the disk in the Ceph pool instead. No host may have a VM on it.
   bool pooled = false;
   Incarnation incarnation{};  // With `pooled`, a newer VM keeps its disk.

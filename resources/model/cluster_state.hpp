@@ -15,6 +15,7 @@
 #include "resources/model/cloud/launch.hpp"
 #include "resources/model/host.hpp"
 #include "resources/model/host_fault.hpp"
+#include "resources/model/storage/deletion.hpp"
 
 namespace cierzo {
 
@@ -219,6 +220,7 @@ struct ClusterState {
   Duration time_to_loss{};  // From the failure of a host until it is lost.
   // From the loss of a host until its shared disks are free. (rule 14: lost and stopped hosts)
   Duration time_to_disk_release{};
+  std::vector<std::shared_ptr<const Deletion>> deletions{};  // From the catalog. None is null.
 
   // Returns the desired and the quarantined resources, which all keep their addresses and disks.
   [[nodiscard]] std::vector<const DesiredResource*> declared() const {

@@ -268,6 +268,8 @@ struct Resource : VmSettings {
   // The version of the machine type of the VMs that name none. Only the leader writes it.
   std::string pinned_machine_version{};
   Duration recover_within{};  // A longer predicted recovery is a problem. 0 means no goal.
+  // The deletion of the resource erases its stateful disks too. Only the leader sets this.
+  bool purge = false;
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

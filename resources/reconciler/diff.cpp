@@ -16,6 +16,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/storage/records.hpp"
@@ -362,8 +363,9 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   const bool shared = !storage_traits(before.resource->disk).managed;
   if (after.resource->ensure == Ensure::absent) {
     const std::string all = counted(before.instances.size(), "VM");
-    to.effects.push_back(shared
-                             ? all + " will be stopped; shared disks are not deleted"
+    to.effects.push_back(shared ? all + " will be stopped; shared disks are not deleted"
+                         : can_undo_deletion(after)
+                             ? all + " will be stopped and deleted; stateful disks are retained"
                              : all + " will be stopped and permanently deleted, including disks");
     to.removes_disks = !shared && !before.instances.empty();
     return;

@@ -155,6 +155,7 @@ constexpr Step step_table[] = {
     {When::always, [](Steps& x, auto& s) { return promote_replica(x.ctx, x.images, s); }},
     {When::always, stateless<stop_vm_with_closed_disk>},
     {When::always, stateless<restore_disk>},
+    {When::always, stateless<take_back_retained_disk>},
     {When::always, stateless<take_imported_disks>},
     {When::always, [](Steps& x, auto& s) { return roll_back_instance(x.ctx, x.shutdown, s); }},
     // The VM is stopped or made to run.

@@ -53,7 +53,8 @@ bool is_being_erased(const ClusterState& cluster, const Observed& seen) {
 const RetainedDisk* find_recorded_disk(const HostView& host, const DiskRecord& record) {
   const RetainedDisk* newest = nullptr;
   for (const RetainedDisk& disk : host.retained) {
-    if (disk.instance != record.instance || disk.last < record.incarnation) continue;
+    if (disk.instance != record.instance) continue;
+    if (disk.last < record.incarnation && disk.id != record.undeleted) continue;
     if (!newest || disk.retained_at > newest->retained_at) newest = &disk;
   }
   return newest;
@@ -141,6 +142,7 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
     degrade(cluster_, index_, record);
   }
   if (untrusted || replaced) replication.former.clear();
+  if (replaced) record.undeleted.clear();
   if (replication.state == ReplicationState::promoting) {
     apply_promotion_result(record);
     return record;
@@ -219,6 +221,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     record.local = !storage_traits(newest->disk).survives_host_loss;
     record.next_host = no_host;
     record.abandoned = false;
+    record.undeleted.clear();
     record.replication.promoted = 0;
   }
   update_volumes(instance, newest, record);

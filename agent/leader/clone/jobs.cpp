@@ -216,6 +216,7 @@ class CloneJobs final : public JobKind {
   void set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const {
     Resource resource = *find_copy(job)->resource;
     if (std::exchange(resource.ensure, ensure) == ensure) return;
+    resource.purge = ensure == Ensure::absent;  // No VM has run on the disks of a failed copy.
     const Revision revision{0,
                             wall_clock(),
                             job.user(),

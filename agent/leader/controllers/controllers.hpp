@@ -121,6 +121,9 @@ struct ControllerContext {
 // predicted.
 [[nodiscard]] std::unique_ptr<Controller> make_recovery_times_controller(
     const ControllerContext& context, const Leader& leader);
+// Fills in ClusterState::deletions, and forgets each deleted resource whose disks are gone.
+[[nodiscard]] std::unique_ptr<Controller> make_deletions_controller(
+    const ControllerContext& context, const Leader& leader);
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);

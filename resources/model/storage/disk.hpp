@@ -147,6 +147,8 @@ struct DiskRecord {
   bool may_be_lost = false;
   // Identifies the last event that may have set the data back in time. See note_data_rollback().
   std::string last_rewind{};
+  // The ID of the retained disk that `agentctl undelete` gives back, until a VM has run on it.
+  std::string undeleted{};
   bool operator==(const DiskRecord&) const = default;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
@@ -110,7 +111,8 @@ Decision collect_replica(Context& ctx, const HostedReplica& one) {
   const ClusterState& cluster = ctx.cluster;
   const DesiredResource* desired = cluster.find_desired(replica.resource);
   const bool deleted = desired && desired->resource->ensure == Ensure::absent;
-  if (deleted) return erase_replicas(ctx, replica.instance);
+  const Instance* surplus = deleted ? find_value(desired->surplus, replica.instance) : nullptr;
+  if (surplus) return remove_deleted_replicas(ctx, *desired->resource, *surplus);
   if (!is_at_rest(ctx, replica.instance) || cluster.unreadable.contains(replica.resource)) {
     return Decision::pass();
   }
@@ -153,11 +155,21 @@ Decision remove_unneeded_replicas(Context& ctx, const Subject& s) {
   return Decision::pass();
 }
 
-Decision erase_replicas(Context& ctx, const InstanceName& name) {
-  if (ctx.index.may_run(name)) return Decision::pass();
-  for (const HostedReplica& one : ctx.index.replicas(name)) {
+Decision remove_deleted_replicas(Context& ctx, const Resource& resource, const Instance& instance) {
+  if (ctx.index.may_run(instance.name)) return Decision::pass();
+  const bool retains = survives_deletion(resource, instance);
+  // A spare copy can be evicted, so the disk itself must be known to exist.
+  const bool is_spare =
+      retains && std::ranges::all_of(ctx.cluster.hosts, StateIndex::answers) &&
+      std::ranges::any_of(ctx.index.observed(instance.name),
+                          [](const Observed* seen) { return seen->overlay && !seen->disk_unfit; });
+  for (const HostedReplica& hosted : ctx.index.replicas(instance.name)) {
     const Decision decision =
-        try_on_replica(ctx, one, Replicate::Step::erase, "its resource is being deleted");
+        retains && !hosted.replica->complete
+            ? undo_sync(ctx, hosted)
+            : try_on_replica(ctx, hosted,
+                             retains ? Replicate::Step::retain : Replicate::Step::erase,
+                             "its resource is being deleted", is_spare);
     if (decision) return decision;
   }
   return Decision::pass();

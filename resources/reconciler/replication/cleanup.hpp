@@ -10,8 +10,9 @@ namespace cierzo::reconciler {
 // Cleans up the replicas of an instance whose resource is running or stopped.
 Decision remove_unneeded_replicas(Context& ctx, const Subject& s);
 
-// Erases the replicas of an instance whose resource is being deleted, once its VM has ended.
-Decision erase_replicas(Context& ctx, const InstanceName& name);
+// Retains or erases the replicas of an instance whose resource is being deleted, once its VM has
+// ended.
+Decision remove_deleted_replicas(Context& ctx, const Resource& resource, const Instance& instance);
 
 // Cleans up the replicas of surplus and undeclared instances. A replica stays as long as its disk
 // record, and then moves to the retention area, because it may be the last copy of the data.

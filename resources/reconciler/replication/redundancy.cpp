@@ -534,7 +534,8 @@ Decision Redundancy::maintain_replicas(const Subject& s) {
       ctx_.index.replicas(s.name).empty()) {
     return Decision::pass();
   }
-  if (s.desired.resource->ensure == Ensure::absent) return erase_replicas(ctx_, s.name);
+  if (s.desired.resource->ensure == Ensure::absent)
+    return remove_deleted_replicas(ctx_, *s.desired.resource, s.instance);
   // The links of a VM with a closed disk cannot change, and its replicas may be needed next.
   if (has_superseded_vm(ctx_, s) || (s.vm && s.vm->disk_closed)) return Decision::pass();
   update_record(s);

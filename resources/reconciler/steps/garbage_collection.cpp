@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
@@ -65,8 +66,10 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
       }
     }
     reader = find_data_reader(ctx, resource, *surplus);
-    const bool deleted = ctx.cluster.desired[resource].resource->ensure == Ensure::absent;
-    disposal = deleted ? Disposal::erase : retention_of(*surplus);
+    const Resource& declared = *ctx.cluster.desired[resource].resource;
+    const bool is_deleted =
+        declared.ensure == Ensure::absent && !is_from_deleted_resource(*surplus, seen.incarnation);
+    disposal = is_deleted ? disposal_at_deletion(declared, *surplus) : retention_of(*surplus);
   }
   if (is_vm) {
     StopVm stop = surplus ? make_stop(*surplus, seen) : make_stop(VmSettings{}, seen);

@@ -325,10 +325,11 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const bool new_disk =
       storage.survives_host_loss ? storage.managed && ctx.disk_record(s).abandoned : replaces;
   StartVm start{s.instance, {}, new_disk, replaces};
-  // An imported VM must not begin on empty volumes. (take_imported_disks())
+  // An imported or undeleted VM must not begin on empty volumes. (take_imported_disks())
+  const DiskRecord& recorded = ctx.disk_record(s);
+  const bool is_imported = recorded.host == HostId{} && !s.desired.resource->imported_from.empty();
   start.existing_disk = storage.pooled && s.instance.stateful && !new_disk &&
-                        ctx.disk_record(s).host == HostId{} &&
-                        !s.desired.resource->imported_from.empty();
+                        (is_imported || !recorded.undeleted.empty());
   return run_vm(ctx, s, host.id, std::move(start), std::move(reason));
 }
 

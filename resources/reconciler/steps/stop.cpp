@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/desired/desired.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -122,6 +123,7 @@ Decision Shutdown::stop(const Subject& s) {
 
 Decision Shutdown::stop(const Subject& s, const std::string& why) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
+  const Disposal disposal = disposal_at_deletion(*s.desired.resource, s.instance);
   // The disk outlasts its replicas, or a resource that is declared again would find only those.
   const bool has_replica_left =
       std::ranges::any_of(ctx_.index.replicas(s.name),
@@ -132,7 +134,7 @@ Decision Shutdown::stop(const Subject& s, const std::string& why) {
     if (has_replica_left) {
       return ctx_.wait(s.name, ReasonCode::action_in_progress, "removing its replica");
     }
-    return ctx_.emit(s.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase}, why);
+    return ctx_.emit(s.name, s.copies.disks.front()->host, RemoveDisk{disposal}, why);
   }
   const Observed& vm = *s.vm;
   if (vm.run == RunState::stopping)
@@ -148,9 +150,10 @@ Decision Shutdown::stop(const Subject& s, const std::string& why) {
   StopVm action = make_stop(s.instance, vm);
   const StorageTraits storage = storage_traits(vm.disk);
   action.remove_disk = absent && storage.managed && !has_replica_left && !storage.replicated;
-  action.disposal = Disposal::erase;
+  action.disposal = disposal;
   // Nothing that the guest could still save outlives the deletion.
-  if (absent && storage.managed && !vm.external_disks && s.instance.external_disks.empty())
+  if (absent && disposal == Disposal::erase && storage.managed && !vm.external_disks &&
+      s.instance.external_disks.empty())
     action.grace = std::min(action.grace, short_stop_grace);
   return ctx_.emit(s.name, vm.host, action, why);
 }

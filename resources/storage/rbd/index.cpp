@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
+#include <sstream>
 #include <tuple>
 
 #include "resources/common/lookup.hpp"
@@ -31,10 +32,12 @@ std::string dump(const json& value) {
 }
 
 Retained read_retained(const json& from) {
-  return {{from.at("instance").get<std::string>()}, from.at("disks").get<ImageSet>(),
-          from.at("cause").get<RetentionCause>(),   from.at("stateful").get<bool>(),
-          from.at("at").get<std::int64_t>(),        from.at("reason").get<std::string>(),
-          from.at("left_in_use").get<VolumePaths>()};
+  const Term term{from.value("term", std::uint64_t{0}), {from.value("owner", std::uint32_t{0})}};
+  return {
+      {from.at("instance").get<std::string>()},  from.at("disks").get<ImageSet>(),
+      from.at("cause").get<RetentionCause>(),    from.at("stateful").get<bool>(),
+      from.at("at").get<std::int64_t>(),         from.at("reason").get<std::string>(),
+      from.at("left_in_use").get<VolumePaths>(), {term, from.value("sequence", std::uint64_t{0})}};
 }
 
 Writer read_writer(const json& from) {
@@ -184,6 +187,18 @@ bool has_only_older_versions(const Index& index, const InstanceName& name, const
          keys.back() < version_key(entry, version_number(keys.back()), author);
 }
 
+Incarnation latest_incarnation(const Index& index, const InstanceName& name) {
+  const std::vector<std::string> keys = versions_of(index, disks_key + name.value);
+  if (keys.empty()) return {};
+  std::istringstream version(keys.back().substr(keys.back().rfind('/') + 1));
+  std::uint64_t number = 0;
+  char dot = 0;
+  Incarnation found;
+  version >> std::hex >> number >> dot >> found.term.counter >> dot >> found.term.owner.value >>
+      dot >> found.sequence;
+  return version ? found : Incarnation{};
+}
+
 std::string encode(const ImageSet& disks) { return dump(disks); }
 
 std::string encode(const Retained& retained) {
@@ -193,7 +208,10 @@ std::string encode(const Retained& retained) {
                {"stateful", retained.stateful},
                {"at", retained.at},
                {"reason", retained.reason},
-               {"left_in_use", retained.left_in_use}});
+               {"left_in_use", retained.left_in_use},
+               {"term", retained.last.term.counter},
+               {"owner", retained.last.term.owner.value},
+               {"sequence", retained.last.sequence}});
 }
 
 std::string encode(const Writer& writer) {

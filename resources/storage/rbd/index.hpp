@@ -55,6 +55,7 @@ struct Retained {
   std::int64_t at = 0;  // Seconds since 1970.
   std::string reason;
   VolumePaths left_in_use{};  // The volumes that stayed when its root disk was retained.
+  Incarnation last{};         // The last start on these disks, if their instance was removed.
 };
 
 // The Ceph clients of one QEMU process.
@@ -125,6 +126,9 @@ struct Author {
 // True when the latest version of the disks is from an earlier command of the author's cluster.
 [[nodiscard]] bool has_only_older_versions(const Index& index, const InstanceName& name,
                                            const Author& author);
+
+// Returns the incarnation of the command that has written the latest version of the disks, or zero.
+[[nodiscard]] Incarnation latest_incarnation(const Index& index, const InstanceName& name);
 
 [[nodiscard]] std::string encode(const ImageSet& disks);
 [[nodiscard]] std::string encode(const Retained& retained);

@@ -23,6 +23,7 @@ RetainedDisk describe(const std::string& id, const Retained& retained) {
   disk.instance = retained.instance;
   disk.image = retained.disks.image;
   disk.stateful = retained.stateful;
+  disk.last = retained.last;
   disk.bytes = retained.disks.root.bytes;
   for (const auto& [name, volume] : retained.disks.volumes) {
     disk.bytes += volume.bytes;

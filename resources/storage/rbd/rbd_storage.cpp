@@ -255,8 +255,14 @@ bool RbdStorage::retain_disks_of_deleted_resource(const Index& index, const Inst
   forget_restored_volumes(index, name);
   if (const auto current = index.disks.find(name); current != index.disks.end()) {
     retain(index, incarnation,
-           {name, current->second, RetentionCause::switched, true, 0,
-            "it is left from a deleted resource"});
+           {name,
+            current->second,
+            RetentionCause::switched,
+            true,
+            0,
+            "it is left from a deleted resource",
+            {},
+            latest_incarnation(index, name)});
   }
   write_version(index, disks_key + name.value, incarnation, encode(ImageSet{}));
   monitor_->changed();
@@ -462,22 +468,28 @@ Outcome RbdStorage::remove_ceph_disk(const InstanceName& name, const RemoveDisk&
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
     end_imports(index, name);
     const bool erases = removal.disposal == Disposal::erase;
-    if (!erases &&
-        retain_disks_of_deleted_resource(index, name, removal.since, removal.incarnation))
-      return;
-    const auto current = index.disks.find(name);
-    if (current == index.disks.end() && !erases) return monitor_->changed();
+    const bool ends_lineage = erases || removal.switched;
+    if (retain_disks_of_deleted_resource(index, name, removal.since, removal.incarnation)) return;
+    const ImageSet* current = find_value(index.disks, name);
+    if (!current && !ends_lineage) return monitor_->changed();
     fence(index, name);
     forget_restored_volumes(index, name);
-    ImageSet tombstone;
-    if (!erases) {
+    if (current && erases) discard(index, *current);
+    if (current && !erases) {
       retain(index, removal.incarnation,
-             {name, current->second, RetentionCause::unused,
-              removal.disposal == Disposal::retain_stateful, 0, reason.text});
-      tombstone.id = current->second.id;
-      tombstone.lineage = current->second.lineage;
-    } else if (current != index.disks.end()) {
-      discard(index, current->second);
+             {name,
+              *current,
+              RetentionCause::unused,
+              removal.disposal == Disposal::retain_stateful,
+              0,
+              reason.text,
+              {},
+              latest_incarnation(index, name)});
+    }
+    ImageSet tombstone;
+    if (!ends_lineage) {
+      tombstone.id = current->id;
+      tombstone.lineage = current->lineage;
     }
     write_version(index, disks_key + name.value, removal.incarnation, encode(tombstone));
     monitor_->changed();

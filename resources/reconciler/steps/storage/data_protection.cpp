@@ -109,7 +109,7 @@ Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk)
 
 Decision restore_disk(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.disk_record(s);
-  if (record.restore.empty()) return Decision::pass();
+  if (record.restore.empty() || s.ensure == Ensure::absent) return Decision::pass();
   const std::string why = "restore of disk " + record.restore + " was requested";
   const HostView& host = *ctx.index.host(record.restore_host);
   if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
@@ -127,6 +127,27 @@ Decision restore_disk(Context& ctx, const Subject& s) {
       return ctx.emit(s.name, host.id, MoveDisk{disk->storage_class, record.restore}, why);
   }
   return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
+}
+
+Decision take_back_retained_disk(Context& ctx, const Subject& s) {
+  if (!s.instance.stateful || s.vm || s.ensure == Ensure::absent || !s.copies.unknown.empty())
+    return Decision::pass();
+  const DiskRecord& record = ctx.disk_record(s);
+  if (!storage_traits(s.instance.disk).pooled) {
+    if (s.ensure != Ensure::stopped) return Decision::pass();  // A start awaits the disk itself.
+    const auto awaited =
+        find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, record, s.copies);
+    return awaited && awaited->retained ? await_disk(ctx, s) : Decision::pass();
+  }
+  if (record.undeleted.empty()) return Decision::pass();
+  // Only the host that restores the disk lists the result at once, so it is always the same one.
+  for (const HostView& host : ctx.cluster.hosts) {
+    if (!StateIndex::answers(host) || host.maintenance || host.pool.access != PoolAccess::usable)
+      continue;
+    if (!find_retained(&host, record.undeleted)) break;
+    return ctx.emit(s.name, host.id, RestoreDisk{record.undeleted, {}}, "its deletion was undone");
+  }
+  return Decision::pass();
 }
 
 Decision reset_disk(Context& ctx, const Subject& s) {

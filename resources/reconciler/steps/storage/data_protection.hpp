@@ -37,4 +37,8 @@ Decision remove_stale_disk(Context& ctx, const Subject& s);
 // Returns the remedies for a storage mismatch, as sentences to append; empty for other refusals.
 [[nodiscard]] std::string storage_advice(const Instance& instance, const Reason& refusal);
 
+// Takes the disk of an instance that is declared again out of the retention area, where it would
+// expire. The instance may be stopped.
+Decision take_back_retained_disk(Context& ctx, const Subject& s);
+
 }  // namespace cierzo::reconciler

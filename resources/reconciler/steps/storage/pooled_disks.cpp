@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/storage/pool_admission.hpp"
 
@@ -54,11 +55,13 @@ void remove_pooled_disks(Context& ctx) {
       if ((host == listed.end() && !waits) || may_use_pooled_disk(ctx, instance)) return;
       if (host == listed.end()) {
         (void)ctx.block(instance.name, ReasonCode::disk_unavailable,
-                        "its RBD disk is deleted as soon as a host can use Ceph. If Ceph is gone "
+                        "its RBD disk is removed as soon as a host can use Ceph. If Ceph is gone "
                         "for good, remove the `ceph` section from agentd.yaml on all hosts");
         return;
       }
-      const RemoveDisk work{.disposal = deleted ? Disposal::erase : retention_of(instance),
+      const RemoveDisk work{.disposal = deleted ? disposal_at_deletion(*desired.resource, instance)
+                                                : retention_of(instance),
+                            .switched = deleted,
                             .pooled = true,
                             .since = instance.since};
       (void)ctx.emit(instance.name, host->second, work,

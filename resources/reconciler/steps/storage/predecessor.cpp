@@ -17,7 +17,8 @@ ActionSpec removal_of_predecessor(const Instance& instance, const Observed& old)
     return RemoveDisk{is_arrival ? Disposal::erase : retention_of(instance), true};
   StopVm stop = make_stop(instance, old);
   // Its data was given up, unless it is on a disk that outlives a deletion.
-  if (storage_traits(old.disk).managed && !old.external_disks && instance.external_disks.empty())
+  if (!instance.stateful && storage_traits(old.disk).managed && !old.external_disks &&
+      instance.external_disks.empty())
     stop.grace = std::min(stop.grace, short_stop_grace);
   return stop;
 }

@@ -1,0 +1,55 @@
+// Decides what a deletion retains, which retained disks belong to it, and which of them an
+// undelete gives back. Pure. (docs/design/DELETION.md)
+#pragma once
+#include <map>
+#include <string>
+#include <vector>
+
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+
+// True when the deletion of the resource retains the disks of this instance.
+[[nodiscard]] bool survives_deletion(const Resource& resource, const Instance& instance);
+// True when the deletion of the resource retains the disks of any instance.
+[[nodiscard]] bool can_undo_deletion(const DesiredResource& desired);
+[[nodiscard]] Disposal disposal_at_deletion(const Resource& resource, const Instance& instance);
+
+// Returns Slot::since of each VM that the resource has or has had.
+[[nodiscard]] std::map<InstanceName, Incarnation> list_all_vms(const Resource& resource);
+
+// Returns the deletions of resources with this name, the oldest first.
+[[nodiscard]] std::vector<const Deletion*> find_deletions(const ClusterState& cluster,
+                                                          const ResourceName& name);
+// Returns "agentctl undelete NAME --id ID".
+[[nodiscard]] std::string undelete_command(const Deletion& deletion);
+
+// A retained disk, and a host that lists it. Both point into the cluster state.
+struct HostedDisk {
+  const HostView* host = nullptr;
+  const RetainedDisk* disk = nullptr;
+};
+
+// Returns the retained disks of a declared resource, or of a deleted one. A disk that names no VM,
+// such as a former replica, is left out if another resource has used the same instance name.
+[[nodiscard]] std::vector<HostedDisk> find_retained_disks(const ClusterState& cluster,
+                                                          const Resource& declared);
+[[nodiscard]] std::vector<HostedDisk> find_retained_disks(const ClusterState& cluster,
+                                                          const Deletion& deletion);
+
+// False only if every host has said that it has nothing of the deleted resource.
+[[nodiscard]] bool may_have_remains(const ClusterState& cluster, const Deletion& deletion);
+
+struct UndeletePlan {
+  // The records to store with the resource. An instance whose disk is missing waits for that disk.
+  std::vector<DiskRecord> records{};
+  std::vector<std::string> effects{};  // One sentence for each disk that returns.
+  std::vector<std::string> missing{};  // One sentence for each disk that does not return.
+  std::string wait_reason{};           // The deletion has yet to retain a disk; otherwise empty.
+};
+
+// `declared` is the resource of the deletion, as the leader has admitted it again.
+[[nodiscard]] UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion,
+                                         const DesiredResource& declared);
+
+}  // namespace cierzo
