@@ -58,7 +58,7 @@ add_executable(cierzo-front front/main.cpp)
 target_link_libraries(cierzo-front PRIVATE cierzo_front OpenSSL::Crypto)
 target_link_options(cierzo-front PRIVATE -Wl,--as-needed)
 cierzo_library(api api api/access api/console api/handlers api/http api/jobs api/notify api/manifests
-  api/openapi api/usage api/views
+  api/deletion api/openapi api/usage api/views
   DEPENDS http_server leader worker SEPARATE api/http/client.cpp api/type_list.cpp)
 cierzo_library(selftest selftest DEPENDS images libvirt EXCEPT selftest/recorder.cpp)
 add_executable(cierzo-recorder selftest/recorder.cpp)

@@ -48,6 +48,7 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
       if (key == "new_disks") target.new_disks = text == "true";
       if (key == "keep_disks") target.keep_disks = text == "true";
       if (key == "allow_restart") target.allow_restart = text == "true";
+      if (key == "purge") target.purge = text == "true";
       continue;
     }
     if (key == "planned") {
@@ -112,8 +113,8 @@ std::vector<QueryParameter> query_parameters(Query query) {
               wait,
               {"since", "integer", "The earliest time, in seconds since 1970."},
               {"subject", "string", "The name of a resource, an instance or a host."}};
-    case Query::planned:
-      return {planned};
+    case Query::deletion:
+      return {planned, {"purge", "boolean", "Erase the stateful disks instead of retaining them."}};
     case Query::manifest:
       return {planned,
               {"keep_disks", "boolean", "Refuse to discard a disk of a stateful VM."},

@@ -46,7 +46,7 @@ enum class Query {
   after,     // after=N
   seconds,   // seconds=N
   events,    // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
-  planned,   // planned=REVISION
+  deletion,  // planned=REVISION, and purge=true or false
   manifest,  // planned=REVISION, and new_disks, keep_disks and allow_restart, each true or false
 };
 
@@ -130,7 +130,7 @@ struct Target {
   std::string subject{};
   std::optional<std::uint64_t> seconds{};
   std::optional<std::string> planned{};  // As in Declarations::planned.
-  bool new_disks = false, keep_disks = false, allow_restart = false;
+  bool new_disks = false, keep_disks = false, allow_restart = false, purge = false;
 };
 
 // Returns the matching route, or the response that refuses the request: 404 for an unknown path,

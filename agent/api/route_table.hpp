@@ -89,6 +89,9 @@ void retry_resource(const Call&, Leader&, const RetryRequest&);
 void get_outputs(const Call&, Leader&);
 void get_history(const Call&);
 
+// ../deletion/undo.cpp
+void undelete_resource(const Call&, Leader&, const UndeleteRequest&);
+
 // labs.cpp
 void list_seats(const Call&, Leader&);
 void reset_seats(const Call&, Leader&, const SeatResetRequest&);
@@ -335,7 +338,7 @@ inline constexpr Route route_table[] = {
      Audit::changes},
     {"DELETE", "/v1/manifests/{resource}", "Delete a resource and its manifest.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<delete_manifest, ApplyAnswer>, Scope::resource,
-     Query::planned},
+     Query::deletion},
     {"POST", "/v1/plan/manifest", "Preview the effects of a manifest.", Role::reader,
      ServedBy::leader, Mutates::no, unparsed<plan_manifest, ManifestRequest, PlanView>,
      Scope::cluster, Query::manifest},
@@ -354,7 +357,8 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/plan/host-loss", "Preview the effects of losing hosts.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<preview_host_loss, LossView>},
     {"GET", "/v1/plan/deletion/{resource}", "Preview the effects of deleting a resource.",
-     Role::reader, ServedBy::leader, Mutates::no, adapt<plan_deletion, PlanView>, Scope::resource},
+     Role::reader, ServedBy::leader, Mutates::no, adapt<plan_deletion, PlanView>, Scope::resource,
+     Query::deletion},
     {"POST", "/v1/apply", "Create, change or roll back resources.", Role::operating,
      ServedBy::leader, Mutates::yes, unparsed<apply_manifests, ApplyRequest, ApplyAnswer>,
      Scope::any, Query::none, Audit::changes},
@@ -368,7 +372,10 @@ inline constexpr Route route_table[] = {
      Role::operating, ServedBy::leader, Mutates::no, adapt<get_resource, ApplyRequest>,
      Scope::resource},
     {"DELETE", "/v1/resources/{resource}", "Delete a resource.", Role::operating, ServedBy::leader,
-     Mutates::yes, adapt<delete_resource, ApplyAnswer>, Scope::resource},
+     Mutates::yes, adapt<delete_resource, ApplyAnswer>, Scope::resource, Query::deletion},
+    {"POST", "/v1/resources/{resource}/undelete", "Bring a deleted resource back with its data.",
+     Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<undelete_resource, ApplyAnswer, Body::optional>, Scope::resource},
     {"POST", "/v1/resources/{resource}/stop", "Stop a resource.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<stop_resource, ApplyAnswer>, Scope::resource},
     {"POST", "/v1/resources/{resource}/start", "Start a resource.", Role::operating,

@@ -26,6 +26,7 @@ api::ApplyRequest to_request(const Declarations& from) {
   }
   to.mutable_planned()->insert(from.planned.begin(), from.planned.end());
   to.set_new_disks(from.new_disks);
+  if (from.unconfirmed) to.set_unconfirmed(true);
   to.set_allow_restart(from.allow_restart);
   for (const std::string& name : from.stopped) to.add_stopped(name);
   to.mutable_manifests()->insert(from.manifests.begin(), from.manifests.end());
@@ -53,6 +54,7 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
   }
   to.planned.insert(from.planned().begin(), from.planned().end());
   to.new_disks = from.new_disks();
+  to.unconfirmed = from.unconfirmed();
   to.allow_restart = from.allow_restart();
   to.stopped.insert(from.stopped().begin(), from.stopped().end());
   to.manifests.insert(from.manifests().begin(), from.manifests().end());

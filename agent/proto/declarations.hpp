@@ -35,6 +35,9 @@ struct Declarations {
   std::set<std::string> stopped{};
   // The stored manifest texts of an exported catalog, as encoded ManifestRecords by resource.
   std::map<std::string, std::string> manifests{};
+  bool unconfirmed = false;  // The request is refused if it gives up data.
+  // The resources return with their retained disks, and need no new space. No client can set this.
+  bool undeletes = false;
 };
 
 [[nodiscard]] api::ApplyRequest to_request(const Declarations& declarations);

@@ -270,6 +270,7 @@ struct Resource : VmSettings {
   Duration recover_within{};  // A longer predicted recovery is a problem. 0 means no goal.
   // The deletion of the resource erases its stateful disks too. Only the leader sets this.
   bool purge = false;
+  bool is_protected = false;  // The leader refuses every change that deletes or replaces its data.
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

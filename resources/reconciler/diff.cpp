@@ -367,7 +367,6 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
                          : can_undo_deletion(after)
                              ? all + " will be stopped and deleted; stateful disks are retained"
                              : all + " will be stopped and permanently deleted, including disks");
-    to.removes_disks = !shared && !before.instances.empty();
     return;
   }
   std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, without_keys,
@@ -443,6 +442,10 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   const auto add = [&](const std::string& effect, const std::vector<std::string>& names) {
     if (!names.empty()) to.effects.push_back(effect + ": " + listed(names));
   };
+  to.is_disruptive = enables_rolling_update(before, after);
+  for (const auto* names :
+       {&gone, &terminated, &restarted, &on_new_disk, &on_new_root, &on_standby})
+    to.is_disruptive = to.is_disruptive || !names->empty();
   add(shared ? "VMs to remove" : "VMs to remove, with their disks retained", gone);
   add("Cloud instances to terminate, which deletes their disks", terminated);
   add("VMs to resize without a restart", resized);
@@ -540,7 +543,9 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   if (before) add_effects(*before, after, cluster, made);
   if (before) add_identity_effects(*before, after, made);
   add_standby_effects(before, after, made);
+  const std::size_t effects_on_hosts = made.effects.size();
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);
+  if (made.effects.size() > effects_on_hosts) made.is_disruptive = true;
   return made;
 }
 

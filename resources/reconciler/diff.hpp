@@ -12,7 +12,7 @@ struct Difference {
   // The changed settings, such as "vm_mem: 1 GiB -> 2 GiB". Secrets are shown only as "changed".
   std::vector<std::string> details;
   std::vector<std::string> effects;  // The effects on VMs: "VMs to remove: web-server-3".
-  bool removes_disks = false;        // One of the effects deletes disks.
+  bool is_disruptive = false;        // VMs are restarted or removed, or billed ones are launched.
 };
 
 // `before` is null for a new resource. `cluster` tells which instances run in a cloud, and matters

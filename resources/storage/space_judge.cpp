@@ -72,7 +72,8 @@ std::string describe_shortage(const SpaceShortage& shortage) {
               " that they have reserved";
   }
   return text +
-         "; enlarge the file system, or delete snapshots or retained disks (agentctl disk list)";
+         "; enlarge the file system, or delete snapshots or retained disks (agentctl disk list). A "
+         "deleted resource frees its space with: agentctl delete --purge NAME --id ID";
 }
 
 void SpaceJudge::take(const SpaceReading& reading, Time now) {

@@ -431,7 +431,7 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
   const Difference changed = difference(before, after, cluster);
   api::append(*row.mutable_details(), changed.details);
   api::append(*row.mutable_effects(), changed.effects);
-  row.set_removes_disks(changed.removes_disks);
+  if (changed.is_disruptive) row.set_disruptive(true);
   return row;
 }
 
@@ -608,6 +608,17 @@ Declared declared(const Declarations& request, const Desired& desired,
     Resource merged = resource;
     const DesiredResource* const was = desired.find(resource.name);
     const Resource* stored = was ? was->resource.get() : nullptr;
+    if (stored && resource.ensure == Ensure::absent && stored->type == resource.type) {
+      // The stored declaration says which disks have data, whatever else the manifest changes.
+      merged = *stored;
+      merged.ensure = Ensure::absent;
+      made.resources.push_back(
+          make_desired(std::make_shared<const Resource>(merged), was->type, was->outputs));
+      made.changes.push_back(change_of(was, made.resources.back(), cluster));
+      check_planned(request, made.changes.back(), stored, made.errors);
+      continue;
+    }
+    merged.purge = false;
     merged.revision = stored ? stored->revision : 0;
     merged.leases = stored ? stored->leases : Leases{};
     merged.grants = stored ? stored->grants : Grants{};
@@ -657,6 +668,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     std::ranges::move(find_unsafe_protection_changes(was, made.resources.back(), cluster,
                                                      request.new_disks, places),
                       std::back_inserter(made.errors));
+    if (request.undeletes) continue;
     add_errors_at(setting_place(places, "disk"),
                   find_pool_problems(was, made.resources.back(), cluster.hosts), made.errors);
     if (request.new_disks) continue;
@@ -676,8 +688,9 @@ Declared declared(const Declarations& request, const Desired& desired,
                             "Install the version that stored it, or add --new-disks");
     }
   }
-  std::ranges::move(find_space_shortages(made.resources, cluster, request.places),
-                    std::back_inserter(made.errors));
+  if (!request.undeletes)
+    std::ranges::move(find_space_shortages(made.resources, cluster, request.places),
+                      std::back_inserter(made.errors));
   std::ranges::move(
       find_resize_errors(made.resources, cluster, request.places, request.allow_restart),
       std::back_inserter(made.errors));

@@ -7,6 +7,8 @@
 #include "agent/api/access/declarations.hpp"
 #include "agent/api/access/scope.hpp"
 #include "agent/api/child.hpp"
+#include "agent/api/deletion/review.hpp"
+#include "agent/api/deletion/undo.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/composer.hpp"
@@ -35,6 +37,7 @@
 #include "resources/desired/references.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/check_routes.hpp"
@@ -109,6 +112,7 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
 }
 
 std::string revision_change(const Declarations& request, const ChangeRow& row) {
+  if (request.undeletes) return "undeleted";
   const auto back = request.rollback.find(row.name());
   if (back == request.rollback.end()) return word(row.change());
   return "rolled back to " + std::to_string(back->second);
@@ -150,10 +154,12 @@ struct Admission {
   // The results. `desired` and `cluster` get the new names of what the request renames.
   std::vector<Rename> renames{};
   Declared made{};
-  std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
-  HostQuestions questions{};             // What the hosts must report on.
-  std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
-  bool names_new_image = false;          // The verdict depends on the jobs that delete images.
+  std::vector<std::string> forbidden{};       // Why the client's role does not suffice.
+  HostQuestions questions{};                  // What the hosts must report on.
+  std::vector<InstanceName> stops{};          // Those of Declarations::stopped that are new.
+  bool names_new_image = false;               // The verdict depends on the jobs that delete images.
+  std::optional<ApiResponse> data_refusal{};  // Why the request may not give up its data.
+  std::vector<election::CatalogChange> undo_changes{};  // Deletions, and restores of volumes.
 
   // A quarantined resource keeps its names, addresses and disks, so it is compared like any other.
   // It must not be part of the plans that follow.
@@ -222,6 +228,7 @@ struct Admission {
     }
     record_grants(made, allowed);
     find_stops();
+    review_data(catalog);
     if (source && !source->is_generated && made.errors.empty()) {
       const DesiredResource& only = made.resources.front();
       StoredManifest manifest = source->manifest;
@@ -282,6 +289,62 @@ struct Admission {
                                    print_memory(vm.memory_kib) + " of memory for " + vm.name.value +
                                    "; see: agentctl host list");
     }
+  }
+
+  void review_data(const election::Catalog& catalog) {
+    const BackupRecords backups = read_backup_records(catalog);
+    const DataReview data(cluster, backups, now);
+    for (std::size_t i = 0; i < made.resources.size() && !data_refusal; ++i) {
+      const DesiredResource& after = made.resources[i];
+      const DesiredResource* before = desired.find(after.resource->name);
+      const bool deletes = after.resource->ensure == Ensure::absent;
+      ChangeRow& row = made.changes[i];
+      if (!before || before->resource->ensure == Ensure::absent) {
+        review_undeclared(*after.resource, row);
+        continue;
+      }
+      data_refusal = data.review(*before, deletes ? nullptr : &after, identity, row);
+      if (deletes) {
+        if (auto record = record_deletion(*before, {user, now, upcoming}, cluster, catalog, row))
+          undo_changes.push_back(std::move(*record));
+      } else if (const std::uint32_t* revision = find_value(requested.rollback, row.name())) {
+        const ReturningVolumes volumes =
+            find_returning_volumes(*before, after, *revision, cluster, catalog);
+        for (const DiskRecord& record : volumes.records)
+          undo_changes.push_back(store_disk_record(record));
+        append(*row.mutable_effects(), volumes.effects);
+        for (const std::string& problem : volumes.problems) report_empty_return(problem);
+      }
+    }
+    if (!data_refusal && requested.unconfirmed && made.errors.empty())
+      data_refusal = refuse_unconfirmed(made.changes);
+  }
+
+  // Reviews a resource that the catalog does not have, or that is being deleted.
+  void review_undeclared(const Resource& resource, ChangeRow& row) {
+    if (resource.ensure == Ensure::absent) {
+      // See rule 22 (bootstrap and recovery).
+      if (!cluster.may_be_newer_than_catalog(resource.name) &&
+          !cluster.unreadable.contains(resource.name))
+        return;
+      row.set_removes_disks(true);
+      return row.add_effects("Any VMs and disks that the hosts have of it will be removed");
+    }
+    const auto deletions = find_deletions(cluster, resource.name);
+    if (deletions.empty() || requested.undeletes || !may_have_remains(cluster, *deletions.back()))
+      return;
+    const std::string text =
+        resource.name.value +
+        " does not get the data of the deleted resource of that name, which returns with: " +
+        undelete_command(*deletions.back());
+    if (requested.rollback.contains(row.name())) return report_empty_return(text);
+    made.warnings.push_back(text);
+  }
+
+  // A user who rolls back expects the data too.
+  void report_empty_return(const std::string& problem) {
+    if (requested.new_disks) return made.warnings.push_back(problem);
+    made.errors.push_back(problem + ". To accept empty disks, add --new-disks");
   }
 
   void find_stops() {
@@ -406,6 +469,8 @@ Verdict store_declared(const Admission& admission, const election::Catalog& comm
       values[change.key] = std::move(change.value);
     }
   }
+  for (const election::CatalogChange& change : admission.undo_changes)
+    values[change.key] = change.value;
   for (const InstanceName& name : admission.stops) values[instance_stop_key(name)] = admission.user;
   Verdict verdict(ApiResponse{200, to_json(accepted)});
   for (auto& [key, value] : values) verdict.changes.push_back({key, std::move(value)});
@@ -499,6 +564,7 @@ Verdict judge_admission(const Admission& admission, const election::Catalog& cat
   }
   const std::string refusal =
       admission.dry_run ? "the manifest was rejected" : "nothing was changed";
+  if (admission.data_refusal) return *admission.data_refusal;
   if (!admission.made.errors.empty()) return refused(refusal, admission.made.errors);
   if (admission.measures_cost) {
     const std::string cost = find_excessive_cost(admission.cluster, admission.made.resources);

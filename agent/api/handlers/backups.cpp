@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "agent/api/child.hpp"
+#include "agent/api/deletion/review.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/jobs/submit.hpp"
@@ -305,6 +306,7 @@ struct RestoreInput {
   Role role;
   std::int64_t now;
   ClusterAddresses addresses;
+  BackupRecords backups;
 };
 
 // `next` is a job or, if the answer is `pending`, the JSON that declares the resource.
@@ -374,6 +376,7 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
     return refused("resource " + name + " already exists", {},
                    "choose another name, or delete it first: agentctl delete " + name);
   }
+  if (auto refusal = refuse_if_protected(*target.resource); refusal && !is_new) return *refusal;
   const auto is_in_target = [&](const Instance& one) {
     const Instance* same = find_instance_or_surplus(target, one.name);
     return same && choose_address(interfaces_of(*same)) == choose_address(interfaces_of(one));
@@ -421,6 +424,13 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
                      manifests::join(job.parts(), ", ", &backup::Part::instance) +
                      (target.resource->ensure == Ensure::running ? ", which will restart" : "") +
                      "; the current disks will be retained");
+  const DataReview data(input.cluster, input.backups, input.now);
+  for (const backup::Part& part : job.parts()) {
+    const Instance& instance = *find_instance(target, part.instance());
+    DiskNames replaced = list_disks_of(instance);
+    if (part.volumes_only()) replaced.erase("");
+    if (!is_new) *answer.mutable_message() += "\n" + data.describe(instance, replaced);
+  }
   return restore_verdict(answer, job.SerializeAsString());
 }
 
@@ -648,7 +658,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
                        operator_allowances(call.host.config(), call.cluster.addresses()),
                        call.request.identity.role,
                        now.wall_seconds(),
-                       call.cluster.addresses()};
+                       call.cluster.addresses(),
+                       now.backups().records()};
     add_rows(now, from, *found, input.rows);
     for (const auto& [name, known] : now.backups().records().repositories)
       input.repositories.insert(name);

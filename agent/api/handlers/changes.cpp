@@ -91,7 +91,8 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
   if (bytes > catalog_bytes_max) {
     return call.answer(refused("the catalog would exceed its size limit of " +
                                    std::to_string(catalog_bytes_max / (1024 * 1024)) + " MiB",
-                               {}, "delete unused resources: agentctl delete NAME"));
+                               {},
+                               "delete unused resources for good: agentctl delete --purge NAME"));
   }
   store_changes(call, std::move(changes), std::move(body));
 }

@@ -3,10 +3,14 @@
 #include <set>
 #include <vector>
 
+#include "agent/api/deletion/review.hpp"
+#include "agent/api/deletion/undo.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/worker/storage_monitor.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/storage/records.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -85,8 +89,8 @@ void order_newest_first(std::vector<ListedDisk>& disks) {
 }
 
 // Stores the decision. `change` is its kind in the response.
-void record_decision(const Call& call, const DiskRequest& request, const DiskDecision& decision,
-                     ChangeKind::Value change) {
+void record_decision(const Call& call, Leader& leader, const DiskRequest& request,
+                     const DiskDecision& decision, ChangeKind::Value change) {
   const InstanceName name{request.instance()};
   switch (decision.outcome) {
     case DiskDecision::Outcome::unknown_name:
@@ -98,13 +102,37 @@ void record_decision(const Call& call, const DiskRequest& request, const DiskDec
     case DiskDecision::Outcome::changed:
       break;
   }
-  const ApplyAnswer accepted = answer_of(name.value, change, decision.text);
+  ApplyAnswer accepted = answer_of(name.value, change, decision.text);
+  const DesiredResource* desired = leader.desired().find(decision.record.resource);
+  const Instance* instance = desired ? find_instance_or_surplus(*desired, name) : nullptr;
+  if (instance && (change != ChangeKind::promoted || request.force())) {
+    if (auto refusal = refuse_if_protected(*desired->resource)) return call.answer(*refusal);
+    accepted.mutable_changes(0)->set_removes_disks(true);
+    if (request.dry_run()) {
+      const ClusterState cluster = leader.cluster();
+      const DataReview data(cluster, leader.backups().records(), leader.wall_seconds());
+      accepted.mutable_changes(0)->add_effects(data.describe(*instance));
+    }
+  }
   if (request.dry_run()) return call.reply(accepted);
   write_changes(with_disk_event(call, name.value, decision.text),
                 {store_disk_record(decision.record)}, accepted);
 }
 
-DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& hosts) {
+// A retained disk may have the only data of an instance that is scaled in.
+std::optional<ApiResponse> refuse_purge_of_protected(const ClusterState& cluster,
+                                                     const RetainedDisk& disk) {
+  for (const DesiredResource* desired : cluster.declared()) {
+    if (!disk.stateful || disk.spare || !desired->resource->is_protected) continue;
+    for (const HostedDisk& own : find_retained_disks(cluster, *desired->resource)) {
+      if (own.disk->id == disk.id) return refuse_if_protected(*desired->resource);
+    }
+  }
+  return std::nullopt;
+}
+
+DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& hosts,
+                     const DataReview& data) {
   DisksView view;
   std::set<std::string> pooled;
   std::vector<ListedDisk> listed;
@@ -135,17 +163,22 @@ DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& 
     if (disk->switched) row.set_reason_code(DiskReason::switched);
     if (disk->outdated_replica) row.set_reason_code(DiskReason::outdated_replica);
     row.set_restoring(is_restoring(cluster, *disk));
+    if (disk->stateful) row.set_backup(data.describe_backup(disk->instance));
   }
   add_replicas(cluster, hosts, view);
+  add_deletion_rows(cluster, view);
   return view;
 }
 
 }  // namespace
 
 void list_disks(const Call& call, Leader& leader) {
-  answer_aside(call, Lane::status, [cluster = leader.cluster(), hosts = call.cluster.hosts()] {
-    return ApiResponse{200, to_json(disks_view(cluster, hosts))};
-  });
+  answer_aside(
+      call, Lane::status,
+      [cluster = leader.cluster(), hosts = call.cluster.hosts(),
+       backups = leader.backups().records(), now = leader.wall_seconds()] {
+        return ApiResponse{200, to_json(disks_view(cluster, hosts, {cluster, backups, now}))};
+      });
 }
 
 void purge_retained_disk(const Call& call, const DiskRequest& request) {
@@ -159,18 +192,18 @@ void purge_retained_disk(const Call& call, const DiskRequest& request) {
 }
 
 void restore_retained_disk(const Call& call, Leader& leader, const DiskRequest& request) {
-  record_decision(call, request,
+  record_decision(call, leader, request,
                   request_restore(leader.cluster(), {request.instance()}, request.id()),
                   ChangeKind::restored);
 }
 
 void abandon_missing_disk(const Call& call, Leader& leader, const DiskRequest& request) {
-  record_decision(call, request, abandon_disk(leader.cluster(), {request.instance()}),
+  record_decision(call, leader, request, abandon_disk(leader.cluster(), {request.instance()}),
                   ChangeKind::abandoned);
 }
 
 void promote_disk(const Call& call, Leader& leader, const DiskRequest& request) {
-  record_decision(call, request,
+  record_decision(call, leader, request,
                   request_promotion(leader.cluster(), {request.instance()}, request.force()),
                   ChangeKind::promoted);
 }
@@ -185,6 +218,7 @@ void locate_retained_disk(const Call& call, Leader& leader, const Located& then)
     if (is_restoring(cluster, *disk)) {
       return call.answer(refused("disk " + disk->id + " is being restored", {}));
     }
+    if (auto refusal = refuse_purge_of_protected(cluster, *disk)) return call.answer(*refusal);
     if (asked->dry_run()) return call.answer(purged(*asked));
     for (const HostFacts& facts : call.cluster.hosts()) {
       if (facts.id == host.id) return then({asked->instance(), facts});

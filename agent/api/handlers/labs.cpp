@@ -9,6 +9,7 @@
 #include "agent/api/access/login.hpp"
 #include "agent/api/access/scope.hpp"
 #include "agent/api/child.hpp"
+#include "agent/api/deletion/review.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/login/urls.hpp"
@@ -57,8 +58,9 @@ std::vector<SeatCapacity> capacity_of(const ClusterState& cluster,
 }
 
 Verdict decide_reset(const ClusterState& cluster, const DesiredResource& lab,
-                     const std::set<std::string>& seats) {
+                     const std::set<std::string>& seats, const DataReview& data, bool dry_run) {
   if (seats.empty()) return usage("no seat was given");
+  if (auto refusal = refuse_if_protected(*lab.resource)) return *refusal;
   for (const std::string& seat : seats) {
     if (std::ranges::count(lab.instances, seat, &Instance::seat) > 0) continue;
     return no_seat(*lab.resource, seat);
@@ -73,7 +75,8 @@ Verdict decide_reset(const ClusterState& cluster, const DesiredResource& lab,
     }
     ChangeRow& row = *accepted.add_changes() = change_row(instance.name.value, ChangeKind::reset);
     row.add_effects(decision.text);
-    verdict.changes.push_back(store_disk_record(decision.record));
+    if (dry_run) row.add_effects(data.describe(instance));
+    if (!dry_run) verdict.changes.push_back(store_disk_record(decision.record));
   }
   verdict.response.body = to_json(accepted);
   return verdict;
@@ -171,16 +174,18 @@ void list_seats(const Call& call, Leader& leader) {
 // The request is stored in the disk records, so that the next leader continues it.
 void reset_seats(const Call& call, Leader&, const SeatResetRequest& request) {
   const std::set<std::string> seats(request.seats().begin(), request.seats().end());
-  const auto prepare = [call, seats](Leader& leader) -> Decide {
+  const auto prepare = [call, seats, dry_run = request.dry_run()](Leader& leader) -> Decide {
     const DesiredResource* found = find_lab(call, leader);
     if (found == nullptr) return nullptr;
-    return [lab = *found, cluster = leader.cluster(), seats](const election::Catalog&) {
-      return decide_reset(cluster, lab, seats);
+    return [lab = *found, cluster = leader.cluster(), seats, dry_run,
+            now = leader.wall_seconds()](const election::Catalog& catalog) {
+      return decide_reset(cluster, lab, seats, {cluster, read_backup_records(catalog), now},
+                          dry_run);
     };
   };
   const std::string message =
       call.target.name + ": resetting the seats of " + manifests::join(seats, ", ");
-  decide_in_child(with_disk_event(call, call.target.name, message),
+  decide_in_child(request.dry_run() ? call : with_disk_event(call, call.target.name, message),
                   {Lane::change, call.executor.now() + planning_limit, prepare});
 }
 

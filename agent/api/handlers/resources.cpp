@@ -6,6 +6,8 @@
 
 #include "agent/api/access/scope.hpp"
 #include "agent/api/child.hpp"
+#include "agent/api/deletion/review.hpp"
+#include "agent/api/deletion/undo.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/cost.hpp"
 #include "agent/api/manifests/record.hpp"
@@ -13,6 +15,7 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/revisions.hpp"
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
@@ -83,7 +86,29 @@ void add_preview(const DesiredResource& before, const DesiredResource& after,
   row.set_before(std::to_string(before.resource->revision));
   append(*row.mutable_details(), found.details);
   append(*row.mutable_effects(), found.effects);
-  row.set_removes_disks(found.removes_disks);
+  if (found.is_disruptive) row.set_disruptive(true);
+}
+
+// Completes the row of a deletion, and adds what an undelete needs to `changes`. Returns the
+// response that refuses the deletion, or none.
+std::optional<ApiResponse> review_deletion(const Call& call, Leader& leader,
+                                           const DesiredResource& stored, ChangeRow& row,
+                                           std::vector<election::CatalogChange>& changes) {
+  const std::string& name = call.target.name;
+  if (call.target.purge && !call.request.identity.resources.empty())
+    return failure(403, "a limited token may not purge " + name, "delete it without purge");
+  if (call.target.planned && *call.target.planned != std::to_string(stored.resource->revision))
+    return refused(name + " has changed since it was read; nothing was changed", {},
+                   "see: agentctl history " + name);
+  const ClusterState cluster = leader.cluster();
+  const DeletionOrder order{call.request.user, leader.wall_seconds(),
+                            leader.upcoming_incarnation()};
+  const DataReview data(cluster, leader.backups().records(), order.now);
+  if (auto refusal = data.review(stored, nullptr, call.request.identity, row)) return refusal;
+  if (call.target.purge) return std::nullopt;
+  if (auto record = record_deletion(stored, order, cluster, call.cluster.committed(), row))
+    changes.push_back(std::move(*record));
+  return std::nullopt;
 }
 
 // Nothing is expanded or planned, so that even the most costly resource can be stopped and deleted.
@@ -105,8 +130,9 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   }
   Resource resource = *found->resource;
   if (resource.ensure == Ensure::absent && wanted != Ensure::absent) {
-    return call.answer(refused(resource.name.value + " is being deleted", {},
-                               "wait until the deletion has finished, then apply its manifest"));
+    return call.answer(
+        refused(resource.name.value + " is being deleted", {},
+                "to bring it back with its data, run: agentctl undelete " + name.value));
   }
   const std::string expired = describe_expiry(resource, leader.wall_seconds());
   if (wanted == Ensure::running && !expired.empty()) {
@@ -122,7 +148,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     starting.insert(instance.name);
     changes.push_back({instance_stop_key(instance.name), std::nullopt});
   }
-  const bool is_same = resource.ensure == wanted && !would_start;
+  const bool is_same =
+      resource.ensure == wanted && !would_start && (resource.purge || !call.target.purge);
   if (is_same && starting.empty())
     return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
   if (wanted == Ensure::running && !leader.desired().maintenance().drained.empty()) {
@@ -133,6 +160,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return write_changes(call, std::move(changes),
                          accepted_answer(name.value, ChangeKind::changed));
   resource.ensure = wanted;
+  resource.purge = call.target.purge;
   if (wanted == Ensure::absent && call.cluster.committed().entries.contains(manifest_key(name)))
     changes.push_back({manifest_key(name), std::nullopt});
   if (!resource.imported_from.empty()) {
@@ -140,8 +168,12 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
         reconciler::find_unchecked_original(*found->resource, resource, leader.cluster());
     if (!why.empty()) return call.answer(refused(why, {}));
   }
-  const ApplyAnswer accepted = accepted_answer(
+  ApplyAnswer accepted = accepted_answer(
       name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
+  if (wanted == Ensure::absent) {
+    if (auto refusal = review_deletion(call, leader, *found, *accepted.mutable_changes(0), changes))
+      return call.answer(*refusal);
+  }
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
@@ -163,6 +195,8 @@ struct Scaling {
   std::vector<election::CatalogChange> settlement;
   std::string user, time;
   bool measures_cost;
+  Identity client;
+  std::int64_t now;  // Seconds since 1970.
 
   Verdict operator()(const election::Catalog& catalog) const {
     const Resource& before = *stored.resource;
@@ -195,7 +229,20 @@ struct Scaling {
                             format_duration(policy.scale_in_delay) +
                             ". To keep a number, set min and max to it in the manifest");
     }
-    if (request.dry_run()) add_preview(stored, after, cluster, *accepted.mutable_changes(0));
+    ChangeRow& row = *accepted.mutable_changes(0);
+    if (request.dry_run()) add_preview(stored, after, cluster, row);
+    const BackupRecords backups = read_backup_records(catalog);
+    auto refusal = DataReview(cluster, backups, now).review(stored, &after, client, row);
+    if (!refusal && request.unconfirmed()) refusal = refuse_unconfirmed({row});
+    if (refusal) return *refusal;
+    if (row.has_undo()) {
+      row.set_undo("agentctl scale " + name.value);
+      for (const auto& [role, spec] : before.roles) {
+        if (wanted_count(resource, role) < wanted_count(before, role))
+          *row.mutable_undo() +=
+              " " + role.value + "=" + std::to_string(wanted_count(before, role));
+      }
+    }
     Verdict verdict(ApiResponse{200, to_json(accepted)});
     if (same || request.dry_run()) return verdict;
     verdict.changes = settlement;
@@ -226,11 +273,28 @@ void delete_resource(const Call& call, Leader& leader) { set_ensure(call, leader
 
 void plan_deletion(const Call& call, Leader&) {
   const auto prepare = [call](Leader& leader) -> Decide {
+    const ResourceName name{call.target.name};
+    if (!leader.desired().find_declared(name) &&
+        std::ranges::count(leader.kept_after_recovery(), name, &Kept::resource) > 0) {
+      PlanView view;
+      ChangeRow& row = *view.add_changes() = change_row(name.value, ChangeKind::removed);
+      row.add_effects("The VMs from before the recovery will be removed, and their disks retained");
+      call.reply(view);
+      return nullptr;
+    }
     const DesiredResource* found = find_resource(call, leader);
     if (found == nullptr) return nullptr;
-    return [stored = *found, cluster = leader.cluster()](const election::Catalog&) {
+    ChangeRow reviewed;
+    std::vector<election::CatalogChange> unused;
+    if (auto refusal = review_deletion(call, leader, *found, reviewed, unused)) {
+      call.answer(*refusal);
+      return nullptr;
+    }
+    return [stored = *found, cluster = leader.cluster(), purge = call.target.purge,
+            reviewed](const election::Catalog&) {
       Resource resource = *stored.resource;
       resource.ensure = Ensure::absent;
+      resource.purge = purge;
       PlanView view;
       ChangeRow& row = *view.add_changes() = change_row(resource.name.value, ChangeKind::removed);
       const DesiredResource deleted =
@@ -239,6 +303,7 @@ void plan_deletion(const Call& call, Leader&) {
                                         stored.outputs, cluster.disk_records)
               : expand_changed(stored, resource);
       add_preview(stored, deleted, cluster, row);
+      row.MergeFrom(reviewed);
       return ApiResponse{200, to_json(view)};
     };
   };
@@ -249,10 +314,15 @@ void scale_resource(const Call& call, Leader&, const ScaleRequest& request) {
   const auto prepare = [call, request](Leader& leader) -> Decide {
     const DesiredResource* found = find_resource(call, leader);
     if (found == nullptr) return nullptr;
-    return Scaling{request,           *found,
-                   leader.cluster(),  leader.desired().settlement_changes(found->resource->name),
-                   call.request.user, wall_clock(),
-                   call.may_fork};
+    return Scaling{request,
+                   *found,
+                   leader.cluster(),
+                   leader.desired().settlement_changes(found->resource->name),
+                   call.request.user,
+                   wall_clock(),
+                   call.may_fork,
+                   call.request.identity,
+                   leader.wall_seconds()};
   };
   decide_in_child(call, {Lane::change, call.executor.now() + planning_limit, prepare});
 }

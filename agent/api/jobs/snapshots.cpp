@@ -2,8 +2,10 @@
 #include <algorithm>
 #include <variant>
 
+#include "agent/api/deletion/review.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/ascii.hpp"
@@ -187,7 +189,7 @@ void preview_rollback(const SnapshotRows& rows, const jobs::Job& job, const jobs
 std::variant<SnapshotAnswer, ApiResponse> examine_target(const ClusterState& cluster,
                                                          const jobs::Job& job,
                                                          const jobs::Snapshot& target,
-                                                         bool dry_run) {
+                                                         const DataReview& data, bool dry_run) {
   const SnapshotRows rows(cluster);
   SnapshotAnswer answer;
   *answer.mutable_snapshot() = rows.describe(target);
@@ -204,6 +206,16 @@ std::variant<SnapshotAnswer, ApiResponse> examine_target(const ClusterState& clu
                        answer.snapshot().created_at() + " will be deleted permanently");
     warn_of_pauses(cluster, job, answer);
   }
+  const DesiredResource* desired = dry_run ? find_declared(cluster, target.resource()) : nullptr;
+  std::vector<std::string> lines;
+  for (const std::string& name : target.instances()) {
+    const Instance* instance = desired ? find_instance(*desired, name) : nullptr;
+    if (instance && instance->stateful && includes_instance(job, name))
+      lines.push_back(name +
+                      " has: " + describe_disk_sizes(cluster, *instance, list_disks_of(*instance)) +
+                      "; " + data.describe_backup(instance->name));
+  }
+  for (const std::string& line : abridge_warnings(lines)) *answer.mutable_message() += "\n" + line;
   return answer;
 }
 
@@ -215,8 +227,9 @@ void submit_for_target(const Call& call, Leader& leader, jobs::Job job,
   const auto found = std::make_shared<std::variant<SnapshotAnswer, ApiResponse>>();
   compute_aside(
       call, leader, Lane::change, call.executor.now() + planning_limit,
-      [found, cluster = leader.cluster(), job, target, dry_run] {
-        *found = examine_target(cluster, job, target, dry_run);
+      [found, cluster = leader.cluster(), job, target, dry_run,
+       backups = leader.backups().records(), now = leader.wall_seconds()] {
+        *found = examine_target(cluster, job, target, {cluster, backups, now}, dry_run);
       },
       [found, call, job, dry_run](Leader& still) {
         if (const auto* refusal = std::get_if<ApiResponse>(&*found)) return call.answer(*refusal);
@@ -282,6 +295,8 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
   auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_ROLLBACK, request.instance());
   const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
   if (target == nullptr) return;
+  if (auto refusal = refuse_if_protected(*leader.desired().find({call.target.name})->resource))
+    return call.answer(*refusal);
   // The snapshot of one instance gives no reason to stop the others.
   if (job->only_instance().empty()) job->set_only_instance(target->only_instance());
   if (!request.no_undo())

@@ -90,10 +90,6 @@ void delete_manifest(const Call& call, Leader& leader) {
   // The undeclared VMs that a recovery has kept are deleted only by `agentctl delete`.
   // (rule 22: bootstrap and recovery)
   if (found == nullptr || !has_manifest(*found->resource)) return call.answer(no_manifest(name));
-  if (call.target.planned && *call.target.planned != std::to_string(found->resource->revision)) {
-    return call.answer(refused(name + " has changed since it was read; nothing was changed", {},
-                               "see: agentctl history " + name));
-  }
   delete_resource(call, leader);
 }
 

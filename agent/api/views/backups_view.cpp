@@ -12,12 +12,6 @@
 namespace cierzo::api {
 namespace {
 
-std::string describe_age(double seconds) {
-  const auto whole = static_cast<std::int64_t>(seconds);
-  if (whole >= 3 * 86400) return std::to_string(whole / 86400) + " days old";
-  return format_duration(std::chrono::seconds(whole)) + " old";
-}
-
 std::string describe_summary(const BackupSummary& summary, bool unfrozen,
                              const std::string& times) {
   std::vector<std::string> parts;
@@ -123,6 +117,12 @@ std::string missing_repository(const BackupRecords& records, const Resource& res
   return resource.name.value + " is not backed up, because there is no repository " +
          policy->repository + "; add it with: agentctl backup repo add " + policy->repository +
          " URL";
+}
+
+std::string describe_age(double seconds) {
+  const auto whole = static_cast<std::int64_t>(seconds);
+  if (whole >= 3 * 86400) return std::to_string(whole / 86400) + " days old";
+  return format_duration(std::chrono::seconds(whole)) + " old";
 }
 
 }  // namespace cierzo::api

@@ -19,4 +19,7 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
 [[nodiscard]] std::string missing_repository(const BackupRecords& records,
                                              const Resource& resource);
 
+// Returns "3 h old" or "5 days old".
+[[nodiscard]] std::string describe_age(double seconds);
+
 }  // namespace cierzo::api

@@ -1,0 +1,118 @@
+#include "agent/api/deletion/review.hpp"
+
+#include <algorithm>
+
+#include "agent/api/views/backups_view.hpp"
+#include "resources/common/text.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::size_t shown_losses_max = 20;
+// Deletions without disks take space only in the catalog.
+constexpr std::size_t deletions_by_token_max = 10;
+
+// No rollback exchanges disks of different kinds, so that change has no such command.
+std::string command_to_roll_back(const Resource& before, const std::vector<DataLoss>& losses) {
+  const auto has = [&](DataLoss::Cause cause) {
+    return std::ranges::count(losses, cause, &DataLoss::cause) > 0;
+  };
+  if (has(DataLoss::Cause::new_kind)) return {};
+  return "agentctl rollback " + before.name.value + " --to " + std::to_string(before.revision) +
+         (has(DataLoss::Cause::new_image) ? " --new-disks" : "");
+}
+
+}  // namespace
+
+std::optional<ApiResponse> refuse_if_protected(const Resource& resource,
+                                               const std::vector<std::string>& effects) {
+  if (!resource.is_protected) return std::nullopt;
+  const std::string& name = resource.name.value;
+  return refused(
+      name + " is protected, so its data cannot be deleted or replaced; nothing was changed",
+      effects,
+      name + " is protected until a separate change ends that: agentctl set " + name +
+          " protected=false");
+}
+
+std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows) {
+  std::vector<std::string> effects;
+  for (const ChangeRow& row : rows) {
+    if (!row.removes_disks()) continue;
+    for (const std::string& effect : row.effects()) effects.push_back(row.name() + ": " + effect);
+  }
+  if (effects.empty()) return std::nullopt;
+  return refused("confirmation is required to give up data; nothing was changed", effects,
+                 "to confirm, run it again with --yes");
+}
+
+std::string DataReview::describe_backup(const InstanceName& instance) const {
+  std::int64_t newest = 0;
+  bool is_of_current_disks = false;
+  for (const auto& [resource, history] : backups_.histories) {
+    for (const backup::History::Saved& saved : history.saved()) {
+      if (saved.instance() != instance.value || saved.at() <= newest) continue;
+      newest = saved.at();
+      is_of_current_disks = !history.lineage().empty();
+    }
+  }
+  if (newest == 0) return "it has no backup";
+  return "its newest backup is " +
+         describe_age(static_cast<double>(std::max<std::int64_t>(now_ - newest, 0))) +
+         (is_of_current_disks ? "" : ", and is of disks that have since been deleted or replaced");
+}
+
+std::string DataReview::describe(const Instance& instance, const DiskNames& disks) const {
+  return instance.name.value + " gives up: " + describe_disk_sizes(cluster_, instance, disks) +
+         "; " + describe_backup(instance.name);
+}
+
+bool DataReview::exceeds_token_quota(const DesiredResource& desired) const {
+  const auto deletions = find_deletions(cluster_, desired.resource->name);
+  auto vms = list_all_vms(*desired.resource);
+  for (const Deletion* deletion : deletions) vms.merge(list_all_vms(deletion->resource));
+  std::set<std::string> retained;
+  for (const HostView& host : cluster_.hosts) {
+    for (const RetainedDisk& disk : host.retained) {
+      if (disk.stateful && !disk.spare && vms.contains(disk.instance)) retained.insert(disk.id);
+    }
+  }
+  const auto stateful =
+      static_cast<std::size_t>(std::ranges::count(desired.instances, true, &Instance::stateful));
+  return deletions.size() >= deletions_by_token_max ||
+         retained.size() >= retained_by_token_max * std::max<std::size_t>(stateful, 1);
+}
+
+std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
+                                              const DesiredResource* after, const Identity& client,
+                                              ChangeRow& row) const {
+  const Resource& stored = *before.resource;
+  const std::vector<DataLoss> losses = find_data_losses(before, after, cluster_);
+  if (stored.ensure == Ensure::absent || (after && losses.empty())) return std::nullopt;
+  std::vector<std::string> effects;
+  for (const DataLoss& loss : losses) {
+    if (effects.size() == shown_losses_max) {
+      effects.push_back("and the disks of " + counted(losses.size() - effects.size(), "more VM"));
+      break;
+    }
+    effects.push_back(
+        (loss.cause == DataLoss::Cause::unguarded ? "in a failover or a repair, " : "") +
+        describe(*loss.instance, loss.disks));
+  }
+  if (auto refusal = refuse_if_protected(stored, effects)) return refusal;
+  if (!client.resources.empty() && can_undo_deletion(before) && exceeds_token_quota(before)) {
+    return failure(
+        403,
+        stored.name.value +
+            " has as many retained disks as a limited token may leave; nothing was changed",
+        "wait until they expire, or ask an administrator to purge them; see: agentctl disk list");
+  }
+  row.set_removes_disks(true);
+  for (const std::string& effect : effects) row.add_effects(effect);
+  if (const std::string undo = command_to_roll_back(stored, losses); after && !undo.empty())
+    row.set_undo(undo);
+  return std::nullopt;
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,38 @@
+// Finds the data that a change of a resource gives up. The confirmation, `protected` and the quota
+// of limited tokens all follow from this. Pure. (docs/design/DELETION.md)
+#pragma once
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+// The names of disks of one instance: its volumes, and the empty name for its root disk.
+using DiskNames = std::set<std::string>;
+[[nodiscard]] DiskNames list_disks_of(const Instance& instance);
+
+struct DataLoss {
+  enum class Cause {
+    removed,    // The instance or these volumes are no longer declared.
+    new_image,  // The instance gets a new root disk, and perhaps loses volumes too.
+    new_kind,   // The instance gets another kind of disk.
+    unguarded,  // A failover may replace these disks from now on.
+  };
+  const Instance* instance = nullptr;  // Points into the resource before the change.
+  DiskNames disks;
+  Cause cause = Cause::removed;
+};
+
+// Returns at most one loss for each stateful instance that may have data. `after` is null for a
+// deletion.
+[[nodiscard]] std::vector<DataLoss> find_data_losses(const DesiredResource& before,
+                                                     const DesiredResource* after,
+                                                     const ClusterState& cluster);
+
+// Returns "root disk (20 GiB), volume data (50 GiB)".
+[[nodiscard]] std::string describe_disk_sizes(const ClusterState& cluster, const Instance& instance,
+                                              const DiskNames& disks);
+
+}  // namespace cierzo
