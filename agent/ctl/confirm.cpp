@@ -55,17 +55,29 @@ api::ApplyAnswer submit_declarations(const Context& context, const Declarations&
   throw *uncertain;
 }
 
-// Returns whether there was anything to show and to confirm.
+// Shows a harmful plan and asks. Returns false for a harmless one.
 bool confirm_changes(Context& context, const api::PlanView& plan) {
-  if (changes_nothing(plan.changes())) return false;
-  context.messages() << show_plan(plan) << std::flush;
-  const bool removes = std::ranges::any_of(plan.changes(), &api::ChangeRow::removes_disks);
-  require_confirmation(context, removes ? "Disks will be deleted permanently. Apply these changes?"
-                                        : "Apply these changes?");
-  return true;
+  return confirm_by_harm(context, harm_of(plan.changes()), show_plan(plan), "Apply these changes?");
 }
 
 }  // namespace
+
+Harm harm_of(const Changes& changes) {
+  if (std::ranges::any_of(changes, &api::ChangeRow::removes_disks)) return Harm::data_loss;
+  return std::ranges::any_of(changes, &api::ChangeRow::disruptive) ? Harm::disruption : Harm::none;
+}
+
+bool confirm_by_harm(Context& context, Harm harm, const std::string& effects,
+                     const std::string& question) {
+  if (harm == Harm::none || (harm == Harm::disruption && !context.interactive)) return false;
+  context.err << effects << std::flush;
+  if (!context.interactive) {
+    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
+                  "to confirm, run it again with --yes"};
+  }
+  require_confirmation(context, question);
+  return true;
+}
 
 Option new_disks_option(bool& new_disks) {
   return {"--new-disks", &new_disks,
@@ -83,11 +95,13 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
   if (!options.yes && !command.empty()) require_terminal(context, "", command);
   PendingImports imports(context, request);
   const bool asks = context.interactive && !options.yes;
+  request.unconfirmed = !options.yes && !asks;
   if (asks || options.snapshot || options.rehearsal.is_wanted) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     shown = asks && confirm_changes(context, view);
+    request.unconfirmed = !options.yes && harm_of(view.changes()) != Harm::data_loss;
     RehearsedImages images;
     if (options.rehearsal.is_wanted && !changes_nothing(view.changes()))
       images = rehearse_changes(context, options.rehearsal, request, view);
@@ -114,7 +128,7 @@ std::string consent_query(const ChangeOptions& options) {
 Stored store_planned(Context& context, const ChangeOptions& options, const api::PlanView& plan,
                      const std::string& method, const std::string& path,
                      const google::protobuf::Message& request) {
-  const bool shown = context.interactive && !options.yes && confirm_changes(context, plan);
+  const bool shown = !options.yes && confirm_changes(context, plan);
   const std::string revision = plan.changes().empty() ? "" : plan.changes(0).before();
   auto accepted = value_or_throw(ask_view<api::ApplyAnswer>(
       context, method, path + consent_query(options) + "&planned=" + revision,

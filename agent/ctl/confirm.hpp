@@ -1,17 +1,29 @@
-// The shared steps of apply, edit, set, rollback and catalog import. On a terminal, the changes are
-// shown and confirmed first. They are then stored atomically, unless a resource has changed since
-// it was shown.
+// The rule for confirmations, and the shared steps of apply, edit, set, rollback and catalog
+// import. Their changes are stored atomically, unless a resource has changed since it was shown.
 #pragma once
 
 #include <string>
 
 #include "agent/convergence/progress.hpp"
 #include "agent/ctl/backup/rehearsals.hpp"
+#include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/declarations.hpp"
 
 namespace cierzo::ctl {
+
+enum class Harm {
+  none,        // The command never asks.
+  disruption,  // The command asks on a terminal, and a script goes on.
+  data_loss,   // The command needs an answer or --yes.
+};
+[[nodiscard]] Harm harm_of(const Changes& changes);
+
+// Shows the effects and asks, if the harm calls for that. Returns whether it has asked. Throws
+// Declined, or Refusal if an answer is needed without a terminal. With --yes, do not call it.
+bool confirm_by_harm(Context& context, Harm harm, const std::string& effects,
+                     const std::string& question);
 
 struct ChangeOptions : WaitOptions {
   bool yes = false;            // Skips the confirmation.
@@ -32,7 +44,7 @@ struct Stored {
 
 // Stores the declarations and waits until they have converged. Returns the exit code. If `command`
 // is not empty, a change without a terminal needs --yes, and the refusal suggests these arguments:
-// "rollback --yes myweb".
+// "catalog import --yes FILE".
 int apply_declarations(Context& context, const ChangeOptions& options, Declarations request,
                        const std::string& command = {});
 

@@ -169,7 +169,7 @@ module PuppetX
                                'it with ensure => absent and delete_disks => true, or run: ' \
                                "agentctl delete #{@name}"
         end
-        @details = ['its VMs will be stopped and permanently deleted, including disks']
+        @details = ['its VMs will be stopped and deleted; stateful disks are retained']
         ['delete', '--yes', @name]
       end
 

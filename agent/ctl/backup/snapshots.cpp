@@ -35,9 +35,11 @@ void snapshot_before_changes(Context& context, const api::PlanView& plan, bool y
   for (const api::ChangeRow& row : plan.changes()) {
     if (row.before().empty() || row.change() == api::ChangeKind::unchanged) continue;
     if (row.ensure() == api::DesiredState::absent) {
-      throw Refusal{exit_failed,
-                    row.name() + " would be deleted with all of its snapshots; nothing was changed",
-                    "make a backup instead, and apply without --snapshot"};
+      throw Refusal{
+          exit_failed,
+          row.name() +
+              " would be deleted, so a snapshot would expire with its disks; nothing was changed",
+          "make a backup instead, and apply without --snapshot"};
     }
     changed.push_back(row.renamed_from().empty() ? row.name() : row.renamed_from());
   }

@@ -1,5 +1,5 @@
 // agentctl apply FILE...: validates manifests locally, sends them as one request and waits until
-// the cluster has converged. On a terminal it first shows the changes and asks for confirmation.
+// the cluster has converged. It first asks about a harmful change.
 //
 // agentctl apply --plan FILE: applies exactly what was planned, or nothing.
 
@@ -92,9 +92,8 @@ const Registration apply_subcommand({.name = "apply",
                                      .summary = "Create or update resources from manifests",
                                      .description = R"(
 Stores all manifests as one atomic change and waits until the resources have
-converged. On a terminal it shows the changes and asks first. Without a terminal
-it never asks, even for `ensure: absent`, which deletes disks. Use --keep-disks
-in unattended runs.
+converged. A change that gives up data, such as `ensure: absent`, needs
+confirmation or --yes. A change that restarts VMs asks only on a terminal.
 
 Disks grow while their VMs run, and so do memory and CPUs up to `vm_mem_max` and
 `vm_ncpu_max`. Other changes of a VM restart the VMs one at a time (rolling

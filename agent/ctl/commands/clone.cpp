@@ -37,7 +37,6 @@ int run_clone(Context& context, const CloneOptions& options) {
   const std::string text = show_changes(planned) + preview.message() + "\n";
   if (options.dry_run) return print_answer(context, preview, text);
   context.messages() << text << std::flush;
-  if (context.interactive && !options.yes) require_confirmation(context, "Clone it?");
   request.set_dry_run(false);
   auto answer = api_post<api::CloneAnswer>(context, path, request);
   // Another request may have taken an address since the plan.

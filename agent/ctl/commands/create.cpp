@@ -116,14 +116,12 @@ int run_create_vm(Context& context, const NewVmOptions& options) {
     throw Refusal{exit_failed, "~/.ssh has no public key to log in with; nothing was changed",
                   "make one with ssh-keygen, or name one with --ssh-key FILE"};
   }
-  const bool asks = context.interactive && !options.yes && !changes_nothing(preview.changes());
-  if (asks) {
-    context.messages() << plan << std::flush;
-    require_confirmation(context, "Create " + request.name() + "?");
-  }
+  const bool shows_plan =
+      context.interactive && !options.yes && !changes_nothing(preview.changes());
+  if (shows_plan) context.messages() << plan << std::flush;
   if (imports) import_image(context, options.image);
   api::NewVmAnswer vm = submit_vm(context, request, false);
-  if (!asks) {
+  if (!shows_plan) {
     api::ApplyAnswer stored;
     *stored.mutable_changes() = vm.changes();
     *stored.mutable_warnings() = vm.warnings();

@@ -5,6 +5,7 @@
 #include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/format.hpp"
 
+#include "agent/ctl/commands/disk.hpp"
 #include "agent/ctl/wait.hpp"
 #include "resources/model/reason.hpp"
 
@@ -14,6 +15,7 @@ namespace {
 struct DiskOptions : WaitOptions {
   std::string instance, id;
   bool all = false, yes = false, dry_run = false, force = false;
+  bool by_resource = false;  // `instance` may name a resource, even a deleted one.
 };
 
 // Returns the retained disks that the command line selects, newest first.
@@ -25,10 +27,15 @@ api::DisksView select_disks(const Context& context, const DiskOptions& options,
   };
   auto view = api_get<api::DisksView>(context, "/v1/disks");
   erase_rows(*view.mutable_disks(), [&](const api::DiskRow& disk) {
-    return is_other(disk) || (!options.id.empty() && disk.id() != options.id);
+    const bool is_of_resource =
+        !options.instance.empty() && options.by_resource && disk.resource() == options.instance;
+    return (is_other(disk) && !is_of_resource) || (!options.id.empty() && disk.id() != options.id);
   });
   erase_rows(*view.mutable_replicated(), is_other);
   erase_rows(*view.mutable_replicas(), is_other);
+  erase_rows(*view.mutable_deletions(), [&](const api::DeletionRow& deletion) {
+    return !instances.empty() && deletion.name() != options.instance;
+  });
   return view;
 }
 
@@ -59,9 +66,7 @@ api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& out
   answer.set_outcome(api::ApplyOutcome::accepted);
   for (const api::DiskRow& disk : view.disks()) {
     add_change(answer, disk.instance(), api::ChangeKind::purged,
-               std::string(disk.stateful() ? "stateful " : "") + "disk " + disk.id() + " of " +
-                   disk.instance() + " on " + disk.host() + " " + outcome + " (" +
-                   size_text(disk.bytes()) + ")");
+               describe_retained_disk(disk, outcome));
   }
   return answer;
 }
@@ -210,11 +215,14 @@ DiskOptions for_single_instance(const Context& context, DiskOptions options) {
   return options;
 }
 
-int run_disk_list(Context& context, const DiskOptions& options) {
+int run_disk_list(Context& context, const DiskOptions& given) {
+  DiskOptions options = given;
+  options.by_resource = true;
   const api::DisksView view =
       select_disks(context, options, look_up_instances(context, options.instance));
   print_warnings(context, view.warnings());
-  const bool none = view.disks().empty() && view.replicated().empty() && view.replicas().empty();
+  const bool none = view.disks().empty() && view.replicated().empty() && view.replicas().empty() &&
+                    view.deletions().empty();
   return print_answer(context, view, none ? nothing_found(options) : show_disks(view));
 }
 
@@ -298,21 +306,7 @@ int run_disk_purge(Context& context, const DiskOptions& options) {
   const api::ApplyAnswer preview = purge_answer(view, "will be deleted");
   if (options.dry_run) return print_effects(context, options, preview);
   confirm(context, options, preview, question);
-  std::vector<std::string> errors;
-  for (const api::DiskRow& disk : view.disks()) {
-    try {
-      post(context, "purge", disk.instance(), disk.id(), false);
-    } catch (const Refusal& refusal) {
-      errors.push_back(disk.instance() + ": " + refusal.message);
-    }
-  }
-  if (!errors.empty()) {
-    throw Refusal{exit_failed,
-                  std::to_string(errors.size()) + " of " + counted(view.disks().size(), "disk") +
-                      " could not be deleted",
-                  "see: agentctl disk list", errors};
-  }
-  return print_effects(context, options, purge_answer(view, "was deleted"));
+  return print_effects(context, options, purge_disks(context, view));
 }
 
 int run_disk_abandon(Context& context, const DiskOptions& given) {
@@ -424,4 +418,23 @@ over. Needs confirmation.
                                            declare_disk_abandon, run_disk_abandon);
 
 }  // namespace
+
+api::ApplyAnswer purge_disks(const Context& context, const api::DisksView& view) {
+  std::vector<std::string> errors;
+  for (const api::DiskRow& disk : view.disks()) {
+    try {
+      post(context, "purge", disk.instance(), disk.id(), false);
+    } catch (const Refusal& refusal) {
+      errors.push_back(disk.instance() + ": " + refusal.message);
+    }
+  }
+  if (!errors.empty()) {
+    throw Refusal{exit_failed,
+                  std::to_string(errors.size()) + " of " + counted(view.disks().size(), "disk") +
+                      " could not be deleted",
+                  "see: agentctl disk list", errors};
+  }
+  return purge_answer(view, "was deleted");
+}
+
 }  // namespace cierzo::ctl

@@ -113,16 +113,17 @@ void await_reset(Context& context, const SeatResetOptions& options,
 
 int run_lab_reset(Context& context, const SeatResetOptions& options) {
   const std::string seats = manifests::join(options.seats, " ", quote_argument);
-  if (!options.yes) {
-    require_terminal(context, " to replace disks",
-                     "lab reset --yes " + quote_argument(options.name) + " " + seats);
-    require_confirmation(context,
-                         "Restart " + seats + " on new disks? The old disks are retained.");
-  }
-  auto before = rows_of_reset(api_get<api::StatusView>(context, "/v1/status"), options);
+  const std::string path = resource_path(options.name) + "/reset";
   api::SeatResetRequest request;
   api::append(*request.mutable_seats(), options.seats);
-  const auto answer = api_post(context, resource_path(options.name) + "/reset", request);
+  if (!options.yes) {
+    request.set_dry_run(true);
+    confirm_by_harm(context, Harm::data_loss, show_changes(api_post(context, path, request)),
+                    "Restart " + seats + " on new disks?");
+    request.clear_dry_run();
+  }
+  auto before = rows_of_reset(api_get<api::StatusView>(context, "/v1/status"), options);
+  const auto answer = api_post(context, path, request);
   context.messages() << show_changes(answer) << std::flush;
   if (before.empty())
     context.messages() << "stored; the seats run on new disks once the lab is started\n";

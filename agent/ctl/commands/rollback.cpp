@@ -16,11 +16,7 @@ int run_rollback(Context& context, const RollbackOptions& options) {
   request.rollback[whole_resource(context, options.name)] = options.revision;
   request.new_disks = options.new_disks;
   request.allow_restart = options.allow_restart;
-  std::string command = "rollback --yes " + quote_argument(options.name);
-  if (options.revision != 0) command += " --to " + std::to_string(options.revision);
-  if (options.new_disks) command += " --new-disks";
-  if (options.allow_restart) command += " --allow-restart";
-  return apply_declarations(context, options, std::move(request), command);
+  return apply_declarations(context, options, std::move(request));
 }
 
 std::vector<Option> declare_rollback(RollbackOptions& options) {
@@ -37,8 +33,9 @@ std::vector<Option> declare_rollback(RollbackOptions& options) {
 const Registration rollback_subcommand({.name = "rollback",
                                         .summary = "Return a resource to an earlier revision",
                                         .description = R"(
-Applies that revision with the current secrets. It does not roll back data, and
-a deleted resource returns with empty disks. Needs confirmation.
+Applies that revision with the current secrets. Removed VMs and volumes return
+with their retained disks, and no other data is rolled back. For a deleted
+resource, use `agentctl undelete`. It asks like `agentctl apply`.
 )",
                                         .examples = {"agentctl rollback myweb --to 3"}},
                                        declare_rollback, run_rollback);

@@ -1,9 +1,8 @@
 // agentctl scale NAME ROLE=N...: changes the number of instances of a role. The number is stored
 // separately from the manifest.
-#include <fmt/core.h>
-
 #include <optional>
 
+#include "agent/ctl/confirm.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 #include "manifests/number.hpp"
@@ -25,20 +24,6 @@ std::optional<std::pair<std::string, std::int32_t>> parse_count(const std::strin
   return std::pair{text.substr(0, equals), *number};
 }
 
-// Returns "server: 4 -> 2" for each role that is scaled in.
-std::string describe_scale_in(const api::StatusView& status, const std::string& name,
-                              const api::ScaleRequest& request) {
-  const api::ResourceRow* resource = find_named(status.resources(), name);
-  if (!resource) return {};
-  std::vector<std::string> parts;
-  for (const api::ScaleRow& role : resource->scale()) {
-    const auto wanted = request.roles().find(role.role());
-    if (wanted == request.roles().end() || wanted->second >= role.desired()) continue;
-    parts.push_back(fmt::format("{}: {} -> {}", role.role(), role.desired(), wanted->second));
-  }
-  return join(parts, ", ");
-}
-
 int run_scale(Context& context, const ScaleOptions& options) {
   api::ScaleRequest request;
   std::vector<std::string> errors;
@@ -53,14 +38,16 @@ int run_scale(Context& context, const ScaleOptions& options) {
   if (!errors.empty()) {
     throw Refusal{exit_usage, "nothing was changed", {}, errors};
   }
+  const std::string path = resource_path(options.name) + "/scale";
   if (context.interactive && !options.yes) {
-    const std::string less =
-        describe_scale_in(api_get<api::StatusView>(context, "/v1/status"), options.name, request);
-    const std::string question =
-        less + ": surplus VMs will be stopped and their disks retained. Scale in?";
-    if (!less.empty()) require_confirmation(context, question);
+    request.set_dry_run(true);
+    const auto preview = api_post(context, path, request);
+    confirm_by_harm(context, harm_of(preview.changes()), show_changes(preview), "Scale in?");
+    request.set_dry_run(false);
+  } else if (!options.yes) {
+    request.set_unconfirmed(true);
   }
-  const auto accepted = api_post(context, resource_path(options.name) + "/scale", request);
+  const auto accepted = api_post(context, path, request);
   const bool is_stopped =
       !accepted.changes().empty() && accepted.changes(0).ensure() == api::DesiredState::stopped;
   return finish_change(context, options, accepted,
@@ -77,9 +64,10 @@ const Registration scale_subcommand({.name = "scale",
                                      .summary = "Change the number of instances of a role",
                                      .description = R"(
 The maximum is the number of addresses of the role. Surplus VMs are drained and
-stopped, and their disks are retained; on a terminal this asks first. The number
-overrides the manifest until its `count` changes. For an autoscaled role, the
-number must be from `min` to `max`, and the policy continues from it.
+stopped, and their disks are retained. That asks on a terminal, and needs
+confirmation or --yes for stateful VMs. The number overrides the manifest until
+its `count` changes. For an autoscaled role, the number must be from `min` to
+`max`, and the policy continues from it.
 )",
                                      .examples = {"agentctl scale myweb server=4"}},
                                     declare_scale, run_scale);

@@ -74,8 +74,8 @@ const Registration set_settings_subcommand(
     {.name = "set",
      .summary = "Change memory, CPUs, disks or other settings",
      .description = R"(
-Changes the stored manifest, and applies it. On a terminal it shows the plan and
-asks first. It refuses if the resource has changed in the meantime.
+Changes the stored manifest, and applies it. It asks like `agentctl apply`, and
+refuses if the resource has changed in the meantime.
 
 A key is a path in the manifest that `agentctl get` prints. It needs no role if
 the resource has only one. Lists count from 0, and the next number adds an

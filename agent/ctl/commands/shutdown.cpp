@@ -5,6 +5,7 @@
 #include <climits>
 #include <map>
 
+#include "agent/ctl/confirm.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 
@@ -130,10 +131,12 @@ next boot, or after `agentctl host undrain`.
     declare_host_shutdown, run_host_shutdown);
 
 struct ClusterShutdownOptions : WaitOptions {
-  bool cancel = false;
+  bool cancel = false, yes = false;
 };
 
 int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options) {
+  if (!options.cancel && !options.yes)
+    confirm_by_harm(context, Harm::disruption, {}, "Stop every resource of the cluster?");
   api::ClusterShutdownRequest request;
   request.set_cancel(options.cancel);
   const auto accepted =
@@ -149,7 +152,7 @@ int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options
 
 std::vector<Option> declare_cluster_shutdown(ClusterShutdownOptions& options) {
   return {Option("--cancel", &options.cancel, "Start the resources again without a reboot"),
-          no_wait_option(options), timeout_option(options)};
+          yes_option(options.yes), no_wait_option(options), timeout_option(options)};
 }
 
 const Registration cluster_shutdown_subcommand(
@@ -157,7 +160,7 @@ const Registration cluster_shutdown_subcommand(
      .summary = "Stop all resources before the hosts are powered off",
      .description = R"(
 Stops every resource, dependent roles first, and migrates nothing. It also works
-in maintenance mode, and asks no question, so that a UPS script can run it.
+in maintenance mode. It asks only on a terminal, so a UPS script can run it.
 
 Power the hosts off afterward, in any order. The resources that were running
 start again by themselves when the hosts have booted.

@@ -58,6 +58,7 @@ std::string show_rows(const Changes& changes, bool is_plan) {
              problems::abbreviate_names({names.begin(), names.end()}) + "\n";
     }
     for (const std::string& effect : change.effects()) out += "  => " + effect + "\n";
+    if (change.has_undo()) out += "  to undo it, run: " + change.undo() + "\n";
   }
   return out;
 }
@@ -311,10 +312,31 @@ std::string show_replicated(const api::DisksView& view) {
   return table({{"INSTANCE"}, {"PRIMARY"}, {"REPLICA"}, {"STATE"}}, rows) + "\n";
 }
 
+std::string show_deletions(const api::DisksView& view) {
+  std::vector<Row> rows;
+  for (const api::DeletionRow& deletion : view.deletions()) {
+    rows.push_back({{deletion.name()},
+                    {std::to_string(deletion.id())},
+                    {size_text(deletion.bytes())},
+                    {deletion.deleted_at()},
+                    {or_dash(deletion.expires_at())},
+                    {deletion.user()}});
+  }
+  if (rows.empty()) return {};
+  return table({{"RESOURCE"}, {"ID"}, {"SIZE"}, {"DELETED"}, {"EXPIRES"}, {"BY"}}, rows) +
+         "to bring one back, run: agentctl undelete RESOURCE --id ID\n\n";
+}
+
 }  // namespace
 
+std::string describe_retained_disk(const api::DiskRow& disk, const std::string& outcome) {
+  return std::string(disk.stateful() ? "stateful " : "") + "disk " + disk.id() + " of " +
+         disk.instance() + " on " + disk.host() + " " + outcome + " (" + size_text(disk.bytes()) +
+         ")" + prefixed("; ", disk.backup());
+}
+
 std::string show_disks(const api::DisksView& view) {
-  const std::string replicated = show_replicated(view);
+  const std::string replicated = show_replicated(view) + show_deletions(view);
   if (view.disks().empty()) return replicated + "no disks are retained\n";
   std::vector<Row> rows;
   for (const api::DiskRow& disk : view.disks()) {

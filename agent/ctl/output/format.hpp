@@ -30,6 +30,9 @@ struct Style {
 [[nodiscard]] std::string show_drained_copies(const api::DrainView& view);
 [[nodiscard]] std::string show_rebalance(const api::RebalanceView& view);
 [[nodiscard]] std::string show_disks(const api::DisksView& view);
+// Returns "disk ID of INSTANCE on HOST `outcome` (SIZE)", and the age of the newest backup.
+[[nodiscard]] std::string describe_retained_disk(const api::DiskRow& disk,
+                                                 const std::string& outcome);
 [[nodiscard]] std::string show_images(const api::ImagesView& view);
 [[nodiscard]] std::string show_clouds(const api::CloudsView& view);
 [[nodiscard]] std::string show_plan(const api::PlanView& view);
