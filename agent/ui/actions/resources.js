@@ -98,10 +98,24 @@ export const resource_actions = {
     label: "Delete",
     danger: true,
     dialog: (name) => ({
-      preview: () => get(path`v1/plan/deletion/${name}`),
+      fields: checkbox("purge", "Erase the stateful disks now, instead of retaining them"),
+      preview: ({purge}) => get(path`v1/plan/deletion/${name}?purge=${purge}`),
       name: () => name,
-      run: (_, {changes}) =>
-        request("DELETE", path`v1/manifests/${name}?planned=${changes[0].before}`),
+      run: ({purge}, {changes}) =>
+        request("DELETE", path`v1/manifests/${name}?planned=${changes[0].before}&purge=${purge}`),
     })
+  },
+
+  undelete: {
+    label: "Undelete",
+    dialog(name, id) {
+      const send = (values, dry_run) =>
+        post(path`v1/resources/${name}/undelete`, {...values, id, dry_run});
+      return {
+        fields: checkbox("partial", "Go on although disks are missing"),
+        preview: (values) => send(values, true),
+        run: (values) => send(values, false),
+      };
+    }
   },
 };

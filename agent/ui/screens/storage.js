@@ -32,6 +32,13 @@ const draw_disks =
                }),
                warnings(answer.warnings)];
 
+const draw_deletions = ({deletions}) => table(deletions, "No deleted resources.", {
+  Resource: (row) => [row.name, make("small", {}, size(row.bytes))],
+  Deleted: (row) => [date(row.deleted_at), make("small", {}, "by " + row.user)],
+  Expires: (row) => row.expires_at && date(row.expires_at),
+  "": (row) => toolbar(action("undelete", row.name, row.id)),
+});
+
 const draw_images = ({images}) =>
   table([...new Set(images.map((row) => row.image))].map(
           (name) => images.filter((row) => row.image === name)),
@@ -62,7 +69,8 @@ export function storage_screen(view) {
               jobs, (rows) => job_table(rows.filter((job) => job.repository).slice(-jobs_shown)))),
     section("Repositories", action("add_repository"),
             polled("v1/backups/repositories", draw_repositories)),
-    snapshot_section(view), section("Retained disks", null, polled("v1/disks", draw_disks)),
+    snapshot_section(view), section("Deleted resources", null, polled("v1/disks", draw_deletions)),
+    section("Retained disks", null, polled("v1/disks", draw_disks)),
     section("Images", action("import_image"), polled("v1/images", draw_images))
   ];
 }
