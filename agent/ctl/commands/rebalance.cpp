@@ -1,5 +1,6 @@
 // agentctl rebalance: moves VMs to better hosts. It shows the moves and their cost, asks for
 // confirmation, and follows the job that makes them.
+#include "agent/ctl/confirm.hpp"
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
 
@@ -15,14 +16,6 @@ struct RebalanceOptions : WaitOptions {
 api::RebalanceView ask_rebalance(const Context& context,
                                  const api::RebalanceRequest& request = {}) {
   return api_post<api::RebalanceView>(context, "/v1/rebalance", request);
-}
-
-Refusal needs_yes(const Context& context, const api::RebalanceView& view) {
-  return {exit_failed,
-          counted(view.moves().size(), "VM") +
-              " would be moved; confirmation is required, but there is no terminal",
-          "to list the moves, run: agentctl rebalance --dry-run; to confirm, run: " +
-              command_hint(context, "rebalance --yes")};
 }
 
 std::string describe_remaining_moves(const api::RebalanceView& view) {
@@ -42,9 +35,11 @@ int run_rebalance(Context& context, const RebalanceOptions& options) {
     return print_answer(context, view, show_rebalance);
   if (!view.has_job()) {
     if (!options.yes && !view.moves().empty()) {
-      if (!context.interactive) throw needs_yes(context, view);
-      context.err << show_rebalance(view);
-      require_confirmation(context, "Move " + counted(view.moves().size(), "VM") + "?");
+      const bool keeps_snapshots = std::ranges::all_of(view.moves(), [](const api::MoveRow& move) {
+        return move.snapshots_left_behind().empty();
+      });
+      confirm_by_harm(context, keeps_snapshots ? Harm::disruption : Harm::data_loss,
+                      show_rebalance(view), "Move " + counted(view.moves().size(), "VM") + "?");
     }
     api::RebalanceRequest request;
     request.set_begin(true);
@@ -70,7 +65,8 @@ const Registration rebalance_subcommand(
      .description = R"(
 Moves one VM at a time, as `agentctl host drain` does, and fails if a VM
 does not reach a new host or does not become healthy. The moves are a job, which
-continues after Ctrl-C; `agentctl job cancel` ends it. Needs confirmation.
+continues after Ctrl-C; `agentctl job cancel` ends it. It asks on a terminal,
+and a script needs --yes only to leave snapshots behind.
 )",
      .examples = {"agentctl rebalance --dry-run"}},
     declare_rebalance, run_rebalance);

@@ -23,9 +23,9 @@ export function show_answer(
        ? [...lines.slice(0, steps_shown), `and ${lines.length - steps_shown} more`]
        : lines);
   return [
-    message && make("p", {}, message),
+    message && message.split("\n").map((line) => make("p", {}, line)),
     changes.map(
-      ({name, change, details, effects, disks, empty_after_failover = []}) =>
+      ({name, change, details, effects, disks, undo, empty_after_failover = []}) =>
         [make("p", {}, make("strong", {}, name),
               change === "unchanged" ? " is unchanged" : " will be " + words(change)),
          bullets([
@@ -36,7 +36,8 @@ export function show_answer(
                                                    "Would get an empty disk in a failover: " +
                                                      abridge(empty_after_failover).join(", "))]
                                            : []),
-           ...effects.map((effect) => make("strong", {}, effect))
+           ...effects.map((effect) => make("strong", {}, effect)),
+           ...(undo ? ["To undo it: " + undo] : [])
          ])]),
     warnings([...texts, ...labs.map(({problem}) => problem).filter(Boolean), ...abridge(stuck)]),
     summary && note(summary), bullets(abridge(steps))
