@@ -174,6 +174,7 @@ void describe(Table<RollBackDisk>& table) {
   table.add("pooled", &RollBackDisk::pooled);
   table.add("incarnation", &RollBackDisk::incarnation, required);
   table.add("takes_over", &RollBackDisk::takes_over);
+  table.add("mounted", &RollBackDisk::mounted);
 }
 
 void describe(Table<MoveDisk>& table) {

@@ -8,6 +8,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/scaling.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -37,8 +38,7 @@ std::string find_scale_command(const DesiredResource& target,
 
 std::string describe_volumes(const Instance& instance) {
   const Volumes volumes = declared_volumes(instance.volumes);
-  if (volumes.empty()) return "no volumes";
-  return (volumes.size() == 1 ? "only the volume " : "only the volumes ") +
+  return (volumes.size() == 1 ? "the volume " : "the volumes ") +
          manifests::join(volumes, ", ", [](const auto& volume) {
            const std::string& mount = volume.second.mount;
            return volume.first + (mount.empty() ? " without `mount`" : " at " + mount);
@@ -52,8 +52,9 @@ RestorePlan find_misfit(const Instance& was, const Instance& now) {
   const bool managed = storage_traits(now.disk).managed;
   if (managed != storage_traits(was.disk).managed)
     return {name + " has changed to or from `disk: shared` since the backup"};
-  const auto is_same = [](const auto& old, const auto& current) {
-    return old.first == current.first && old.second.mount == current.second.mount;
+  const auto is_still_declared = [&](const auto& old) {
+    const Volume* current = find_value(now.volumes, old.first);
+    return current && current->mount == old.second.mount;
   };
   const bool needs_old_image =
       managed && was.image != now.image && mounted_volumes(was.volumes).empty();
@@ -61,7 +62,7 @@ RestorePlan find_misfit(const Instance& was, const Instance& now) {
     return {name + " had UEFI or a TPM in the backup, but has neither now",
             "give it the earlier `firmware`, `tpm` and `vm_domain` in the manifest, apply that"};
   }
-  if (!std::ranges::equal(declared_volumes(was.volumes), declared_volumes(now.volumes), is_same)) {
+  if (!std::ranges::all_of(declared_volumes(was.volumes), is_still_declared)) {
     return {name + " has other volumes or mount points than in the backup",
             "give it " + describe_volumes(was) +
                 (needs_old_image ? " and the image " + was.image : "") +
@@ -106,6 +107,13 @@ std::vector<std::string> find_left_out(const DesiredResource& source, const Desi
 
 }  // namespace
 
+bool hides_restored_files(const Volume& later, const Volumes& restored, bool restores_root) {
+  if (later.mount.empty()) return false;
+  return restores_root || std::ranges::any_of(mounted_volumes(restored), [&](const auto& volume) {
+           return later.mount.starts_with(volume.second.mount + "/");
+         });
+}
+
 RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& target,
                          const std::vector<InstanceName>& saved, bool is_new, bool is_selection) {
   const Resource& resource = *target.resource;
@@ -125,7 +133,14 @@ RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& t
       return {"the backup has " + name.value + ", which is scaled in", "run `" + command + "`"};
     }
     if (RestorePlan misfit = find_misfit(*was, *now); !misfit.refusal.empty()) return misfit;
-    if (!storage_traits(now->disk).managed || was->image == now->image) continue;
+    const bool restores_root = !storage_traits(now->disk).managed || was->image == now->image;
+    for (const auto& [volume, declared] : declared_volumes(now->volumes)) {
+      if (was->volumes.contains(volume)) continue;
+      const bool hides = hides_restored_files(declared, was->volumes, restores_root);
+      if (!hides) plan.kept_volumes[name].insert(volume);
+      plan.left_out.push_back(describe_later_volume(*now, volume, "backup", hides));
+    }
+    if (restores_root) continue;
     plan.volumes_only.insert(name);
     plan.left_out.push_back("the root disk of " + name.value +
                             " is not restored, because its image has changed from " + was->image +

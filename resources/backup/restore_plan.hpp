@@ -1,5 +1,6 @@
 // Decides which disks of a backup replace those of a declared resource, and what is left out. Pure.
 #pragma once
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -15,7 +16,13 @@ struct RestorePlan {
   std::string remedy{};
   std::set<InstanceName> volumes_only{};  // They keep their root disks, which have another image.
   std::vector<std::string> left_out{};  // One sentence for each kind of disk that is not restored.
+  // The volumes that were added after the backup, and keep their data.
+  std::map<InstanceName, std::set<std::string>> kept_volumes{};
 };
+
+// True when a volume that the backup lacks is mounted over a directory of a restored disk.
+[[nodiscard]] bool hides_restored_files(const Volume& later, const Volumes& restored,
+                                        bool restores_root);
 
 // `source` is the declaration in the backup and `saved` are the instances whose disks it has, both
 // under the names of `target`. `is_new` says that `target` has no disks yet. With

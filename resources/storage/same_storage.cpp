@@ -99,4 +99,14 @@ const ExternalDisk* find_unreported_external_disk(const Instance& instance, cons
   return nullptr;
 }
 
+std::string describe_later_volume(const Instance& instance, const std::string& volume,
+                                  const std::string& source, bool hides_files) {
+  const std::string subject =
+      (volume == firmware_volume ? "the UEFI and TPM state" : "the volume " + volume) + " of " +
+      instance.name.value + " is not in the " + source;
+  if (!hides_files) return subject + ", and keeps its current data";
+  return subject + ": it is retained, and a new one gets the restored files of " +
+         instance.volumes.at(volume).mount;
+}
+
 }  // namespace cierzo

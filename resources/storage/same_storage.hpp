@@ -39,4 +39,9 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
 // The reason in an unavailable_identity; empty for any other identity.
 [[nodiscard]] std::string why_unavailable(const std::string& identity);
 
+// Says what happens to a volume that is not in the `source`, a "snapshot" or a "backup". It keeps
+// its data unless it `hides_files` that are restored.
+[[nodiscard]] std::string describe_later_volume(const Instance& instance, const std::string& volume,
+                                                const std::string& source, bool hides_files);
+
 }  // namespace cierzo

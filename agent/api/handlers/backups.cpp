@@ -417,6 +417,7 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
     part.set_source(one);
     part.set_instance(instance);
     part.set_volumes_only(plan.volumes_only.contains({part.instance()}));
+    part.set_keeps_volumes(plan.kept_volumes.contains({part.instance()}));
   }
   append(*answer.mutable_warnings(), plan.left_out);
   answer.set_created(is_new);
@@ -429,6 +430,7 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
     const Instance& instance = *find_instance(target, part.instance());
     DiskNames replaced = list_disks_of(instance);
     if (part.volumes_only()) replaced.erase("");
+    for (const std::string& kept : value_or(plan.kept_volumes, instance.name)) replaced.erase(kept);
     if (!is_new) *answer.mutable_message() += "\n" + data.describe(instance, replaced);
   }
   return restore_verdict(answer, job.SerializeAsString());

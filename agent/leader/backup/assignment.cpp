@@ -156,17 +156,17 @@ Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
   return {{part_on(chosen)}};
 }
 
-// Volumes are restored only beside their root disk (request_restore). This finds out before they
-// are fetched to `chosen`.
-Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
-                           const Instance& instance, HostId chosen) {
+// A part of the disks is restored only beside the rest (request_restore). This finds out before
+// that part is fetched to `chosen`.
+Assignment check_kept_disks(const StateIndex& index, const DiskRecord& record,
+                            const Instance& instance, HostId chosen) {
   const Observed* vm = index.copies(instance).current_vm();
   const HostId home = vm ? vm->host : record.abandoned ? HostId{} : record.host;
   if (storage_traits(instance.disk).survives_host_loss || home == HostId{} || home == chosen)
     return {};
   const std::string name = index.host_name(home);
-  const std::string text = "only the volumes of " + instance.name.value +
-                           " can be restored, and its root disk is on " + name + ", which ";
+  const std::string text = "only a part of the disks of " + instance.name.value +
+                           " can be restored, and the rest is on " + name + ", which ";
   const HostView* host = index.host(home);
   if (host == nullptr || !StateIndex::answers(*host)) {
     // The host may be back soon, or the replica may be promoted.
@@ -174,7 +174,7 @@ Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
         storage_traits(instance.disk).redundant || (host && host->state != HostState::lost);
     const std::string advice = text +
                                "is offline; bring that host back, or stop the resource and give up "
-                               "the root disk: agentctl disk abandon " +
+                               "the rest: agentctl disk abandon " +
                                instance.name.value;
     return may_pass ? wait_for(advice) : give_up(advice);
   }
@@ -196,9 +196,9 @@ Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
     const Assignment placed = place_restored(cluster, index, ledger, *instance);
     if (!placed.wait_reason.empty()) return placed;
     part.set_host(placed.parts.front().host());
-    if (part.volumes_only()) {
+    if (part.volumes_only() || part.keeps_volumes()) {
       const Assignment checked =
-          check_root_disk(index, ledger.records().of(*instance), *instance, HostId{part.host()});
+          check_kept_disks(index, ledger.records().of(*instance), *instance, HostId{part.host()});
       if (!checked.wait_reason.empty()) return checked;
     }
     part.add_images(*provided.insert(instance->image).first);

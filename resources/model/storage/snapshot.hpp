@@ -73,7 +73,14 @@ struct RollBackDisk {
   bool pooled = false;
   Incarnation incarnation{};  // A newer VM or command keeps its disk.
   bool takes_over = false;    // No other host can still be continuing an unfinished rollback.
+  // The volumes with a mount point. One that lacks the snapshot would hide files of the snapshot,
+  // so it is retained. The next start creates it again, and the guest fills it from those files.
+  std::set<std::string> mounted{};
 };
+
+// RetainedDisk::reason for a volume of RollBackDisk::mounted.
+inline constexpr const char* later_volume_reason =
+    "the disks were rolled back to an earlier snapshot";
 
 inline constexpr std::string_view snapshot_tag_prefix = "cierzo-snapshot-";
 

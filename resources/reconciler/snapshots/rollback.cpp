@@ -45,7 +45,10 @@ class InstanceRollback {
       RollbackPlan from = check_content(copy, rest);
       if (from.problem.empty()) from = check_host(copy);
       if (from.problem.empty()) from = put_into_use(copy);
-      if (from.problem.empty()) return from;
+      if (from.problem.empty()) {
+        describe_later_volumes(from.warnings);
+        return from;
+      }
       // A retained volume may supply what the disk lacks, and then its problem is the real one.
       if (!refusal || (refusal->needs_earlier_manifest && !from.needs_earlier_manifest))
         refusal = std::move(from);
@@ -66,8 +69,22 @@ class InstanceRollback {
     return copy.place == SourcePlace::retained_disk && rest != copies_.end() ? &*rest : nullptr;
   }
 
-  // The next start would replace a root disk of another image. A volume without the snapshot would
-  // hide the files that the root disk had at its mount point.
+  [[nodiscard]] bool is_in_any_copy(const std::string& volume) const {
+    return std::ranges::any_of(copies_, [&](const SnapshotCopy& copy) {
+      return value_or(copy.holder->snapshots, id_).volumes.contains(volume);
+    });
+  }
+
+  void describe_later_volumes(std::vector<std::string>& warnings) const {
+    for (const auto& [name, volume] : instance_.volumes) {
+      if (!is_in_any_copy(name))
+        warnings.push_back(
+            describe_later_volume(instance_, name, "snapshot", !volume.mount.empty()));
+    }
+  }
+
+  // The next start would replace a root disk of another image. A volume that any copy has in the
+  // snapshot must be rolled back too.
   [[nodiscard]] RollbackPlan check_content(const SnapshotCopy& copy,
                                            const SnapshotCopy* rest) const {
     const std::string& image = (copy.has(id_) ? copy : *rest).holder->image;
@@ -76,10 +93,10 @@ class InstanceRollback {
     std::set<std::string> volumes = copy.holder->snapshots.at(id_).volumes;
     if (rest != nullptr) volumes.merge(std::set(rest->holder->snapshots.at(id_).volumes));
     for (const auto& [volume, declared] : instance_.volumes) {
-      if (!volumes.contains(volume) && volume == firmware_volume)
-        return outgrown("UEFI or the TPM was added or replaced after the snapshot");
-      if (!volumes.contains(volume))
-        return outgrown("the volume " + volume + " was added or replaced after the snapshot");
+      if (volumes.contains(volume) || !is_in_any_copy(volume)) continue;
+      return outgrown(volume == firmware_volume
+                          ? "UEFI or the TPM was replaced after the snapshot"
+                          : "the volume " + volume + " was replaced after the snapshot");
     }
     return {};
   }

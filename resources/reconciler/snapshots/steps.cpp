@@ -39,7 +39,13 @@ Decision roll_back_disk_on(Context& ctx, const Subject& s, HostId host, const Ro
   record.volumes.clear();  // The snapshot may be from before they were mounted.
   note_data_rollback(record, s.instance, rollback.id);
   RollBackDisk work{rollback.id, rollback.snapshot};
-  for (const auto& [volume, declared] : s.instance.volumes) work.volumes.insert(volume);
+  for (const SnapshotCopy& copy : snapshot_copies_of(ctx, s)) {
+    if (copy.place == SnapshotCopy::Place::disk && copy.host->id == host)
+      work.volumes = value_or(copy.holder->snapshots, rollback.snapshot).volumes;
+  }
+  std::erase_if(work.volumes, [&](const auto& name) { return !s.instance.volumes.contains(name); });
+  for (const auto& [volume, declared] : mounted_volumes(s.instance.volumes))
+    work.mounted.insert(volume);
   work.pooled = storage_traits(s.instance.disk).pooled;
   work.takes_over = std::ranges::all_of(ctx.cluster.hosts, [](const HostView& other) {
     return StateIndex::answers(other) || other.state == HostState::stopped ||

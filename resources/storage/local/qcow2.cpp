@@ -679,6 +679,16 @@ void Disks::retain(const InstanceName& name, bool stateful, const RetentionReaso
   remove(name);
 }
 
+void Disks::give_up_volumes(const InstanceName& name, const std::set<std::string>& names,
+                            const std::string& reason) const {
+  retention_.unlink_volumes_in_use(name,
+                                   volumes(name));  // An earlier call may have been cut short.
+  change_owner(name, [&](DiskOwner& owner) {
+    for (const std::string& volume : names) owner.volumes.erase(volume);
+  });
+  retain_volumes(name, select_volumes(volumes(name), names), reason);
+}
+
 void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
   if (restore_shared_disk(retention_, name, restore.id)) return;
   clear_unfinished();

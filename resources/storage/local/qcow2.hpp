@@ -123,6 +123,9 @@ class Disks {
   void remove(const InstanceName& name) const;
   // Like remove(), but moves an overlay that a VM has run on into the retention area.
   void retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const;
+  // Retains those of these volumes that exist, so that the next start creates them again.
+  void give_up_volumes(const InstanceName& name, const std::set<std::string>& names,
+                       const std::string& reason) const;
   // Carries out plan_restore().
   void restore(const InstanceName& name, const RestoreDisk& restore) const;
   // Refuses with `not_found` when there is no such disk.

@@ -119,6 +119,14 @@ void RbdSnapshots::roll_back(const InstanceName& name, const RollBackDisk& work)
     pool.roll_back(device.name, tag);
     pool.grow(device.name, device.bytes);  // A start relies on the size in the index.
   }
+  ImageSet kept = disks, later{{}, disks.image, {}, {}};
+  for (const std::string& volume : work.mounted) {
+    if (!devices.contains(volume)) later.volumes.insert(kept.volumes.extract(volume));
+  }
+  if (!later.volumes.empty()) {
+    storage_.retain_volumes(name, true, later, later_volume_reason);
+    storage_.commit(index, name, work.incarnation, kept);
+  }
   storage_.set(note_key(disks.root.name, rolled_back_note), work.rollback);
   for (const std::string& host : hosts_rolling_back(index, disks))
     storage_.unset(rollback_note_key(disks, host));

@@ -204,6 +204,9 @@ void roll_back_disk(const Disks& disks, const InstanceName& name, const RollBack
     for (const auto& [volume, path] : files)
       roll_back_file(path, snapshot_tag(work.snapshot), !owner.is_rolling_back);
   });
+  std::set<std::string> later = work.mounted;
+  for (const auto& [volume, path] : files) later.erase(volume);
+  if (!later.empty()) disks.give_up_volumes(name, later, later_volume_reason);
   disks.note_rollback(name, work.rollback);
 }
 
