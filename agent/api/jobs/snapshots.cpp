@@ -30,13 +30,13 @@ class SnapshotRows {
  public:
   explicit SnapshotRows(const ClusterState& state) : cluster(state) {}
 
-  [[nodiscard]] RollbackPlan plan(const jobs::Snapshot& snapshot,
-                                  const std::string& only_instance) const {
+  [[nodiscard]] RollbackPlan plan(const jobs::Snapshot& snapshot, const std::string& only_instance,
+                                  bool accepts_damage = false) const {
     if (std::string why = why_unusable(cluster.unreadable, snapshot.resource()); !why.empty())
       return {.problem = why};
     const DesiredResource* desired = find_declared(cluster, snapshot.resource());
     if (desired == nullptr) return {.problem = snapshot.resource() + " is being deleted"};
-    return plan_rollback_to(cluster, index_, *desired, snapshot, only_instance);
+    return plan_rollback_to(cluster, index_, *desired, snapshot, only_instance, accepts_damage);
   }
 
   [[nodiscard]] SnapshotRow describe(const jobs::Snapshot& snapshot) const {
@@ -194,7 +194,8 @@ std::variant<SnapshotAnswer, ApiResponse> examine_target(const ClusterState& clu
   SnapshotAnswer answer;
   *answer.mutable_snapshot() = rows.describe(target);
   if (job.kind() == jobs::SNAPSHOT_ROLLBACK) {
-    const RollbackPlan planned = rows.plan(target, job.only_instance());
+    const RollbackPlan planned =
+        rows.plan(target, job.only_instance(), job.snapshot().accepts_damage());
     if (!planned.problem.empty()) {
       return refused("cannot roll " + subject_of(job) + " back to snapshot " + target.name() +
                          ": " + planned.problem,
@@ -299,6 +300,7 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
     return call.answer(*refusal);
   // The snapshot of one instance gives no reason to stop the others.
   if (job->only_instance().empty()) job->set_only_instance(target->only_instance());
+  job->mutable_snapshot()->set_accepts_damage(request.force());
   if (!request.no_undo())
     job->mutable_snapshot()->mutable_taken()->set_description("before the rollback to " +
                                                               target->name());

@@ -18,7 +18,7 @@ struct SnapshotOptions : WaitOptions {
     needs_replicas = false;  // A rollback after a failover has succeeded, although a host is lost.
   }
   std::string resource, name, description;
-  bool yes = false, dry_run = false, no_undo = false;
+  bool yes = false, dry_run = false, no_undo = false, force = false;
 };
 
 int print_snapshot_answer(Context& context, const api::SnapshotAnswer& answer) {
@@ -34,6 +34,7 @@ api::SnapshotAnswer confirm_and_run(Context& context, const SnapshotOptions& opt
   request.set_instance(named.part());
   request.set_name(options.name);
   request.set_no_undo(options.no_undo);
+  if (options.force) request.set_force(true);
   if (options.dry_run || !options.yes) {
     request.set_dry_run(true);
     const auto preview = api_post<api::SnapshotAnswer>(context, path, request);
@@ -42,7 +43,8 @@ api::SnapshotAnswer confirm_and_run(Context& context, const SnapshotOptions& opt
     context.messages() << preview.message() << "\n" << std::flush;
     require_terminal(context, "",
                      "snapshot " + verb + " " + quote_argument(options.resource) + " " +
-                         options.name + (options.no_undo ? " --no-undo" : "") + " --yes");
+                         options.name + (options.no_undo ? " --no-undo" : "") +
+                         (options.force ? " --force" : "") + " --yes");
     require_confirmation(context, question);
     request.set_dry_run(false);
     // The name may be given to another snapshot while the question is open.
@@ -134,6 +136,7 @@ std::vector<Option> declare_snapshot_list(SnapshotOptions& options) {
 std::vector<Option> declare_snapshot_rollback(SnapshotOptions& options) {
   return snapshot_job_options(
       options, {Option("SNAPSHOT", &options.name, "Name of the snapshot").require(),
+                Option("--force", &options.force, "Accept a snapshot that may be damaged"),
                 Option("--no-undo", &options.no_undo, "Take no snapshot of the present disks"),
                 yes_option(options.yes), dry_run_option(options.dry_run)});
 }

@@ -4,6 +4,7 @@
 
 #include "agent/leader/snapshots/assignment.hpp"
 #include "manifests/join.hpp"
+#include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/damage.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -38,6 +39,10 @@ Assignment locate_snapshot(const ClusterState& cluster, const InstanceName& sour
     part.set_replica(place.first.first);
     part.set_host(place.first.second.value);
   }
+  const auto is_suspect = [&](const backup::Part& part) {
+    return is_suspect_snapshot(cluster, id, source, {part.host()});
+  };
+  if (!std::ranges::all_of(found.parts, is_suspect)) std::erase_if(found.parts, is_suspect);
   return found;
 }
 

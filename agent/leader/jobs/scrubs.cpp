@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
 #include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/scrubber.hpp"
@@ -84,6 +86,38 @@ bool has_recorded_copies(const JobRound& round, const jobs::Scrub& scrub) {
   }
   return record && record->replication.state == ReplicationState::in_sync &&
          record->host.value == scrub.copies(0).host() && record->replication.replicas == replicas;
+}
+
+// A snapshot shares its blocks with the disk, and a repair gives only the disk new ones.
+void mark_suspect_snapshots(JobRound& round, jobs::Job& job) {
+  const jobs::Scrub& scrub = job.scrub();
+  const auto& repaired = scrub.result().repaired_hosts();
+  if (repaired.empty()) return;
+  std::vector<std::string> names;
+  for (const jobs::Snapshot* stored : round.coordinator.snapshots().list({})) {
+    if (std::ranges::count(stored->instances(), scrub.instance()) == 0) continue;
+    // An earlier job of this round may have changed or deleted the record.
+    auto& bytes = round.changes.try_emplace(snapshot_key(stored->id()), stored->SerializeAsString())
+                      .first->second;
+    jobs::Snapshot snapshot;
+    if (!bytes || !snapshot.ParseFromString(*bytes)) continue;
+    for (const jobs::Scrub::Copy& copy : scrub.copies()) {
+      const auto is_marked = [&](const jobs::Snapshot::Copy& mark) {
+        return mark.host() == copy.host() && mark.instance() == scrub.instance();
+      };
+      if (std::ranges::count(repaired, copy.name()) == 0 ||
+          std::ranges::any_of(snapshot.suspect(), is_marked))
+        continue;
+      jobs::Snapshot::Copy& mark = *snapshot.add_suspect();
+      mark.set_instance(scrub.instance());
+      mark.set_host(copy.host());
+    }
+    bytes = snapshot.SerializeAsString();
+    names.push_back(snapshot.name());
+  }
+  if (names.empty()) return;
+  job.add_warnings("these snapshots may still be damaged on " + manifests::join(repaired, ", ") +
+                   ", so a rollback uses another copy: " + manifests::join(names, ", "));
 }
 
 // Adds the parts of a step. Returns false if it has none.
@@ -364,6 +398,7 @@ void Scrubs::finish_saved_blocks_job(JobRound& round, jobs::Job job,
 void Scrubs::finish_job(JobRound& round, jobs::Job job, const std::string& error) const {
   const jobs::Scrub scrub = job.scrub();
   if (!error.empty()) jobs_.cancel_tasks(job);
+  mark_suspect_snapshots(round, job);
   if (handles_saved_blocks(scrub)) return finish_saved_blocks_job(round, std::move(job), error);
   const ScrubRecord last = value_or(records_, InstanceName{scrub.instance()});
   ScrubRecord record = scrub.has_result() ? decode_scrub_record(scrub.result()) : last;

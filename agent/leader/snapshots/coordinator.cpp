@@ -55,11 +55,8 @@ std::set<InstanceName> instances_of_parts(const jobs::Job& job) {
 }
 
 Rollback rollback_of(const jobs::Job& job) {
-  Rollback rollback{job.id(),
-                    job.snapshot().target().id(),
-                    job.snapshot().target().name(),
-                    {},
-                    {job.only_instance()}};
+  Rollback rollback{job.id(), job.snapshot().target().id(), job.snapshot().target().name(),
+                    {},       {job.only_instance()},        job.snapshot().accepts_damage()};
   if (job.state() == jobs::SWITCHING) rollback.instances = instances_of_parts(job);
   return rollback;
 }
@@ -95,11 +92,11 @@ bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
 
 RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
                               const DesiredResource& desired, const jobs::Snapshot& snapshot,
-                              const std::string& only_instance) {
+                              const std::string& only_instance, bool accepts_damage) {
   std::set<InstanceName> covered;
   for (const std::string& name : snapshot.instances()) covered.insert({name});
-  RollbackPlan planned =
-      plan_rollback(cluster, index, desired, snapshot.id(), covered, {only_instance});
+  RollbackPlan planned = plan_rollback(cluster, index, desired, snapshot.id(), covered,
+                                       {only_instance}, accepts_damage);
   if (planned.needs_earlier_manifest) {
     planned.hint = "return to the image and the volumes of that time first: agentctl rollback " +
                    snapshot.resource() + " --to " + std::to_string(snapshot.revision());
@@ -124,6 +121,9 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
   for (const CatalogEntry& entry : entries_under(catalog, snapshot_key(""))) {
     const jobs::Snapshot* record = find_value(records_, entry.name);
     known.names[entry.name] = record ? record->name() : entry.name;
+    if (record == nullptr) continue;
+    for (const jobs::Snapshot::Copy& copy : record->suspect())
+      known.suspect.emplace(entry.name, InstanceName{copy.instance()}, HostId{copy.host()});
   }
   for (const auto& [id, job] : jobs_.records()) {
     if (!has_begun(job) || !works_on_disks(job) || job.kind() == jobs::SNAPSHOT_DELETE) continue;
@@ -279,7 +279,8 @@ void SnapshotCoordinator::begin_job(Step& step) {
     step.round.changes[snapshot_key(job.snapshot().target().id())] = std::nullopt;
   } else if (const RollbackPlan planned =
                  plan_rollback_to(cluster, StateIndex(cluster), step.desired,
-                                  records_.at(job.snapshot().target().id()), job.only_instance());
+                                  records_.at(job.snapshot().target().id()), job.only_instance(),
+                                  job.snapshot().accepts_damage());
              !planned.problem.empty()) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
@@ -379,9 +380,9 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
   }
   if (!records_.contains(job.snapshot().target().id()))
     return fail(step.round, job, "the snapshot is gone");
-  const RollbackPlan planned =
-      plan_rollback_to(cluster, StateIndex(cluster), step.desired,
-                       records_.at(job.snapshot().target().id()), job.only_instance());
+  const RollbackPlan planned = plan_rollback_to(
+      cluster, StateIndex(cluster), step.desired, records_.at(job.snapshot().target().id()),
+      job.only_instance(), job.snapshot().accepts_damage());
   if (!planned.problem.empty()) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);

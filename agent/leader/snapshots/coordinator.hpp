@@ -24,7 +24,7 @@ inline constexpr std::size_t snapshots_max = 32;
 [[nodiscard]] RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
                                             const DesiredResource& desired,
                                             const jobs::Snapshot& snapshot,
-                                            const std::string& only_instance);
+                                            const std::string& only_instance, bool accepts_damage);
 
 // Returns the first few warnings, and counts the rest. A lab has one for each seat.
 [[nodiscard]] std::vector<std::string> abridge_warnings(std::vector<std::string> warnings);

@@ -30,12 +30,15 @@ void perform_scrub(RunningTask& running, ScrubDriver& driver) {
     std::string text = "restored " + counted(pages.restored, "page") + " of 4 KiB on all copies";
     if (pages.rewritten > 0)
       text += ", and left " + std::to_string(pages.rewritten) + " that the guest has changed since";
+    if (pages.restored > 0)
+      running.result.mutable_scrub()->add_repaired_hosts(order.copies.front().host);
     return running.result.mutable_scrub()->set_result(text);
   }
   const ScrubFindings findings = driver.compare(order, control);
   for (const std::string& line : findings.details) running.print(line);
   jobs::ScrubResult& result = *running.result.mutable_scrub();
   result.set_repaired_blocks(findings.repaired_blocks);
+  for (const std::string& host : findings.repaired_hosts) result.add_repaired_hosts(host);
   result.set_unresolved_blocks(findings.unresolved_blocks);
   result.set_result(describe_scrub(order, findings));
 }

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "resources/common/ids.hpp"
 
@@ -39,7 +40,8 @@ struct Rollback {
   // The instances whose disks are to be rolled back. It is empty until all VMs have stopped, and
   // the snapshot that undoes the rollback exists.
   std::set<InstanceName> instances{};
-  InstanceName only{};  // If it is set, the other VMs of the resource keep running.
+  InstanceName only{};          // If it is set, the other VMs of the resource keep running.
+  bool accepts_damage = false;  // It may use a copy of SnapshotCatalog::suspect.
 
   [[nodiscard]] bool covers(const InstanceName& instance) const {
     return only.value.empty() || only == instance;
@@ -51,6 +53,9 @@ struct SnapshotCatalog {
   std::map<std::string, std::string> names{};  // By ID, including those that are being taken.
   std::set<ResourceName> busy{};  // A job works on their disks, so no snapshot is deleted there.
   std::map<ResourceName, Rollback> rollbacks{};
+  // The snapshot's ID, the instance and the host of each copy that may have damage which a scrub
+  // has repaired in the disk.
+  std::set<std::tuple<std::string, InstanceName, HostId>> suspect{};
 };
 
 // Deletes a snapshot from the instance's disk on that host, or from one of its replicas. It

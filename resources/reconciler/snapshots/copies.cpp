@@ -66,7 +66,8 @@ bool has_last_snapshot_copy(const ClusterState& cluster, const SnapshotCopies& c
                             std::uint64_t replica) {
   const auto is_last = [&](const auto& snapshot) {
     const auto is_kept = [&](const SnapshotCopy& other) {
-      return other.is_current() && other.holder->snapshots.contains(snapshot.first);
+      return other.is_current() && other.holder->snapshots.contains(snapshot.first) &&
+             !is_suspect_snapshot(cluster, snapshot.first, other.holder->instance, other.host->id);
     };
     return (!cluster.snapshots || cluster.snapshots->names.contains(snapshot.first)) &&
            std::ranges::none_of(copies, is_kept);

@@ -32,6 +32,12 @@ using SnapshotCopies = std::vector<SnapshotCopy>;
                                                   const StateIndex& index, const Instance& instance,
                                                   const DiskRecord& record);
 
+// True when the host's copy of the instance's snapshot may be damaged.
+[[nodiscard]] inline bool is_suspect_snapshot(const ClusterState& cluster, const std::string& id,
+                                              const InstanceName& instance, HostId host) {
+  return cluster.snapshots && cluster.snapshots->suspect.contains({id, instance, host});
+}
+
 // True when that disk (with `replica` 0) or replica has a snapshot that no current copy has, so
 // that it must be retained and not erased.
 [[nodiscard]] bool has_last_snapshot_copy(const ClusterState& cluster, const SnapshotCopies& copies,

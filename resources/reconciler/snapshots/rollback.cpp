@@ -4,6 +4,7 @@
 
 #include "resources/common/text.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
+#include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/records.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -23,6 +24,10 @@ RollbackPlan outgrown(std::string problem) {
   return {.problem = std::move(problem), .needs_earlier_manifest = true};
 }
 
+std::string describe_suspect_copy(const HostView& host) {
+  return "the snapshot on " + host.name + " may have the damage that a scrub has found there";
+}
+
 // Plans the rollback of one instance.
 class InstanceRollback {
  public:
@@ -36,16 +41,22 @@ class InstanceRollback {
         copies_(find_snapshot_copies(cluster, index, instance, record)) {}
 
   // The best copy decides on the problem, if no copy can be used.
-  [[nodiscard]] RollbackPlan plan() const {
+  [[nodiscard]] RollbackPlan plan(bool accepts_damage) const {
     std::optional<RollbackPlan> refusal;
     for (const SnapshotCopy& copy : copies_) {
       const SnapshotCopy* rest = find_rest(copy);
       if (!copy.holder->snapshots.contains(id_) || !(copy.has(id_) || (rest && rest->has(id_))))
         continue;
       RollbackPlan from = check_content(copy, rest);
+      if (from.problem.empty() && !accepts_damage &&
+          is_suspect_snapshot(cluster_, id_, instance_.name, copy.host->id)) {
+        from = impossible(describe_suspect_copy(*copy.host) + ", and no other copy is available",
+                          "restore a backup instead, or accept the damage with --force");
+      }
       if (from.problem.empty()) from = check_host(copy);
       if (from.problem.empty()) from = put_into_use(copy);
       if (from.problem.empty()) {
+        describe_damage(from.warnings);
         describe_later_volumes(from.warnings);
         return from;
       }
@@ -73,6 +84,15 @@ class InstanceRollback {
     return std::ranges::any_of(copies_, [&](const SnapshotCopy& copy) {
       return value_or(copy.holder->snapshots, id_).volumes.contains(volume);
     });
+  }
+
+  void describe_damage(std::vector<std::string>& warnings) const {
+    for (const HostView& host : cluster_.hosts) {
+      if (is_suspect_snapshot(cluster_, id_, instance_.name, host.id))
+        warnings.push_back(instance_.name.value + ": " + describe_suspect_copy(host));
+    }
+    if (std::string open = damage_warning(cluster_, instance_.name); !open.empty())
+      warnings.push_back(std::move(open));
   }
 
   void describe_later_volumes(std::vector<std::string>& warnings) const {
@@ -158,7 +178,8 @@ class InstanceRollback {
 
 RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
                            const DesiredResource& desired, const std::string& id,
-                           const std::set<InstanceName>& covered, const InstanceName& only) {
+                           const std::set<InstanceName>& covered, const InstanceName& only,
+                           bool accepts_damage) {
   const Rollback scope{.id = {}, .snapshot = {}, .name = {}, .only = only};
   if (!only.value.empty() && !covered.contains(only))
     return impossible(only.value + " is not in the snapshot");
@@ -172,7 +193,9 @@ RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
       all.warnings.push_back(name + " keeps its data: it is not in the snapshot");
       continue;
     }
-    RollbackPlan one = InstanceRollback(cluster, index, instance, records.of(instance), id).plan();
+    const InstanceRollback rollback(cluster, index, instance, records.of(instance), id);
+    RollbackPlan one = rollback.plan(false);
+    if (!one.problem.empty() && accepts_damage) one = rollback.plan(true);
     if (!one.problem.empty()) {
       all.warnings.push_back(name + " keeps its data: " + one.problem);
       one.problem = name + ": " + one.problem;
@@ -227,6 +250,10 @@ RollbackProgress check_rollback(const ClusterState& cluster, const StateIndex& i
     return {State::failed, "its disk does not have the snapshot"};
   }
   const HostView& host = *source->host;
+  // The switch to a sound copy may have been canceled.
+  if (!rollback.accepts_damage &&
+      is_suspect_snapshot(cluster, rollback.snapshot, instance.name, host.id))
+    return {State::failed, describe_suspect_copy(host)};
   const Failure* failure = cluster.failure_of(instance.name, host.id, RollBackDisk{rollback.id});
   if (failure && failure->count >= rollback_attempts_max)
     return {State::failed, "on " + host.name + ": " + brief(failure->error)};

@@ -27,7 +27,7 @@ struct RollbackPlan {
 [[nodiscard]] RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
                                          const DesiredResource& desired, const std::string& id,
                                          const std::set<InstanceName>& covered,
-                                         const InstanceName& only);
+                                         const InstanceName& only, bool accepts_damage);
 
 struct RollbackProgress {
   enum class State { due, waiting, finished, failed };
