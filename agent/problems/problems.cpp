@@ -338,7 +338,8 @@ void hide_quarantined(const api::ResourceRow& resource, std::vector<std::string>
   hidden.insert(hidden.end(),
                 {"backup/" + name + "/", "scale-out/" + name + ".", "scale-in/" + name + "."});
   for (const api::InstanceRow& instance : resource.instances()) {
-    for (const char* kind : {"failed/", "instance/", "replica/", "standby/", "scrub/", "damage/"})
+    for (const char* kind : {"failed/", "instance/", "replica/", "standby/", "scrub/", "damage/",
+                             "missing-disk/", "missing-file/"})
       hidden.push_back(kind + instance.name());
   }
 }
@@ -376,7 +377,7 @@ api::ProblemRow problem_row(const Problem& problem) {
   row.set_text(problem.text.substr(problem.text.starts_with(repeated) ? repeated.size() : 0));
   row.set_hint(problem.hint);
   row.set_critical(problem.is_outage || first.key.starts_with("failed/") ||
-                   first.key == "mass-failure" ||
+                   first.key == "mass-failure" || first.key.starts_with("missing-disk/") ||
                    std::ranges::any_of(problem.subjects, [](const notify::Subject& subject) {
                      return subject.key.ends_with("/storage_unavailable");
                    }));
@@ -443,6 +444,10 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
   }
   for (const api::ResourceRow& resource : view.resources()) {
     add_quarantine(resource, found);
+    for (const api::ProblemRow& row : resource.data_problems()) {
+      found.push_back(titled(row.key(), row.title(), row.text()));
+      found.back().hint = row.hint();
+    }
     std::vector<std::pair<std::string, std::string>>
         order;  // The keys of `groups` in order of appearance.
     std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> groups;

@@ -281,6 +281,7 @@ void describe(Table<ImageContent>& table) {
   table.add("cmdline", &ImageContent::cmdline);
   table.add("mode", &ImageContent::mode);
   table.add("problem", &ImageContent::problem);
+  table.add("lacks_boot_file", &ImageContent::lacks_boot_file);
   table.require("more files than a disk, a kernel and an initrd",
                 [](const ImageContent& it) { return it.files.size() <= 3; });
 }

@@ -125,6 +125,11 @@ void describe(Table<ObservedInterface>& table) {
   table.add("claimed", &ObservedInterface::claimed);
 }
 
+void describe(Table<LostFiles>& table) {
+  table.add("disks", &LostFiles::disks);
+  table.add("changed_image", &LostFiles::changed_image);
+}
+
 void describe(Table<Observed>& table) {
   table.add("name", &Observed::name, required);
   table.add("host", &Observed::host, required);
@@ -168,6 +173,7 @@ void describe(Table<Observed>& table) {
   table.add("just_started", &Observed::just_started);
   table.add("process_hangs", &Observed::process_hangs);
   table.add("disk_closed", &Observed::disk_closed);
+  table.add("lost_files", &Observed::lost_files);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);

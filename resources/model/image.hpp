@@ -45,9 +45,10 @@ struct ImageFile {
 struct ImageContent {
   // The disk, followed by the kernel and the initrd if the image is booted directly.
   std::vector<ImageFile> files;
-  std::string cmdline;     // The kernel's command line.
-  std::uint32_t mode = 0;  // The permissions of the disk file, such as 0644.
-  std::string problem;     // Why the image cannot be copied or used; usually empty.
+  std::string cmdline;           // The kernel's command line.
+  std::uint32_t mode = 0;        // The permissions of the disk file, such as 0644.
+  std::string problem;           // Why the image cannot be copied or used; usually empty.
+  bool lacks_boot_file = false;  // The `problem` is that its kernel or its initrd is missing.
   bool operator==(const ImageContent&) const = default;
 };
 

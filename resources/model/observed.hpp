@@ -173,6 +173,7 @@ struct Observed {
   // Its hypervisor process does not respond, and waits neither for a disk nor for a snapshot.
   bool process_hangs = false;
   bool disk_closed = false;  // Its hypervisor process has said that it has given up a disk.
+  LostFiles lost_files{};
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }

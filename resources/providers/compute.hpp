@@ -51,6 +51,7 @@ struct PolledVm {
   std::map<std::string, std::chrono::nanoseconds> cpu_waits{};
   bool process_hangs = false;  // Observed::process_hangs
   DiskAccess disk_access = DiskAccess::open;
+  LostFiles lost_files{};
 };
 
 // The state of a host at one moment.

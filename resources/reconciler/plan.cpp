@@ -43,6 +43,7 @@
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/reconciler/steps/storage/failover_images.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
 #include "resources/reconciler/steps/storage/predecessor.hpp"
@@ -190,6 +191,7 @@ constexpr Step step_table[] = {
     {When::running, stateless<return_from_cloud>},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     {When::running_on_host, stateless<grow_vm>},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.images.restore_lost_image(s); }},
     // A replica is made while the guest boots.
     {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild_replica(s); }},
     // The guest is provisioned and kept healthy.
@@ -246,6 +248,20 @@ constexpr Step quarantine_table[] = {
     {When::always, stateless<stop_before_power_off>},
 };
 
+// The steps for a VM that has the only copy of a lost disk. It serves, and no step ends its
+// process.
+constexpr Step lost_disk_table[] = {
+    {When::always, [](Steps& x, auto& s) { return x.redundancy.maintain_replicas(s); }},
+    {When::always, stateless<await_command>},
+    {When::always, stateless<finish_migration>},
+    {When::always, stateless<stop_duplicate>},
+    {When::paused, stateless<resume_vm>},
+    {When::answering, stateless<configure_network>},
+    {When::answering, stateless<set_health_checks>},
+    {When::answering, [](Steps& x, auto& s) { return start_roles(x.ctx, x.dependencies, s); }},
+    {When::always, stateless<report_vm_kept_for_its_disk>},
+};
+
 void take_first_step(std::span<const Step> table, Steps& steps, const Subject& s) {
   const When::Bits situation = situation_of(s);
   for (const Step& step : table) {
@@ -287,7 +303,11 @@ void plan_resource(Steps& steps, std::size_t resource) {
   place_overflow_last(steps.ctx, resource, order);
   for (const std::size_t which : order) {
     const Subject s = steps.ctx.subject(resource, which);
-    take_first_step(step_table, steps, s);
+    if (must_keep_vm_for_its_disk(steps.ctx, s)) {
+      take_first_step(lost_disk_table, steps, s);
+    } else {
+      take_first_step(step_table, steps, s);
+    }
     steps.redundancy.record_redundancy(s);
   }
 }

@@ -14,6 +14,7 @@
 #include "resources/model/image.hpp"
 #include "resources/model/storage/disk.hpp"
 #include "resources/model/storage/storage_class.hpp"
+#include "resources/model/vm_metadata.hpp"
 #include "resources/storage/disk_rules.hpp"
 #include "resources/storage/retention.hpp"
 
@@ -150,6 +151,10 @@ class StorageDriver : public HostStorage {
   virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
   // Called when a running VM has got or lost its `disk_size`. See ClassUsage::promised_bytes.
   virtual void set_root_size_reserved(const InstanceName& /*name*/, bool /*is_promised*/) {}
+  // Checks the files of a VM whose process has this ID. It does not throw.
+  [[nodiscard]] virtual LostFiles find_lost_files(const VmMetadata& /*vm*/, int /*pid*/) const {
+    return {};
+  }
   // Called when the instance's VM has just been stopped. It does not throw.
   virtual void note_stop(const InstanceName& /*name*/) {}
 

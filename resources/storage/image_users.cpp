@@ -66,4 +66,20 @@ std::set<std::string> list_disk_paths(const ClusterState& cluster) {
   return paths;
 }
 
+std::vector<std::string> find_lost_images(const HostView& host, const Instance& instance,
+                                          const Observed& vm) {
+  std::vector<std::string> lost;
+  const auto check = [&](const std::string& image) {
+    if (image.starts_with('/') && !std::ranges::binary_search(host.images_asked, image)) return;
+    const ImageContent* content = find_value(host.contents, image);
+    if (!host.images.contains(image) || (content && content->lacks_boot_file))
+      lost.push_back(image);
+  };
+  if (storage_traits(instance.disk).managed && vm.spec.image == instance.image)
+    check(instance.image);
+  if (!instance.cdroms.empty() && vm.spec == instance.spec)
+    std::ranges::for_each(instance.cdroms, check);
+  return lost;
+}
+
 }  // namespace cierzo

@@ -21,4 +21,10 @@ namespace cierzo {
 // Returns the files that manifests name by a path. Only a host sees whether they are overlays.
 [[nodiscard]] std::set<std::string> list_disk_paths(const ClusterState& cluster);
 
+// Returns the images that the running VM needs for its next start, and that its host lacks in whole
+// or in part.
+[[nodiscard]] std::vector<std::string> find_lost_images(const HostView& host,
+                                                        const Instance& instance,
+                                                        const Observed& vm);
+
 }  // namespace cierzo

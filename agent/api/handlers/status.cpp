@@ -7,6 +7,7 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/autoscale_view.hpp"
 #include "agent/api/views/backups_view.hpp"
+#include "agent/api/views/data_problems.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
@@ -150,10 +151,12 @@ void collect_status(const Call& call, Leader& leader, LossForecasts forecasts,
   const auto view = std::make_shared<StatusView>(status_without_resources(call, &leader));
   const auto now = std::make_shared<ClusterState>(leader.snapshot());
   const Time give_up = call.executor.now() + planning_limit;
-  const auto add_plan = [view, now, forecasts, facts = failover_facts(call)] {
+  const auto add_plan = [view, now, forecasts, facts = failover_facts(call),
+                         wall_time = leader.wall_seconds()] {
     const Plan planned = cierzo::plan(*now);
     append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), facts.hosts));
     add_instance_sizes(*now, *view);
+    add_data_problems(*now, wall_time, *view);
     append(*view->mutable_clouds(), cloud_rows(*now, planned));
     const auto has_goal = [](const DesiredResource& one) {
       return one.resource->recover_within > Duration::zero();

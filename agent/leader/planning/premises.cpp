@@ -14,7 +14,7 @@ bool has_same_state(const Observed& a, const Observed& b) {
   const auto vm = [](const Observed& one) {
     return std::tie(one.presence, one.run, one.paused_under, one.overlay, one.storage_class,
                     one.readiness, one.incarnation, one.arrival, one.leave.state,
-                    one.primary.own_disk_fails, one.awaits_space);
+                    one.primary.own_disk_fails, one.awaits_space, one.lost_files);
   };
   const auto health = [](const auto& role) { return role.second.health; };
   const auto link = [](const ReplicaLink& one) { return std::pair(one.generation, one.state); };

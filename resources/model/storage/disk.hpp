@@ -69,6 +69,15 @@ struct DiskFacts {
   bool operator==(const DiskFacts&) const = default;
 };
 
+// What a running VM has open, but would not find at its next start.
+struct LostFiles {
+  // Maps the path of each writable disk that was deleted, moved or replaced to the link below /proc
+  // that still leads to its data. The link is empty unless the file is known to be deleted.
+  std::map<std::string, std::string> disks{};
+  std::string changed_image{};  // The path of its base image, if that has other content now.
+  bool operator==(const LostFiles&) const = default;
+};
+
 // A volume as a storage driver provides it to the hypervisor.
 struct VolumeDisk {
   std::string name;  // A key of VmSettings::volumes.

@@ -223,6 +223,13 @@ HostPoll LibvirtCompute::poll() {
     }
     if (!test_driver_) poll.host.unsaved_variables = keepers_.list_unsaved_variables(poll.vms);
     ask_storage([&] { poll.disks = storage_.list(); });
+    for (PolledVm& vm : poll.vms) {
+      if (vm.process.pid == 0 || vm.arrival != Arrival::no) continue;
+      (void)try_storage([&] {
+        vm.lost_files = storage_.of(vm.metadata.disk)
+                            .find_lost_files(vm.metadata, static_cast<int>(vm.process.pid));
+      });
+    }
     LibvirtReplication::PolledFiles files;
     ask_storage([&] { files = replication_.read_files(poll); });
     replication_.fill(poll, files, began);

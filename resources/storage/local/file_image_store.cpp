@@ -137,6 +137,17 @@ std::string find_file_user(const Disks& disks, const std::string& path, const st
   return is_locked ? "a running VM or replica" : "";
 }
 
+// True when the image's sidecar names a kernel or an initrd that does not exist.
+bool lacks_boot_file(const std::string& path) {
+  bool lacks = false;
+  (void)guarded([&] {
+    const auto boot = read_sidecar(path + ".yaml");
+    lacks = boot &&
+            (!path_exists(boot->kernel) || (!boot->initrd.empty() && !path_exists(boot->initrd)));
+  });
+  return lacks;
+}
+
 bool is_complete(const ImageContent& content) {
   constexpr ImagePart order[] = {ImagePart::disk, ImagePart::kernel, ImagePart::initrd};
   const auto& files = content.files;
@@ -151,7 +162,8 @@ FileImageStore::FileImageStore(const Disks& disks, std::string images_directory,
                                const std::string& state_directory)
     : disks_(disks),
       directory_(std::move(images_directory)),
-      digests_path_(state_directory + "/images.digests") {
+      digests_path_(state_directory + "/images.digests"),
+      checksums_directory_(state_directory + "/image-checksums") {
   for (const fs::path& file : try_list_directory(directory_)) {
     const std::string name = file.filename();
     std::error_code ignored;
@@ -275,6 +287,7 @@ FileImageStore::Known FileImageStore::inspect(const std::string& image) const {
     known.paths.clear();
     known.content = {};
     known.content.problem = outcome.text;
+    known.content.lacks_boot_file = lacks_boot_file(path);
   }
   known.identity = identity_of(known.watched);
   return known;
@@ -320,6 +333,9 @@ bool FileImageStore::hash_next() {
 void FileImageStore::publish() {
   reading_->known.digest = digest_of(reading_->known.content);
   if (identity_of(reading_->known.watched) == reading_->known.identity) {
+    // After a failure, a lost image must be restored by hand.
+    if (reading_->known.content.problem.empty())
+      (void)guarded([&] { remember_checksum(reading_->image, reading_->known.digest); });
     const std::lock_guard lock(mutex_);
     known_[reading_->image] = std::move(reading_->known);
   }
@@ -421,16 +437,24 @@ Outcome FileImageStore::begin(const std::string& image, const ImageContent& cont
     if (!is_image_name(image) || !is_complete(content)) {
       refuse("cannot copy '" + image + "': not a complete image");
     }
-    if (::access((directory_ + "/" + image).c_str(), F_OK) == 0) {
+    const std::string path = directory_ + "/" + image, digest = digest_of(content);
+    const bool exists = ::access(path.c_str(), F_OK) == 0;
+    const bool is_same = file_text(checksums_directory_ + "/" + image) == digest;
+    if (exists && !(is_same && lacks_boot_file(path)))
       refuse(FailureKind::already_exists, "image " + image + " already exists");
+    // An overlay stores only its differences from the base image, so another image of that name
+    // would corrupt it.
+    if (const auto users = find_disks_based_on(image); !is_same && !users.empty()) {
+      refuse(FailureKind::already_exists,
+             "the disk of " + users.front().value + " is based on an earlier " + image +
+                 " that is missing from this host; restore that file manually");
     }
-    refuse_if_backing_file(image);
-    const std::string digest = digest_of(content);
     auto known = writing_.find(image);
     if (known == writing_.end() || known->second.digest != digest) {
       drop(image);
       check_capacity(bytes_of(content));
       Writing writing{content, digest};
+      writing.has_disk = exists;
       open_part(image, writing);
       known = writing_.emplace(image, std::move(writing)).first;
     }
@@ -438,18 +462,29 @@ Outcome FileImageStore::begin(const std::string& image, const ImageContent& cont
   });
 }
 
-// An overlay stores only its differences from the base image, so another image of that name would
-// corrupt it.
-void FileImageStore::refuse_if_backing_file(const std::string& image) const {
+std::vector<InstanceName> FileImageStore::find_disks_based_on(const std::string& image) const {
   const std::string path = fs::absolute(directory_ + "/" + image).lexically_normal().string();
+  std::vector<InstanceName> names;
   for (const auto& [name, use] : disks_.overlays()) {
     // The start of a disk that cannot be read now notices another image.
-    if (!disks_.classes().available().contains(use.storage_class)) continue;
-    if (backing_file(disks_.overlay_path(name)) != path) continue;
-    refuse(FailureKind::already_exists,
-           "the disk of " + name.value + " is based on an earlier " + image +
-               " that is missing from this host; restore that file manually");
+    if (disks_.classes().available().contains(use.storage_class) &&
+        backing_file(disks_.overlay_path(name)) == path)
+      names.push_back(name);
   }
+  return names;
+}
+
+// The checksum stays if the image has been replaced under a disk, which needs the former content.
+void FileImageStore::remember_checksum(const std::string& image, const std::string& digest) const {
+  const std::string path = checksums_directory_ + "/" + image;
+  if (file_text(path) == digest) return;
+  const std::string sample = fingerprint_image(directory_ + "/" + image);
+  for (const InstanceName& name : find_disks_based_on(image)) {
+    const std::string based_on = disks_.image_sample(name);
+    if (!based_on.empty() && based_on != sample) return;
+  }
+  make_private_directory(checksums_directory_);
+  write_whole_file(path, digest);
 }
 
 void FileImageStore::open_part(const std::string& image, Writing& writing) const {
@@ -468,6 +503,7 @@ Outcome FileImageStore::append(const std::string& image, const std::string& byte
     put(image, found->second, bytes);
     if (found->second.at < found->second.content.files.size()) return;
     put_in_place(image, found->second);
+    (void)guarded([&] { remember_checksum(image, found->second.digest); });
     writing_.erase(found);
   });
   if (!outcome.ok()) drop(image);
@@ -538,7 +574,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
     remove_file(sidecar);
   }
   // Unlike rename(), link() does not replace an image that appeared meanwhile.
-  if (::link(disk.c_str(), path.c_str()) != 0) refuse_errno(path);
+  if (!writing.has_disk && ::link(disk.c_str(), path.c_str()) != 0) refuse_errno(path);
   remove_file(disk);
   sync_directory(directory_);
 }
@@ -561,6 +597,7 @@ Outcome FileImageStore::remove(const std::string& image, bool dry_run) {
     if (dry_run) return;
     remove_file(path);
     remove_file(path + ".yaml");
+    remove_file(checksums_directory_ + "/" + image);
     for (const fs::path& file : try_list_directory(directory_)) {
       const std::string suffix = file.extension();  // A restore appends a random part.
       if (file.stem() == image &&

@@ -60,6 +60,7 @@ class FileImageStore : public ImageStore {
     std::string digest;
     std::size_t at = 0;  // Index into content.files.
     std::uint64_t offset = 0, done = 0, unsynced = 0;
+    bool has_disk = false;  // Only the kernel or the initrd is missing.
     UniqueFd file{};
     Sha256 hash{};
   };
@@ -75,13 +76,16 @@ class FileImageStore : public ImageStore {
   void save_digests();
   [[nodiscard]] std::string part_path(const std::string& image, ImagePart part) const;
   void check_capacity(std::uint64_t bytes) const;
-  void refuse_if_backing_file(const std::string& image) const;
+  [[nodiscard]] std::vector<InstanceName> find_disks_based_on(const std::string& image) const;
+  void remember_checksum(const std::string& image, const std::string& digest) const;
   void open_part(const std::string& image, Writing& writing) const;
   void put(const std::string& image, Writing& writing, std::string_view bytes) const;
   void put_in_place(const std::string& image, const Writing& writing) const;
 
   const Disks& disks_;
   const std::string directory_, digests_path_;
+  // It has a file with the last digest_of() of each image, which outlasts the loss of the image.
+  const std::string checksums_directory_;
   mutable std::mutex mutex_;  // Protects the next two.
   std::map<std::string, Known> known_;
   // "IDENTITY NAME" -> problem, which is usually empty. A poll then reads no unchanged file.

@@ -9,6 +9,7 @@
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/disk_mover.hpp"
 #include "resources/storage/local/identity.hpp"
+#include "resources/storage/local/lost_files.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
@@ -112,6 +113,9 @@ class LocalStorage : public StorageDriver {
   void set_root_size_reserved(const InstanceName& name, bool is_promised) override {
     disks_.set_root_size_reserved(name, is_promised);
   }
+  LostFiles find_lost_files(const VmMetadata& vm, int pid) const override {
+    return storage_traits(vm.disk).managed ? lost_files_.find(vm, pid) : LostFiles{};
+  }
   void note_stop(const InstanceName& name) override {
     (void)guarded([&] { seal_disk(disks_, name); });  // An unsealed disk is only checked further.
   }
@@ -167,6 +171,7 @@ class LocalStorage : public StorageDriver {
 
  private:
   const Disks& disks_;
+  const LostFileFinder lost_files_{disks_};
   const IdentityConfig config_;
 };
 

@@ -19,6 +19,7 @@
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/disk_mover.hpp"
 #include "resources/storage/local/external_disks.hpp"
+#include "resources/storage/local/lost_files.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
@@ -236,7 +237,8 @@ void Disks::clear_unfinished() const {
         fs::remove(draft, error);
       if (path_exists(path)) {
         retention_.unlink_volumes_in_use(name, volumes(name));
-      } else {
+      } else if (!is_deleted_but_open(path) &&
+                 guarded([&] { require_no_writer(volumes(name)); }).ok()) {
         clear_volumes(name);
         remove(name);
       }

@@ -126,8 +126,8 @@ auto all(T& x) {
               A, B, C, D, E, F, G, H, I, J, K, L, M, N)
   CIERZO_BIND(39, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K, L, M, N, O)
-  CIERZO_BIND(47, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
-              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X)
+  CIERZO_BIND(48, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y)
   static_assert(n < 0, "add a line for this number of fields");
 }
 #undef CIERZO_BIND

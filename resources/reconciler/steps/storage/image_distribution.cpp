@@ -5,6 +5,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
+#include "resources/storage/image_users.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -240,6 +241,19 @@ Decision ImageDistribution::fetch_for_evacuation(const Subject& s, const Placeme
   return transfer(
       s, image, *to,
       "needed to evacuate " + s.name.value + " from " + ctx_.index.host_name(leaving.host));
+}
+
+Decision ImageDistribution::restore_lost_image(const Subject& s) {
+  const HostView& host = *ctx_.index.host(s.vm->host);
+  for (const std::string& image : find_lost_images(host, s.instance, *s.vm)) {
+    if (image.starts_with('/') || !why_image_is_unusable(host, image).empty() ||
+        check_transfer(image, host) ||
+        !ctx_.action_obstacle(s.name, host.id, CopyImage{image, {}, {}, {}}).empty())
+      continue;
+    return transfer(s, image, host,
+                    "it is missing there, and the next start of " + s.name.value + " needs it");
+  }
+  return Decision::pass();
 }
 
 Decision ImageDistribution::ensure_second_copy(const Subject& s) {

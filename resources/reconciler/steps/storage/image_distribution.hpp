@@ -70,6 +70,9 @@ class ImageDistribution {
                                 Leaving& leaving);
   // Sends an image that only one host has to a second host, and a new image to the replica's host.
   Decision ensure_second_copy(const Subject& s);
+  // Sends an image back to the host of a running VM that has lost it. The host accepts only the
+  // content that the VM's disk is based on.
+  Decision restore_lost_image(const Subject& s);
 
  private:
   Decision ensure_second_copy(const Subject& s, const std::string& image);

@@ -1,0 +1,144 @@
+#include "agent/api/views/data_problems.hpp"
+
+#include <algorithm>
+
+#include "agent/worker/storage_monitor.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/shell.hpp"
+#include "resources/reconciler/snapshots/copies.hpp"
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "resources/storage/image_users.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::int64_t snapshot_expiry_notice = 3 * 24 * 60 * 60;  // Seconds. It spans a weekend.
+
+// The shell keeps the deleted files open while the guest shuts down, so the copies are consistent.
+std::string command_to_save(const std::string& instance,
+                            const std::map<std::string, std::string>& disks) {
+  std::string open = "exec", copy;
+  int descriptor = 3;
+  for (const auto& [path, link] : disks) {
+    const std::string number = std::to_string(descriptor++);
+    open += " " + number + "<" + link;
+    copy += " && cp --sparse=always --backup=numbered /dev/fd/" + number + " " + shell_quote(path);
+  }
+  return open + " && agentctl stop " + instance + copy + " && agentctl start " + instance;
+}
+
+class DataProblems {
+ public:
+  DataProblems(const ClusterState& cluster, std::int64_t now) : cluster_(cluster), now_(now) {}
+
+  void add_for(const Instance& instance, ResourceRow& row) const {
+    add_expiring_snapshots(instance, row);
+    const Observed* vm = index_.copies(instance).current_vm();
+    const HostView* host = vm ? index_.host(vm->host) : nullptr;
+    // The disks of a VM that is being removed may be gone before its last report.
+    if (host == nullptr || index_.in_flight<StopVm>(instance.name)) return;
+    add_lost_disks(instance, *vm, *host, row);
+    add_lost_read_only_files(instance, *vm, *host, row);
+  }
+
+ private:
+  void add_lost_disks(const Instance& instance, const Observed& vm, const HostView& host,
+                      ResourceRow& row) const {
+    const auto lost = reconciler::find_lost_disks(cluster_, instance, vm);
+    if (lost.empty()) return;
+    const std::string& name = instance.name.value;
+    const bool is_external = lost.size() > vm.lost_files.disks.size();
+    const auto replicas =
+        find_replicas_in_sync(index_, value_or(cluster_.disk_records, instance.name));
+    ProblemRow& problem = *row.add_data_problems();
+    problem.set_key("missing-disk/" + name);
+    problem.set_title("a disk of " + name + " is missing while its VM runs");
+    problem.set_text(manifests::join(lost, ", ", [](const auto& disk) { return disk.first; }) +
+                     " on " + host.name +
+                     (is_external ? " is gone, or its storage does not respond"
+                                  : " was deleted, moved or replaced"));
+    const std::string guide = "\"A disk is missing while its VM runs\" in docs/troubleshooting.md";
+    if (!is_external && !replicas.empty()) {
+      problem.set_hint("its replica has all data; run: agentctl restart " + name + " --to " +
+                       replicas.front()->host->name);
+    } else if (std::ranges::any_of(lost, [](const auto& disk) { return disk.second.empty(); })) {
+      problem.set_hint(
+          "do not stop the VM, which may have the only copy. Bring the file back, or see " + guide);
+    } else {
+      problem.set_hint("the data is lost when the VM ends; see " + guide +
+                       ". To save it, run this in bash as root on " + host.name + ": " +
+                       command_to_save(name, lost));
+    }
+  }
+
+  static void add_lost_read_only_files(const Instance& instance, const Observed& vm,
+                                       const HostView& host, ResourceRow& row) {
+    std::vector<std::string> lacks;
+    for (const std::string& image : find_lost_images(host, instance, vm)) {
+      const ImageCopy* copy = find_by(host.copies, &ImageCopy::image, image);
+      if (!copy || !copy->in_progress)
+        lacks.push_back("the image " + image + " is missing or incomplete");
+    }
+    if (const std::string& path = vm.lost_files.changed_image; !path.empty())
+      lacks.push_back(path + " is not the image that its disk is based on, and must be moved away");
+    for (const Requirement& need : instance.requirements) {
+      if (need.is_path() &&
+          value_or(host.requirements, need).verdict == RequirementAnswer::Verdict::unmet)
+        lacks.push_back(host.name + " " + requirement_problem(host, instance, need).text);
+    }
+    if (lacks.empty()) return;
+    ProblemRow& problem = *row.add_data_problems();
+    problem.set_key("missing-file/" + instance.name.value);
+    problem.set_title(instance.name.value + " lacks a file for its next start on " + host.name);
+    problem.set_text(manifests::join(lacks, "; "));
+    problem.set_hint(
+        "a missing image is copied from a host that has the same checksum; see: agentctl image "
+        "list. Otherwise, restore the file before the VM stops");
+  }
+
+  void add_expiring_snapshots(const Instance& instance, ResourceRow& row) const {
+    if (!cluster_.snapshots || cluster_.snapshots->names.empty()) return;
+    std::map<std::string, std::int64_t> last_expiry;  // By the ID of the snapshot.
+    for (const SnapshotCopy& copy : find_snapshot_copies(
+             cluster_, index_, instance, value_or(cluster_.disk_records, instance.name))) {
+      const RetainedDisk* disk = find_retained(copy.host, copy.holder->retained);
+      for (const auto& [id, files] : copy.holder->snapshots) {
+        if (copy.has(id))
+          last_expiry[id] = std::max(last_expiry[id], disk ? disk->expires_at : INT64_MAX);
+      }
+    }
+    for (const auto& [id, expires_at] : last_expiry) {
+      const std::string* name = find_value(cluster_.snapshots->names, id);
+      if (name == nullptr || expires_at > now_ + snapshot_expiry_notice) continue;
+      ProblemRow& problem = *row.add_data_problems();
+      problem.set_key("expiring-snapshot/" + instance.name.value + "/" + id);
+      problem.set_title("snapshot " + *name + " of " + instance.name.value +
+                        " is about to be lost");
+      problem.set_text("its last copy is on a retained disk that expires at " +
+                       format_wall_time(expires_at));
+      problem.set_hint("to keep its data, run: agentctl clone " + instance.name.value +
+                       " NAME --stopped --snapshot " + *name +
+                       "; to give it up, run: agentctl snapshot delete " + row.name() + " " +
+                       *name);
+    }
+  }
+
+  const ClusterState& cluster_;
+  const StateIndex index_{cluster_};
+  const std::int64_t now_;
+};
+
+}  // namespace
+
+void add_data_problems(const ClusterState& cluster, std::int64_t now, StatusView& view) {
+  const DataProblems problems(cluster, now);
+  for (ResourceRow& row : *view.mutable_resources()) {
+    const DesiredResource* desired = cluster.find_desired({row.name()});
+    if (desired == nullptr || desired->resource->ensure == Ensure::absent) continue;
+    for (const Instance& instance : desired->instances) problems.add_for(instance, row);
+  }
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,52 @@
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
+
+#include <algorithm>
+
+#include "resources/reconciler/replication/failover.hpp"
+#include "resources/storage/promotion.hpp"
+#include "resources/storage/same_storage.hpp"
+
+namespace cierzo::reconciler {
+
+std::map<std::string, std::string> find_lost_disks(const ClusterState& cluster,
+                                                   const Instance& instance, const Observed& vm) {
+  if (vm.run != RunState::running && vm.run != RunState::paused) return {};
+  std::map<std::string, std::string> lost = vm.lost_files.disks;
+  for (const ExternalDisk& disk : instance.external_disks) {
+    const HostView* own = find_by(cluster.hosts, &HostView::id, vm.host);
+    const std::string* here = own ? storage_identity_on(*own, disk.source) : nullptr;
+    if (!here || !here->empty() || disk.source == pool_source ||
+        !has_same_external_disks(vm.spec, instance.spec))
+      continue;
+    const std::string recorded =
+        value_or(value_or(cluster.disk_records, instance.name).storage, disk.source);
+    const auto has_it = [&](const HostView& host) {
+      return StateIndex::answers(host) && value_or(host.storage, disk.source) == recorded;
+    };
+    if (std::ranges::none_of(cluster.hosts, has_it)) lost[disk.source];
+  }
+  return lost;
+}
+
+bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s) {
+  if (!s.vm || s.ensure != Ensure::running) return false;
+  const std::size_t lost = find_lost_disks(ctx.cluster, s.instance, *s.vm).size();
+  // A host that is about to lose its power ends the VM anyway.
+  if (lost == 0 || ctx.index.host(s.vm->host)->shutdown_at || has_superseded_vm(ctx, s))
+    return false;
+  const DiskRecord& record = ctx.disk_record(s);
+  if (record.replication.state == ReplicationState::promoting) return false;
+  const bool has_lost_external_disk = lost > s.vm->lost_files.disks.size();
+  return has_lost_external_disk ||
+         (s.instance.stateful && find_replicas_in_sync(ctx.index, record).empty());
+}
+
+Decision report_vm_kept_for_its_disk(Context& ctx, const Subject& s) {
+  const std::string why =
+      "a disk of its VM is missing, so the VM is neither restarted nor moved; see: agentctl status";
+  if (ctx.index.host(s.vm->host)->is_drained_for(s.instance))
+    ctx.plan.leaving.push_back({s.name, s.vm->host, Leaving::State::blocked, false, why});
+  return ctx.block(s.name, ReasonCode::data_in_use, why);
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,22 @@
+// Keeps a VM running whose process has the only copy of a disk, because its file is gone. Pure.
+// (docs/design/STORAGE.md, "Lost files")
+#pragma once
+#include <map>
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Returns LostFiles::disks of a running VM, and the external disks that no host can find any more.
+[[nodiscard]] std::map<std::string, std::string> find_lost_disks(const ClusterState& cluster,
+                                                                 const Instance& instance,
+                                                                 const Observed& vm);
+
+// True when the end of the instance's VM would lose data, and no user has stopped it.
+[[nodiscard]] bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s);
+
+// Reports that such a VM is neither restarted nor moved.
+Decision report_vm_kept_for_its_disk(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler
