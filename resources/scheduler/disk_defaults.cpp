@@ -13,6 +13,7 @@
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "resources/storage/promotion.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -219,6 +220,20 @@ std::string find_copies_problem(const Instance& instance, const ReplicationPool&
   return "its pool lacks three hosts that can replicate. Add a host to the pool";
 }
 
+// Returns a writable disk of the template that a host has, but that no two hosts share, or null.
+// A host that has not answered may share it.
+const ExternalDisk* find_unshared_disk(const Instance& instance, const ReplicationPool& pool) {
+  for (const ExternalDisk& disk : instance.external_disks) {
+    std::set<std::string> seen;
+    const auto may_share = [&](const HostView* host) {
+      const std::string* identity = storage_identity_on(*host, disk.source);
+      return !identity || (!identity->empty() && !seen.insert(*identity).second);
+    };
+    if (std::ranges::none_of(pool.hosts, may_share) && !seen.empty()) return &disk;
+  }
+  return nullptr;
+}
+
 // Returns whether the role's volumes are on SCSI so far, or none if it has no volumes yet.
 std::optional<bool> find_kept_bus(const RoleName& role, const RoleVms& vms,
                                   const Resource& resource, const DesiredResource* before,
@@ -337,6 +352,16 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
       }
       if (!needs_replica_host(*vm)) continue;
       const auto& external = vm->external_disks;
+      if (const ExternalDisk* unshared =
+              pool.shortage.empty() ? find_unshared_disk(*vm, pool) : nullptr) {
+        problems.push_back(
+            {subject + ": the disk " + unshared->source +
+                 " of its template is not replicated, and would be missing after a failover. Make "
+                 "it a volume, as docs/guides/volumes.md describes under \"Disks of a template\", "
+                 "move it to shared storage, or set disk: local",
+             is_new || earlier->external_disks != external});
+        break;
+      }
       if (!has_warned && !external.empty() && (is_new || earlier->external_disks != external)) {
         has_warned = true;
         problems.push_back({subject + ": the additional disks of its template, such as " +
