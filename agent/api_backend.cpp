@@ -105,6 +105,8 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       for (const NetworkState& state : leader->network_states(facts.id, all)) {
         add(api::HostReason::network_fault, describe_network(state));
       }
+      add(api::HostReason::unknown_disks,
+          describe_unknown_disks(facts.id, leader->kept_after_recovery(), report->unknown_files));
       for (const SpaceShortage& shortage : report->space_shortages) {
         // A full host keeps `low_space` too, or that problem would be notified as resolved.
         const std::string text = describe_shortage(shortage);

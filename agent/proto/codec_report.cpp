@@ -395,6 +395,7 @@ void describe(Table<HostInventory>& table) {
   table.add("snapshot_holders", &HostInventory::snapshot_holders);
   table.add("foreign_vms", &HostInventory::foreign_vms);
   table.add("disk_facts", &HostInventory::disk_facts);
+  table.add("unknown_files", &HostInventory::unknown_files);
   table.add("platform", &HostInventory::platform);
   table.add("vm_platforms", &HostInventory::vm_platforms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables);

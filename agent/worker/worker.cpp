@@ -838,6 +838,7 @@ Report Worker::report() const {
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
   report.disk_facts = poll.disks.facts;
+  report.unknown_files = poll.disks.unknown_files;
   report.gateway = gateway_.report(config_.self);
   report.failovers = failovers_;
   // A new network is confirmed only once a poll has looked for its bridge.

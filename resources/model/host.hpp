@@ -91,6 +91,8 @@ struct HostInventory {
   HostPlatform platform{};  // In a HostView it is the last known one, even without a report.
   std::vector<VmsOnPlatform> vm_platforms{};
   std::map<InstanceName, DiskFacts> disk_facts{};  // Including the disks in the Ceph pool.
+  // The first few disk files in its directories that Cierzo has not created. It leaves them alone.
+  std::vector<std::string> unknown_files{};
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);

@@ -26,7 +26,8 @@ struct Blocked {
 struct Kept {
   InstanceName instance;
   HostId host;
-  ResourceName resource;  // It is empty for a disk that does not name its resource.
+  ResourceName resource;    // It is empty for a disk that does not name its resource.
+  bool is_foreign = false;  // No recovery explains it, and no user of this cluster has given it up.
   auto operator<=>(const Kept&) const = default;
 };
 // Explains why the VM or disk is kept and what to do, as the end of a sentence that starts with its

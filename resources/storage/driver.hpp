@@ -43,6 +43,7 @@ struct DiskInventory {
   PoolContents pool{};
   RetentionAges retention_ages{};  // From the last HostStorage::store_retention_ages().
   std::map<InstanceName, DiskFacts> facts{};
+  std::vector<std::string> unknown_files{};  // As in HostInventory.
 };
 
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.

@@ -6,6 +6,7 @@
 #include "agent/config/address.hpp"
 #include "agent/proto/json.hpp"
 #include "agent/worker/storage_monitor.hpp"
+#include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/storage/damage.hpp"
@@ -249,11 +250,23 @@ std::string describe_copy(const ImageCopy& copy, const std::string& from) {
 std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
   std::string names;
   for (const Kept& kept : all) {
-    if (kept.host == host) names += (names.empty() ? "" : ", ") + kept.instance.value;
+    if (kept.host == host && !kept.is_foreign)
+      names += (names.empty() ? "" : ", ") + kept.instance.value;
   }
   if (names.empty()) return {};
   return "it has VMs that the recovered catalog does not declare (" + names +
          "); see: agentctl plan";
+}
+
+std::string describe_unknown_disks(HostId host, const std::set<Kept>& all,
+                                   std::vector<std::string> files) {
+  for (const Kept& kept : all) {
+    if (kept.host == host && kept.is_foreign) files.push_back(kept.instance.value);
+  }
+  if (files.empty()) return {};
+  return "it has disks of unknown origin, which are left alone (" +
+         brief(manifests::join(files, ", ")) +
+         "); see \"Disks of unknown origin\" in docs/troubleshooting.md";
 }
 
 api::ReplicationRow replication_row(const DiskRedundancy& disk,

@@ -57,4 +57,8 @@ void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
 // `plan` must be plan(cluster).
 [[nodiscard]] std::vector<api::CloudRow> cloud_rows(const ClusterState& cluster, const Plan& plan);
 
+// Describes the host's foreign disks and its HostInventory::unknown_files; empty if it has none.
+[[nodiscard]] std::string describe_unknown_disks(HostId host, const std::set<Kept>& all,
+                                                 std::vector<std::string> files);
+
 }  // namespace cierzo

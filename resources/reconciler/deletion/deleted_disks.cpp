@@ -123,6 +123,19 @@ std::map<InstanceName, Incarnation> list_all_vms(const Resource& resource) {
   return vms;
 }
 
+bool was_declared(const ClusterState& cluster, const InstanceName& instance,
+                  const ResourceName& resource) {
+  return cluster.disk_records.contains(instance) || cluster.find_desired(resource) ||
+         (cluster.recovered && cluster.recovered->settled.contains(resource)) ||
+         std::ranges::any_of(cluster.desired,
+                             [&](const DesiredResource& desired) {
+                               return list_all_vms(*desired.resource).contains(instance);
+                             }) ||
+         std::ranges::any_of(cluster.deletions, [&](const auto& deletion) {
+           return list_all_vms(deletion->resource).contains(instance);
+         });
+}
+
 std::vector<const Deletion*> find_deletions(const ClusterState& cluster, const ResourceName& name) {
   std::vector<const Deletion*> found;
   for (const auto& deletion : cluster.deletions) {

@@ -18,6 +18,11 @@ namespace cierzo {
 // Returns Slot::since of each VM that the resource has or has had.
 [[nodiscard]] std::map<InstanceName, Incarnation> list_all_vms(const Resource& resource);
 
+// True when the catalog shows that this cluster has had the undeclared instance. `resource` is what
+// its VM or its replica names, and may be empty.
+[[nodiscard]] bool was_declared(const ClusterState& cluster, const InstanceName& instance,
+                                const ResourceName& resource);
+
 // Returns the deletions of resources with this name, the oldest first.
 [[nodiscard]] std::vector<const Deletion*> find_deletions(const ClusterState& cluster,
                                                           const ResourceName& name);

@@ -120,6 +120,10 @@ Decision collect_replica(Context& ctx, const HostedReplica& one) {
   if (may_be_declared || cluster.disk_records.contains(replica.instance)) {
     return close_replica(ctx, one, "its VM is gone");
   }
+  if (replica.complete && !was_declared(cluster, replica.instance, replica.resource)) {
+    ctx.plan.kept.push_back({replica.instance, one.host->id, {}, true});
+    return close_replica(ctx, one, "its VM is gone");
+  }
   if (replica.reverts) return undo_sync(ctx, one);
   return try_on_replica(ctx, one,
                         replica.complete ? Replicate::Step::retain : Replicate::Step::erase,

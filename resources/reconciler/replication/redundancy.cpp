@@ -177,6 +177,12 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
       !find_replica(ctx.index, s.name, replica))
     return host->name + " " + storage_class_problem(*host, s.instance.storage_class).text;
   if (host->id == vm.host) return "the VM has moved to its host";
+  if (const HostedReplica* hosted = find_replica(ctx.index, s.name, replica)) {
+    const std::string server = host->capacity.space_of(hosted->replica->storage_class).file_server;
+    if (!server.empty() && vm.lost_files.disks.empty() &&
+        server == ctx.index.host(vm.host)->capacity.space_of(vm.storage_class).file_server)
+      return "it is on the same file server as the disk (" + server + ")";
+  }
   const HostedReplica* found = find_replica(ctx.index, s.name, replica);
   if (found && found->replica->outgrown && vm.run == RunState::running && !may_be_exiting)
     return "it needs more space than " + host->name + " has left for it";

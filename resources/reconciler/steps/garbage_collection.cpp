@@ -71,11 +71,18 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
         declared.ensure == Ensure::absent && !is_from_deleted_resource(*surplus, seen.incarnation);
     disposal = is_deleted ? disposal_at_deletion(declared, *surplus) : retention_of(*surplus);
   }
+  const bool is_foreign = !surplus && !is_arrival &&
+                          value_or(ctx.index.host(seen.host)->disk_facts, seen.name).stateful &&
+                          !was_declared(ctx.cluster, seen.name, seen.resource);
   if (is_vm) {
     StopVm stop = surplus ? make_stop(*surplus, seen) : make_stop(VmSettings{}, seen);
-    stop.remove_disk = storage_traits(seen.disk).managed && !reader;
+    stop.remove_disk = storage_traits(seen.disk).managed && !reader && !is_foreign;
     stop.disposal = disposal;
     return ctx.emit(seen.name, seen.host, stop, std::move(why));
+  }
+  if (is_foreign) {
+    ctx.plan.kept.push_back({seen.name, seen.host, {}, true});
+    return Decision::pass();
   }
   if (reader) return block_removal_of_needed_data(ctx, *surplus, *reader);
   return ctx.emit(seen.name, seen.host, RemoveDisk{disposal}, std::move(why));
@@ -111,6 +118,7 @@ void collect_garbage(Context& ctx) {
 namespace cierzo {
 
 std::string why_kept(const Kept& kept) {
+  if (kept.is_foreign) return "is a stateful disk of unknown origin, and is left alone";
   const std::string text = "is not declared in the recovered cluster, and is kept";
   if (kept.resource.value.empty()) {
     return text + ". The disk's resource is unknown: apply its manifest, or delete " +

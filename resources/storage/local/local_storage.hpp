@@ -59,8 +59,11 @@ class LocalStorage : public StorageDriver {
       disks.classes[name] = problem.empty() ? ClassUsage{space_in(disks_.classes().directory(name)),
                                                          disks_.promised_bytes(name)}
                                             : ClassUsage{.problem = problem};
-      if (problem.empty())
-        disks.classes[name].file_server = file_server_of(disks_.classes().directory(name));
+      if (problem.empty()) {
+        const std::string directory = disks_.classes().directory(name);
+        disks.classes[name].file_server = file_server_of(directory);
+        std::ranges::move(list_unowned_disks(directory), std::back_inserter(disks.unknown_files));
+      }
       disks.classes[name].promised_bytes += space_margin(disks.classes[name].space.total);
     }
     disks.wall_time = retention_clock();

@@ -103,4 +103,20 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
   write_whole_file(path, text.str());
 }
 
+std::vector<std::string> list_unowned_disks(const std::string& directory) {
+  constexpr std::size_t listed_max = 3;
+  std::vector<std::string> found;
+  for (const std::filesystem::path& file : try_list_directory(directory)) {
+    const std::string name = file.filename(), kind = file.extension();
+    if (name.starts_with('.') || (kind != ".qcow2" && kind != ".raw" && kind != ".img")) continue;
+    // An external snapshot begins with the name of its disk. A removal deletes the owner file last.
+    if (!path_exists(directory + "/" + name.substr(0, name.find('.')) + ".owner") &&
+        path_exists(file))
+      found.push_back(file);
+  }
+  std::ranges::sort(found);
+  found.resize(std::min(found.size(), listed_max));
+  return found;
+}
+
 }  // namespace cierzo

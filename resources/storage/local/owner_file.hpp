@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "resources/common/ids.hpp"
 #include "resources/os/host_info.hpp"
@@ -45,5 +46,8 @@ struct DiskOwner {
 // durable.
 [[nodiscard]] DiskOwner read_owner(const std::string& path);
 void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner);
+
+// Returns the paths of the first few disk files in the directory that have no owner file, sorted.
+[[nodiscard]] std::vector<std::string> list_unowned_disks(const std::string& directory);
 
 }  // namespace cierzo
