@@ -221,7 +221,8 @@ void Agent::tick() {
   links_.tick();
   // A host that was removed has no leader for good.
   notifier_.tick(node_.members().is_member(config_.self) ? leaderless_since_ : std::nullopt);
-  deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
+  deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id,
+                                   election::former_clusters(node_.local_view())});
   if (deps_.membership_file) deps_.membership_file->update(node_.record(), node_.members());
   // The local catalog may be outdated. The leader checks each invitation again.
   std::set<std::string> open = invitations(node_.local_view(), wall_seconds()).open;
@@ -274,7 +275,8 @@ void Agent::received(HostId from, PeerMessage message) {
     if (leader != nullptr && of_this_run) leader->handle_report(*report);
   } else if (auto* command = std::get_if<Command>(&message)) {
     // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
-    deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
+    deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id,
+                                     election::former_clusters(node_.local_view())});
     // Only the owner of a term may send its commands.
     if (command->id.term.owner == from) worker_.handle_command(*command);
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {

@@ -45,8 +45,8 @@ struct LeaderConfig {
   double mass_failure_share = 0.5;
   int starts_max = 0;
   std::optional<int> failover_hosts{};
-  int disabled_clause = 0;   // For tests only; see ClusterState.
-  std::string cluster_id{};  // Backups are labeled with it.
+  int disabled_clause = 0;  // For tests only; see ClusterState.
+  std::string cluster_id{};
   std::shared_ptr<SafeMode> safe_mode = std::make_shared<SafeMode>();  // That of this agent.
   int host_starts_max = 0;                                             // See ClusterState.
 };

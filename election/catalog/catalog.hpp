@@ -69,6 +69,7 @@ std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 // The IDs of the clusters that this one was recovered from, oldest first.
 // (rule 22: bootstrap and recovery)
 inline constexpr const char* former_key = "cluster/former";
+inline constexpr const char* unknown_cluster = "unknown";  // Stands for an ID that was lost.
 std::string encode_former_clusters(const std::vector<std::string>& clusters);
 std::vector<std::string> former_clusters(const Catalog& catalog);
 

@@ -18,7 +18,6 @@
 namespace cierzo::election {
 namespace {
 
-constexpr const char* unknown_cluster = "unknown";
 constexpr std::size_t former_max = 16;  // Remembered former clusters.
 constexpr std::size_t rivals_max = 16;  // Remembered rival clusters.
 // Several calls arrive during a voter's wait. (rule 7: voter restart)

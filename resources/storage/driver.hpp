@@ -79,6 +79,7 @@ struct FetchedDisks {
 struct StorageOwner {
   std::string cluster;  // The cluster ID; empty until the host has joined a cluster.
   std::string host;     // The state ID.
+  std::vector<std::string> former_clusters{};  // The IDs from which the cluster was recovered.
   bool operator==(const StorageOwner&) const = default;
 };
 

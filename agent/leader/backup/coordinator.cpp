@@ -220,6 +220,9 @@ void BackupCoordinator::fill_cluster_state(ClusterState& cluster) const {
 
 void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
   records_ = read_backup_records(catalog);
+  std::vector<std::string> former = election::former_clusters(catalog);
+  std::erase(former, election::unknown_cluster);
+  original_id_ = former.empty() ? "" : former.front();
   const bool restores = std::ranges::any_of(jobs_.records(), [](const auto& entry) {
     return entry.second.kind() == jobs::RESTORE && !has_ended(entry.second.state());
   });
@@ -258,7 +261,7 @@ jobs::Task BackupCoordinator::task_of(JobRound& round, const jobs::Job& job, int
   task.set_id(task_id(job, part));
   task.set_kind(job.kind());
   *task.mutable_repository() = value_or(records_.repositories, job.backup().repository());
-  task.set_cluster(deps_.cluster_id);
+  task.set_cluster(cluster_id());
   task.set_resource(job.kind() == jobs::RESTORE ? job.backup().source() : job.resource());
   set_former_names(task, edited_);
   task.set_only_instance(job.only_instance());
@@ -581,7 +584,7 @@ void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::st
   }
   if (desired != nullptr && uses_policy_repository(*desired, job)) {
     backup::History history = edited_.histories[job.resource()];
-    note_result(job, result, deps_.wall_seconds(), deps_.cluster_id, history);
+    note_result(job, result, deps_.wall_seconds(), cluster_id(), history);
     put_history(round, job.resource(), history);
   }
   job.clear_parts();

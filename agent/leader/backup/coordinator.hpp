@@ -25,7 +25,10 @@ class BackupCoordinator final : public JobKind {
   void describe(const jobs::Job& job, api::JobRow& row) const override;
 
   [[nodiscard]] const BackupRecords& records() const { return records_; }
-  [[nodiscard]] const std::string& cluster_id() const { return deps_.cluster_id; }
+  // Returns the label of this cluster's backups: the ID that it had before any recovery.
+  [[nodiscard]] const std::string& cluster_id() const {
+    return original_id_.empty() ? deps_.cluster_id : original_id_;
+  }
   // Returns a job that waits to begin. The caller stores it under job_key().
   [[nodiscard]] jobs::Job make_job(const std::string& id, jobs::Kind kind,
                                    const std::string& resource,
@@ -52,6 +55,7 @@ class BackupCoordinator final : public JobKind {
   election::Catalog catalog_;  // For the revisions of a restore. It is empty without one.
   std::set<InstanceName> without_capacity_;  // The instances that lacked capacity in the last plan.
   std::set<std::string> emptied_;  // The resources whose next backup begins a new lineage.
+  std::string original_id_;        // Empty unless the cluster was recovered from a known one.
   std::optional<std::int64_t> clock_offset_;  // The wall clock minus the monotonic one, in seconds.
 };
 

@@ -180,7 +180,7 @@ const jobs::Status* JobCoordinator::run_query_task(HostId host, jobs::Task task)
     return entry.first.find('.') == std::string::npos && !has_ended(entry.second.status.state());
   });
   if (running >= running_queries_max && !tasks_.contains(task.id())) return nullptr;
-  task.set_cluster(deps_.cluster_id);
+  task.set_cluster(backups().cluster_id());
   // No other leader has sent it, so the first poll is not needed.
   tasks_.try_emplace(task.id(), Tracked{host, {}, deps_.executor.now(), {}, true});
   const jobs::Status& status = start_or_poll_task(task.id(), host, [&] { return task; });

@@ -163,6 +163,18 @@ Index PoolMonitor::load() {
   return index;
 }
 
+// Takes the prefix over from the cluster that this one was recovered from. The new entry comes
+// first, so that no third cluster finds the prefix free. (rule 22: bootstrap and recovery)
+void PoolMonitor::inherit(const StorageOwner& heir) {
+  if (heir.former_clusters.empty()) return;
+  for (const auto& [cluster, id] :
+       read_index(pool_.metadata(index_image_).value_or(Metadata{})).clusters) {
+    if (cluster == heir.cluster || std::ranges::count(heir.former_clusters, cluster) == 0) continue;
+    pool_.set(index_image_, cluster_key + heir.cluster, id);
+    pool_.unset(index_image_, cluster_key + cluster);
+  }
+}
+
 // Of two clusters that claim at once, at least one sees the other's entry and withdraws.
 Index PoolMonitor::claim(Index index, const std::string& cluster) {
   if (!index.clusters.empty()) return index;
@@ -177,6 +189,7 @@ void PoolMonitor::check(bool mark) {
   Index index;
   const Outcome health = guarded([&] {
     pool_.check_host();
+    inherit(owner());
     index = mark ? claim(load(), owner().cluster) : load();
   });
   std::optional<std::uint64_t> available = free_bytes();

@@ -50,6 +50,7 @@ class PoolMonitor {
   void check_unless_threaded(bool mark);
   Index load();
   [[nodiscard]] Index claim(Index index, const std::string& cluster);
+  void inherit(const StorageOwner& heir);
   void require_no_other_cluster(const Index& index, const std::string& cluster) const;
 
   const CephConfig& config_;

@@ -160,7 +160,8 @@ void RbdStorage::forget_restored_volumes(const Index& index, const InstanceName&
 // ---- Fencing
 
 bool RbdStorage::is_local(const Writer& writer) const {
-  return StorageOwner{writer.cluster, writer.host} == monitor_->owner();
+  const StorageOwner owner = monitor_->owner();
+  return writer.cluster == owner.cluster && writer.host == owner.host;
 }
 
 // True when a later VM has opened the disks. A command can be that late on a host that was lost.
