@@ -159,7 +159,8 @@ struct Admission {
   std::vector<InstanceName> stops{};          // Those of Declarations::stopped that are new.
   bool names_new_image = false;               // The verdict depends on the jobs that delete images.
   std::optional<ApiResponse> data_refusal{};  // Why the request may not give up its data.
-  std::vector<election::CatalogChange> undo_changes{};  // Deletions, and restores of volumes.
+  // The records of deletions, of restores of volumes, and of snapshots that a recovery has found.
+  std::vector<election::CatalogChange> undo_changes{};
 
   // A quarantined resource keeps its names, addresses and disks, so it is compared like any other.
   // It must not be part of the plans that follow.
@@ -299,6 +300,9 @@ struct Admission {
       const DesiredResource* before = desired.find(after.resource->name);
       const bool deletes = after.resource->ensure == Ensure::absent;
       ChangeRow& row = made.changes[i];
+      if (!deletes)
+        std::ranges::move(adopt_recovered_snapshots(after, cluster, now),
+                          std::back_inserter(undo_changes));
       if (!before || before->resource->ensure == Ensure::absent) {
         review_undeclared(*after.resource, row);
         continue;
