@@ -1,6 +1,7 @@
 #include "agent/api/views/data_problems.hpp"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/join.hpp"
@@ -24,9 +25,14 @@ std::string command_to_save(const std::string& instance,
   for (const auto& [path, link] : disks) {
     const std::string number = std::to_string(descriptor++);
     open += " " + number + "<" + link;
-    copy += " && cp --sparse=always --backup=numbered /dev/fd/" + number + " " + shell_quote(path);
+    std::filesystem::path file = path;
+    copy += " && mkdir -p " + shell_quote(file.parent_path().string()) +
+            " && cp --sparse=always --backup=numbered /dev/fd/" + number + " " + shell_quote(path);
+    // A root disk without its owner file is of unknown origin.
+    if (file.stem() == instance)
+      copy += " && touch " + shell_quote(file.replace_extension("owner").string());
   }
-  return open + " && agentctl stop " + instance + copy + " && agentctl start " + instance;
+  return open + " && agentctl stop " + instance + copy + " && sync && agentctl start " + instance;
 }
 
 class DataProblems {
@@ -100,16 +106,22 @@ class DataProblems {
 
   void add_expiring_snapshots(const Instance& instance, ResourceRow& row) const {
     if (!cluster_.snapshots || cluster_.snapshots->names.empty()) return;
-    std::map<std::string, std::int64_t> last_expiry;  // By the ID of the snapshot.
+    // By the ID of the snapshot, and then by the volume.
+    std::map<std::string, std::map<std::string, std::int64_t>> last_expiry;
     for (const SnapshotCopy& copy : find_snapshot_copies(
              cluster_, index_, instance, value_or(cluster_.disk_records, instance.name))) {
       const RetainedDisk* disk = find_retained(copy.host, copy.holder->retained);
       for (const auto& [id, files] : copy.holder->snapshots) {
-        if (copy.has(id))
-          last_expiry[id] = std::max(last_expiry[id], disk ? disk->expires_at : INT64_MAX);
+        for (const std::string& volume : files.volumes) {
+          if (!volume.empty() && !instance.volumes.contains(volume)) continue;
+          std::int64_t& last = last_expiry[id][volume];
+          last = std::max(last, disk ? disk->expires_at : INT64_MAX);
+        }
       }
     }
-    for (const auto& [id, expires_at] : last_expiry) {
+    for (const auto& [id, volumes] : last_expiry) {
+      std::int64_t expires_at = INT64_MAX;
+      for (const auto& [volume, last] : volumes) expires_at = std::min(expires_at, last);
       const std::string* name = find_value(cluster_.snapshots->names, id);
       if (name == nullptr || expires_at > now_ + snapshot_expiry_notice) continue;
       ProblemRow& problem = *row.add_data_problems();

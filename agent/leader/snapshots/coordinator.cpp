@@ -124,6 +124,7 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
     if (record == nullptr) continue;
     for (const jobs::Snapshot::Copy& copy : record->suspect())
       known.suspect.emplace(entry.name, InstanceName{copy.instance()}, HostId{copy.host()});
+    for (const std::string& volume : record->volumes()) known.volumes.emplace(entry.name, volume);
   }
   for (const auto& [id, job] : jobs_.records()) {
     if (!has_begun(job) || !works_on_disks(job) || job.kind() == jobs::SNAPSHOT_DELETE) continue;
@@ -362,6 +363,16 @@ void SnapshotCoordinator::store_snapshot(Step& step) const {
   snapshot.set_user(job.user());
   snapshot.set_only_instance(job.only_instance());
   for (const InstanceName& name : instances_of_parts(job)) snapshot.add_instances(name.value);
+  std::set<std::string> volumes;
+  for (const HostView& host : step.round.cluster().hosts) {
+    for (const SnapshotHolder& holder : host.snapshot_holders) {
+      const SnapshotFiles files = value_or(holder.snapshots, job.id());
+      for (const std::string& volume : files.volumes) {
+        if (!volume.empty()) volumes.insert(holder.instance.value + "/" + volume);
+      }
+    }
+  }
+  snapshot.mutable_volumes()->Assign(volumes.begin(), volumes.end());
   for (const auto& [id, other] : records_)
     snapshot.set_number(std::max(snapshot.number(), other.number() + 1));
   step.round.changes[snapshot_key(job.id())] = snapshot.SerializeAsString();

@@ -56,6 +56,8 @@ struct SnapshotCatalog {
   // The snapshot's ID, the instance and the host of each copy that may have damage which a scrub
   // has repaired in the disk.
   std::set<std::tuple<std::string, InstanceName, HostId>> suspect{};
+  // The snapshot's ID and "INSTANCE/VOLUME" for each of its volumes, even if no copy is left.
+  std::set<std::pair<std::string, std::string>> volumes{};
 };
 
 // Deletes a snapshot from the instance's disk on that host, or from one of its replicas. It

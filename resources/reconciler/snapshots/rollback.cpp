@@ -80,7 +80,10 @@ class InstanceRollback {
     return copy.place == SourcePlace::retained_disk && rest != copies_.end() ? &*rest : nullptr;
   }
 
-  [[nodiscard]] bool is_in_any_copy(const std::string& volume) const {
+  [[nodiscard]] bool is_in_snapshot(const std::string& volume) const {
+    if (cluster_.snapshots &&
+        cluster_.snapshots->volumes.contains({id_, instance_.name.value + "/" + volume}))
+      return true;
     return std::ranges::any_of(copies_, [&](const SnapshotCopy& copy) {
       return value_or(copy.holder->snapshots, id_).volumes.contains(volume);
     });
@@ -97,13 +100,13 @@ class InstanceRollback {
 
   void describe_later_volumes(std::vector<std::string>& warnings) const {
     for (const auto& [name, volume] : instance_.volumes) {
-      if (!is_in_any_copy(name))
+      if (!is_in_snapshot(name))
         warnings.push_back(
             describe_later_volume(instance_, name, "snapshot", !volume.mount.empty()));
     }
   }
 
-  // The next start would replace a root disk of another image. A volume that any copy has in the
+  // The next start would replace a root disk of another image. Each volume of the
   // snapshot must be rolled back too.
   [[nodiscard]] RollbackPlan check_content(const SnapshotCopy& copy,
                                            const SnapshotCopy* rest) const {
@@ -113,7 +116,7 @@ class InstanceRollback {
     std::set<std::string> volumes = copy.holder->snapshots.at(id_).volumes;
     if (rest != nullptr) volumes.merge(std::set(rest->holder->snapshots.at(id_).volumes));
     for (const auto& [volume, declared] : instance_.volumes) {
-      if (volumes.contains(volume) || !is_in_any_copy(volume)) continue;
+      if (volumes.contains(volume) || !is_in_snapshot(volume)) continue;
       return outgrown(volume == firmware_volume
                           ? "UEFI or the TPM was replaced after the snapshot"
                           : "the volume " + volume + " was replaced after the snapshot");
