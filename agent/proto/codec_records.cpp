@@ -151,6 +151,8 @@ void describe(Table<DiskRecord>& table) {
   table.add("last_rewind", &DiskRecord::last_rewind);
   table.add("may_be_lost", &DiskRecord::may_be_lost);
   table.add("undeleted", &DiskRecord::undeleted);
+  table.add("undeleted_from", &DiskRecord::undeleted_from);
+  table.add("undeleted_until", &DiskRecord::undeleted_until);
 }
 
 void describe(Table<Deletion>& table) {

@@ -232,6 +232,7 @@ void describe(Table<RetainedDisk>& table) {
   table.add("expires_at", &RetainedDisk::expires_at, wall_time | not_in_digest);
   table.add("reason", &RetainedDisk::reason);
   table.add("switched", &RetainedDisk::switched);
+  table.add("resumable", &RetainedDisk::resumable);
   table.add("pooled", &RetainedDisk::pooled);
   table.add("partial", &RetainedDisk::partial);
   table.add("spare", &RetainedDisk::spare);

@@ -54,7 +54,7 @@ const RetainedDisk* find_recorded_disk(const HostView& host, const DiskRecord& r
   const RetainedDisk* newest = nullptr;
   for (const RetainedDisk& disk : host.retained) {
     if (disk.instance != record.instance) continue;
-    if (disk.last < record.incarnation && disk.id != record.undeleted) continue;
+    if (disk.last < record.incarnation && !is_undeleted_disk(record, disk)) continue;
     if (!newest || disk.retained_at > newest->retained_at) newest = &disk;
   }
   return newest;
@@ -105,6 +105,13 @@ bool has_local_data(const Instance& instance) {
 
 bool has_mounted_volumes(const Observed& vm, const Instance& instance) {
   return !vm.network_digest.empty() && has_same_volumes(vm.spec, instance.spec);
+}
+
+bool is_undeleted_disk(const DiskRecord& record, const RetainedDisk& disk) {
+  if (record.undeleted.empty() || disk.instance != record.instance) return false;
+  return disk.id == record.undeleted ||
+         (!disk.outdated_replica && disk.last != Incarnation{} &&
+          disk.last >= record.undeleted_from && disk.last < record.undeleted_until);
 }
 
 bool is_abandoned(const DiskRecord& record, const Observed& disk) {

@@ -70,6 +70,9 @@ void note_data_rollback(DiskRecord& record, const Instance& instance, const std:
 // True when an administrator has given this disk up.
 [[nodiscard]] bool is_abandoned(const DiskRecord& record, const Observed& disk);
 
+// True for the retained disk that `agentctl undelete` has given to the instance.
+[[nodiscard]] bool is_undeleted_disk(const DiskRecord& record, const RetainedDisk& disk);
+
 // The retained disk of the host with this id, or nullptr.
 [[nodiscard]] const RetainedDisk* find_retained(const HostView* host, const std::string& id);
 

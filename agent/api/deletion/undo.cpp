@@ -46,6 +46,19 @@ bool may_have_kept_volumes(const ClusterState& cluster, const Instance& with_vol
          (!vm || has_same_volumes(vm->spec, with_volumes.spec));
 }
 
+// True when a removed instance that is declared again continues with its disk.
+bool has_disk_to_return_to(const ClusterState& cluster, const Instance& instance) {
+  const StorageTraits storage = storage_traits(instance.disk);
+  if (!storage.pooled) return !storage.managed || cluster.disk_records.contains(instance.name);
+  const auto is_resumable = [&](const RetainedDisk& disk) {
+    return disk.instance == instance.name && disk.resumable;
+  };
+  return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+    return std::ranges::count(host.pool.disks, instance.name) > 0 ||
+           std::ranges::any_of(host.retained, is_resumable);
+  });
+}
+
 ApiResponse explain_no_single_deletion(const std::string& name,
                                        const std::vector<const Deletion*>& deletions) {
   if (deletions.empty()) {
@@ -92,7 +105,8 @@ Verdict decide_undelete(const ResourceName& name, const UndeleteRequest& request
   if (!plan.missing.empty() && !request.partial()) {
     return refused(name.value + " cannot get all of its disks back; nothing was changed",
                    plan.missing,
-                   "bring back what is offline, or add --partial. These VMs then wait until you "
+                   "bring back what is offline, or add --partial. These VMs then wait for their "
+                   "host, or until you "
                    "restore a retained replica or a backup; see: agentctl disk list");
   }
   std::erase_if(verdict.changes,
@@ -151,6 +165,12 @@ ReturningVolumes find_returning_volumes(const DesiredResource& before, const Des
   ReturningVolumes found;
   for (const Instance& now : after.instances) {
     const Instance* was = find_by(before.instances, &Instance::name, now.name);
+    if (!was && now.stateful && !has_disk_to_return_to(cluster, now)) {
+      found.problems.push_back(
+          now.name.value +
+          " would start on an empty disk; for one to restore afterward, see: agentctl disk list " +
+          now.name.value);
+    }
     if (!was || !now.stateful) continue;
     std::set<std::string> volumes;
     for (const auto& [name, volume] : now.volumes) {

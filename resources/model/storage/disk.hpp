@@ -122,6 +122,7 @@ struct RetainedDisk {
   bool outdated_replica = false;  // It may lack the latest writes, so a restore needs its ID.
   std::set<std::string> only_volumes{};  // The names of its volumes, if it has no root disk.
   std::string storage_class{};
+  bool resumable = false;  // It is in the pool, and the next start of its instance takes it back.
   bool operator==(const RetainedDisk&) const = default;
 };
 
@@ -158,6 +159,9 @@ struct DiskRecord {
   std::string last_rewind{};
   // The ID of the retained disk that `agentctl undelete` gives back, until a VM has run on it.
   std::string undeleted{};
+  // If the host of that disk was offline, its ID is unknown. Its last VM is then in [from, until).
+  Incarnation undeleted_from{}, undeleted_until{};
+
   bool operator==(const DiskRecord&) const = default;
 };
 

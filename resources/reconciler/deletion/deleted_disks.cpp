@@ -7,9 +7,13 @@
 #include "resources/desired/expand.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/storage/pool_admission.hpp"
+#include "resources/storage/records.hpp"
 
 namespace cierzo {
 namespace {
+
+// No disk has this ID, so an instance with it in DiskRecord::undeleted waits.
+constexpr const char* unknown_disk_id = "unknown";
 
 // `own` is the deletion of `resource`, or null for a declared resource.
 std::set<InstanceName> list_vms_of_others(const ClusterState& cluster, const Resource& resource,
@@ -32,11 +36,21 @@ std::vector<HostedDisk> collect_retained_disks(const ClusterState& cluster,
                                                const Resource& resource, const Deletion* deletion) {
   const auto vms = list_all_vms(resource);
   std::optional<std::set<InstanceName>> ambiguous;  // Most disks do not need this list.
+  Incarnation after_earlier;                        // After a recovery, Slot::since is zero.
+  for (const Deletion* earlier : find_deletions(cluster, resource.name)) {
+    if (earlier == deletion) break;
+    after_earlier = earlier->until;
+  }
   const auto is_own = [&](const RetainedDisk& disk) {
     const Incarnation* since = find_value(vms, disk.instance);
     if (since == nullptr) return false;
+    const DiskRecord* record =
+        deletion ? find_by(deletion->disk_records, &DiskRecord::instance, disk.instance)
+                 : find_value(cluster.disk_records, disk.instance);
+    if (record && is_undeleted_disk(*record, disk)) return true;
     if (disk.last != Incarnation{})
-      return disk.last >= *since && (!deletion || disk.last < deletion->until);
+      return disk.last >= (*since == Incarnation{} ? after_earlier : *since) &&
+             (!deletion || disk.last < deletion->until);
     if (!ambiguous) ambiguous = list_vms_of_others(cluster, resource, deletion);
     return !ambiguous->contains(disk.instance);
   };
@@ -79,7 +93,9 @@ const HostedDisk* choose_deleted_disk(const std::vector<HostedDisk>& disks,
     if (disk.instance != record.instance || disk.last == Incarnation{} || disk.outdated_replica)
       continue;
     // A resume raises the incarnation of the record, but not that of a disk in the pool.
-    if (disk.last < record.incarnation && (!disk.pooled || record.local)) continue;
+    if (disk.last < record.incarnation && (!disk.pooled || record.local) &&
+        !is_undeleted_disk(record, disk))
+      continue;
     if (record.abandoned && disk.last <= record.incarnation) continue;
     if (!newest || newness(disk) > newness(*newest->disk)) newest = &candidate;
   }
@@ -214,6 +230,13 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
     record.storage = former.storage;
     record.last_rewind = former.last_rewind;
     if (silent) {
+      const bool is_repeated = !former.undeleted.empty();
+      record.undeleted = is_repeated ? former.undeleted : unknown_disk_id;
+      record.undeleted_from =
+          is_repeated ? former.undeleted_from
+                      : std::max(former.incarnation,
+                                 value_or(list_all_vms(deletion.resource), instance->name));
+      record.undeleted_until = is_repeated ? former.undeleted_until : deletion.until;
       plan.missing.push_back("the disk of " + name + " is on " + silent->name +
                              ", which is offline or lacks a storage class");
     } else if (found) {
@@ -221,10 +244,10 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
       plan.effects.push_back(name + " gets its disk " + record.undeleted + " back " +
                              (found->disk->pooled ? "in Ceph" : "on " + found->host->name));
     } else if (storage.managed) {
-      record.undeleted = "missing";  // No disk has this ID, so the instance waits.
-      plan.missing.push_back(storage.pooled && is_ceph_pool_unreadable(cluster)
-                                 ? "the disk of " + name + " is in Ceph, which no host can read"
-                                 : "the disk of " + name + " has expired, was purged, or is lost");
+      if (storage.pooled && is_ceph_pool_unreadable(cluster))
+        return {.wait_reason = "the disk of " + name + " is in Ceph, which no host can read"};
+      record.undeleted = unknown_disk_id;
+      plan.missing.push_back("the disk of " + name + " has expired, was purged, or is lost");
     }
   }
   return plan;

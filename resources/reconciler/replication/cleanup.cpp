@@ -62,14 +62,17 @@ Decision undo_sync(Context& ctx, const HostedReplica& one) {
                         "its sync was not finished");
 }
 
+// A host may have lost power between the end of the sync and the confirmation.
+Decision confirm_or_undo_sync(Context& ctx, const HostedReplica& incomplete,
+                              const DiskRecord& disk) {
+  if (incomplete.replica->generation != generation_with_all_writes(ctx.cluster, disk))
+    return undo_sync(ctx, incomplete);
+  return try_on_replica(ctx, incomplete, Replicate::Step::confirm, "it was in sync");
+}
+
 Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old) {
   const DiskRecord& disk = ctx.disk_record(s);
-  if (!old.replica->complete) {
-    // Its host may have lost power between the end of the sync and the confirmation.
-    if (old.replica->generation == generation_with_all_writes(ctx.cluster, disk))
-      return try_on_replica(ctx, old, Replicate::Step::confirm, "it was in sync");
-    return undo_sync(ctx, old);
-  }
+  if (!old.replica->complete) return confirm_or_undo_sync(ctx, old, disk);
   const HostedReplica* current = find_successor(ctx, s);
   const bool superseded = current != nullptr;
   const bool unwanted = s.vm && !storage_traits(s.instance.disk).replicated;
@@ -162,15 +165,20 @@ Decision remove_unneeded_replicas(Context& ctx, const Subject& s) {
 Decision remove_deleted_replicas(Context& ctx, const Resource& resource, const Instance& instance) {
   if (ctx.index.may_run(instance.name)) return Decision::pass();
   const bool retains = survives_deletion(resource, instance);
+  const auto deletions = find_deletions(ctx.cluster, resource.name);
+  const DiskRecord* record = deletions.empty() ? nullptr
+                                               : find_by(deletions.back()->disk_records,
+                                                         &DiskRecord::instance, instance.name);
+  const auto is_current = [&](const Observed* seen) {
+    return seen->overlay && !seen->disk_unfit && record && seen->incarnation >= record->incarnation;
+  };
   // A spare copy can be evicted, so the disk itself must be known to exist.
-  const bool is_spare =
-      retains && std::ranges::all_of(ctx.cluster.hosts, StateIndex::answers) &&
-      std::ranges::any_of(ctx.index.observed(instance.name),
-                          [](const Observed* seen) { return seen->overlay && !seen->disk_unfit; });
+  const bool is_spare = retains && std::ranges::all_of(ctx.cluster.hosts, StateIndex::answers) &&
+                        std::ranges::any_of(ctx.index.observed(instance.name), is_current);
   for (const HostedReplica& hosted : ctx.index.replicas(instance.name)) {
     const Decision decision =
         retains && !hosted.replica->complete
-            ? undo_sync(ctx, hosted)
+            ? confirm_or_undo_sync(ctx, hosted, record ? *record : DiskRecord{})
             : try_on_replica(ctx, hosted,
                              retains ? Replicate::Step::retain : Replicate::Step::erase,
                              "its resource is being deleted", is_spare);

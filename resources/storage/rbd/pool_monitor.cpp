@@ -32,6 +32,7 @@ RetainedDisk describe(const std::string& id, const Retained& retained) {
   disk.retained_at = retained.at;
   disk.reason = retained.reason;
   disk.switched = retained.cause == RetentionCause::switched;
+  disk.resumable = retained.cause == RetentionCause::unused;
   disk.pooled = true;
   return disk;
 }

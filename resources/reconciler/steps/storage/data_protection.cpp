@@ -139,13 +139,20 @@ Decision take_back_retained_disk(Context& ctx, const Subject& s) {
         find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, record, s.copies);
     return awaited && awaited->retained ? await_disk(ctx, s) : Decision::pass();
   }
-  if (record.undeleted.empty()) return Decision::pass();
+  if (record.undeleted.empty() && (s.ensure != Ensure::stopped || record.abandoned))
+    return Decision::pass();
+  const auto is_wanted = [&](const RetainedDisk& disk) {
+    return disk.instance == s.name &&
+           (record.undeleted.empty() ? disk.resumable && disk.last >= s.instance.since
+                                     : disk.id == record.undeleted);
+  };
   // Only the host that restores the disk lists the result at once, so it is always the same one.
   for (const HostView& host : ctx.cluster.hosts) {
     if (!StateIndex::answers(host) || host.maintenance || host.pool.access != PoolAccess::usable)
       continue;
-    if (!find_retained(&host, record.undeleted)) break;
-    return ctx.emit(s.name, host.id, RestoreDisk{record.undeleted, {}}, "its deletion was undone");
+    const auto disk = std::ranges::find_if(host.retained, is_wanted);
+    if (disk == host.retained.end()) break;
+    return ctx.emit(s.name, host.id, RestoreDisk{disk->id, {}}, "its removal was undone");
   }
   return Decision::pass();
 }
