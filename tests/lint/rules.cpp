@@ -152,7 +152,8 @@ constexpr Gate gate_table[] = {
     {"agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
-     "agent/.*\\.cpp|agent/(api/(handlers|views)|convergence|ctl|images|problems)/.*|agent/api/"
+     "agent/.*\\.cpp|agent/(api/(deletion|handlers|views)|convergence|ctl|images|problems)/"
+     ".*|agent/api/"
      "route_table\\.hpp|"
      "agent/leader/(drain_view|recovery_row)\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},

@@ -64,24 +64,42 @@ std::string DataReview::describe_backup(const InstanceName& instance) const {
 }
 
 std::string DataReview::describe(const Instance& instance, const DiskNames& disks) const {
+  const bool is_missing = std::ranges::any_of(cluster_.observed, [&](const Observed& seen) {
+    return !seen.lost_files.disks.empty() && seen.name == instance.name;
+  });
   return instance.name.value + " gives up: " + describe_disk_sizes(cluster_, instance, disks) +
-         "; " + describe_backup(instance.name);
+         "; " + describe_backup(instance.name) +
+         (is_missing
+              ? ". A file of its disks is missing, and cannot be retained; see: agentctl status"
+              : "");
 }
 
-bool DataReview::exceeds_token_quota(const DesiredResource& desired) const {
+std::optional<ApiResponse> DataReview::check_token_quota(const DesiredResource& desired,
+                                                         const Identity& client) const {
+  if (client.resources.empty() || !can_undo_deletion(desired)) return std::nullopt;
   const auto deletions = find_deletions(cluster_, desired.resource->name);
   auto vms = list_all_vms(*desired.resource);
   for (const Deletion* deletion : deletions) vms.merge(list_all_vms(deletion->resource));
   std::set<std::string> retained;
   for (const HostView& host : cluster_.hosts) {
     for (const RetainedDisk& disk : host.retained) {
-      if (disk.stateful && !disk.spare && vms.contains(disk.instance)) retained.insert(disk.id);
+      // Failovers and updates of the image leave these in ordinary use.
+      const bool is_root_only = disk.only_volumes.empty() &&
+                                (disk.pooled ? !disk.switched && !disk.resumable : disk.partial);
+      if (disk.outdated_replica || is_root_only) continue;
+      if (disk.stateful && vms.contains(disk.instance)) retained.insert(disk.id);
     }
   }
   const auto stateful =
       static_cast<std::size_t>(std::ranges::count(desired.instances, true, &Instance::stateful));
-  return deletions.size() >= deletions_by_token_max ||
-         retained.size() >= retained_by_token_max * std::max<std::size_t>(stateful, 1);
+  if (deletions.size() < deletions_by_token_max &&
+      retained.size() < retained_by_token_max * std::max<std::size_t>(stateful, 1))
+    return std::nullopt;
+  return failure(
+      403,
+      desired.resource->name.value +
+          " has as many retained disks as a limited token may leave; nothing was changed",
+      "wait until they expire, or ask an administrator to purge them; see: agentctl disk list");
 }
 
 std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
@@ -101,13 +119,18 @@ std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
         describe(*loss.instance, loss.disks));
   }
   if (auto refusal = refuse_if_protected(stored, effects)) return refusal;
-  if (!client.resources.empty() && can_undo_deletion(before) && exceeds_token_quota(before)) {
-    return failure(
-        403,
-        stored.name.value +
-            " has as many retained disks as a limited token may leave; nothing was changed",
-        "wait until they expire, or ask an administrator to purge them; see: agentctl disk list");
+  // A deletion would then erase the disks, like a purge.
+  const auto becomes_stateless = [&](const DataLoss& loss) {
+    const Instance* now = find_by(after->instances, &Instance::name, loss.instance->name);
+    return now && !now->stateful && survives_deletion(stored, *loss.instance);
+  };
+  if (after && !client.resources.empty() && std::ranges::any_of(losses, becomes_stateless)) {
+    return failure(403,
+                   "a limited token may not make the VMs of " + stored.name.value +
+                       " stateless; nothing was changed",
+                   "ask an operator to apply it");
   }
+  if (auto refusal = check_token_quota(before, client)) return refusal;
   row.set_removes_disks(true);
   for (const std::string& effect : effects) row.add_effects(effect);
   if (const std::string undo = command_to_roll_back(stored, losses); after && !undo.empty())

@@ -43,9 +43,11 @@ class DataReview {
                                                   const DesiredResource* after,
                                                   const Identity& client, ChangeRow& row) const;
 
- private:
-  [[nodiscard]] bool exceeds_token_quota(const DesiredResource& desired) const;
+  // Returns the refusal for a limited token whose resource has too many retained disks, or none.
+  [[nodiscard]] std::optional<ApiResponse> check_token_quota(const DesiredResource& desired,
+                                                             const Identity& client) const;
 
+ private:
   const ClusterState& cluster_;
   const BackupRecords& backups_;
   const std::int64_t now_;

@@ -296,7 +296,11 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
   auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_ROLLBACK, request.instance());
   const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
   if (target == nullptr) return;
-  if (auto refusal = refuse_if_protected(*leader.desired().find({call.target.name})->resource))
+  const DesiredResource& desired = *leader.desired().find({call.target.name});
+  if (auto refusal = refuse_if_protected(*desired.resource)) return call.answer(*refusal);
+  // Each rollback retains the mounted volumes that the snapshot lacks.
+  if (auto refusal = DataReview(leader.cluster(), leader.backups().records(), leader.wall_seconds())
+                         .check_token_quota(desired, call.request.identity))
     return call.answer(*refusal);
   // The snapshot of one instance gives no reason to stop the others.
   if (job->only_instance().empty()) job->set_only_instance(target->only_instance());
