@@ -300,9 +300,7 @@ struct Admission {
       const DesiredResource* before = desired.find(after.resource->name);
       const bool deletes = after.resource->ensure == Ensure::absent;
       ChangeRow& row = made.changes[i];
-      if (!deletes)
-        std::ranges::move(adopt_recovered_snapshots(after, cluster, now),
-                          std::back_inserter(undo_changes));
+      if (!deletes) review_recovered(after);
       if (!before || before->resource->ensure == Ensure::absent) {
         review_undeclared(*after.resource, row);
         continue;
@@ -322,6 +320,20 @@ struct Admission {
     }
     if (!data_refusal && requested.unconfirmed && made.errors.empty())
       data_refusal = refuse_unconfirmed(made.changes);
+  }
+
+  // The first change after a recovery ends the protection of what the catalog has forgotten.
+  void review_recovered(const DesiredResource& after) {
+    const ResourceName& name = after.resource->name;
+    std::ranges::move(adopt_recovered_snapshots(after, cluster, now),
+                      std::back_inserter(undo_changes));
+    if (!cluster.may_be_newer_than_catalog(name) || !can_undo_deletion(after)) return;
+    for (const HostView& host : cluster.hosts) {
+      if (host.inventory_known && !host.capacity.has_unavailable_class()) continue;
+      made.warnings.push_back(
+          host.name + " has not reported all of its disks, so " + name.value +
+          " does not get those disks and snapshots there that the recovered catalog lacks");
+    }
   }
 
   // Reviews a resource that the catalog does not have, or that is being deleted.

@@ -246,6 +246,8 @@ struct Scaling {
     Verdict verdict(ApiResponse{200, to_json(accepted)});
     if (same || request.dry_run()) return verdict;
     verdict.changes = settlement;
+    std::ranges::move(adopt_recovered_snapshots(stored, cluster, now),
+                      std::back_inserter(verdict.changes));
     add_revision(catalog,
                  {0, time, user, "scaled", difference(&stored, after).details, std::move(resource)},
                  verdict.changes);
