@@ -508,7 +508,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .vm = time_or_auto([](auto& vm) -> auto& { return vm.failover_delay; })},
       {.name = "recover_within", .summary = "Longest acceptable predicted recovery time, or `off`",
        .resource = {print_recovery_goal, parse_recovery_goal}},
-      {.name = "protected", .summary = "`true` refuses every change that deletes or replaces data",
+      {.name = "protected", .summary = "Whether changes that delete or replace data are refused",
        .resource = choice_of(&Resource::is_protected, {{"false", false}, {"true", true}})},
       {.name = "scrub_interval", .summary = "Time between scrubs of a replicated disk, or `off`",
        .vm = {print_scrub_interval, parse_scrub_interval, copy_scrub_interval}},

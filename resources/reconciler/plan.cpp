@@ -191,7 +191,6 @@ constexpr Step step_table[] = {
     {When::running, stateless<return_from_cloud>},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     {When::running_on_host, stateless<grow_vm>},
-    {When::running_on_host, [](Steps& x, auto& s) { return x.images.restore_lost_image(s); }},
     // A replica is made while the guest boots.
     {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild_replica(s); }},
     // The guest is provisioned and kept healthy.
@@ -213,6 +212,7 @@ constexpr Step step_table[] = {
     {When::answering, stateless<report_missing_outputs>},
     // Housekeeping follows once the instance serves.
     {When::running_on_host, [](Steps& x, auto& s) { return x.images.ensure_second_copy(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.images.restore_lost_image(s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return x.failover_images.copy_image_for_failover(s); }},
     {When::running_on_host, remove_unneeded_disk},
@@ -255,6 +255,8 @@ constexpr Step lost_disk_table[] = {
     {When::always, stateless<await_command>},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
+    {When::paused, stateless<yield_to_original>},
+    {When::paused, stateless<await_address_of_undeclared_vm>},
     {When::paused, stateless<resume_vm>},
     {When::answering, stateless<configure_network>},
     {When::answering, stateless<set_health_checks>},

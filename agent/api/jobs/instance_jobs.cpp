@@ -12,6 +12,7 @@
 #include "resources/desired/quarantine.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/instances/requests.hpp"
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -88,6 +89,16 @@ std::optional<ApiResponse> refuse_loss(const ClusterState& cluster, const Desire
   if (request.kind == InstanceRequest::Kind::start && cluster.stopped.contains(name)) {
     const auto left = disks_on_drained_hosts(cluster, desired.resource->name, {name});
     if (!left.empty()) return would_lose_disks(left);
+  }
+  const StateIndex index(cluster);
+  const Instance& instance = *find_by(desired.instances, &Instance::name, name);
+  const Observed* vm = index.copies(instance).current_vm();
+  if (vm && request.kind != InstanceRequest::Kind::start &&
+      request.kind != InstanceRequest::Kind::stop &&
+      reconciler::has_only_copy_open(cluster, index, instance, *vm,
+                                     value_or(cluster.disk_records, name))) {
+    return refused("a disk of " + name.value + " is missing, and its VM may have the only copy", {},
+                   "to save the data, see: agentctl status");
   }
   if (request.from == HostId{} || body.leave_snapshots()) return std::nullopt;
   const auto left = find_snapshots_left_behind(cluster, {name, {}, request.from, request.to});

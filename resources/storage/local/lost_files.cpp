@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include "resources/common/lookup.hpp"
 #include "resources/os/disk_lock.hpp"
@@ -39,6 +40,14 @@ bool is_deleted_but_open(const std::string& path) {
                              [real = path_in_proc(path)](const fs::path& process) {
                                return list_deleted_files(process).contains(real);
                              });
+}
+
+bool is_disk_of_qemu_process(const std::string& path) {
+  return std::ranges::any_of(try_list_directory("/proc"), [&](const fs::path& process) {
+    std::string arguments;
+    std::getline(std::ifstream(process / "cmdline"), arguments);
+    return arguments.find("\"filename\":\"" + path + "\"") != arguments.npos;
+  });
 }
 
 LostFiles LostFileFinder::find(const VmMetadata& vm, int pid) const {

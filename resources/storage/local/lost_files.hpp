@@ -12,6 +12,8 @@ namespace cierzo {
 
 // True when any process has a file open that was deleted at this path. It reads all of /proc.
 [[nodiscard]] bool is_deleted_but_open(const std::string& path);
+// True when a running QEMU was started with a disk at this path. The file may have moved since.
+[[nodiscard]] bool is_disk_of_qemu_process(const std::string& path);
 
 // Any thread may use this class. Its calls block, and do not throw.
 class LostFileFinder {

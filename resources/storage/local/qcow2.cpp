@@ -238,6 +238,8 @@ void Disks::clear_unfinished() const {
       if (path_exists(path)) {
         retention_.unlink_volumes_in_use(name, volumes(name));
       } else if (!is_deleted_but_open(path) &&
+                 (!is_disk_of_qemu_process(path) ||
+                  path_exists(StandbyDisks(*this).disk_path(name))) &&
                  guarded([&] { require_no_writer(volumes(name)); }).ok()) {
         clear_volumes(name);
         remove(name);
@@ -603,6 +605,7 @@ void Disks::retain_volumes(const InstanceName& name, const VolumePaths& paths,
                            const std::string& reason) const {
   if (paths.empty()) return;
   DiskOwner owner = owner_of(name);
+  require_no_writer(paths);
   if (!owner.unused && !has_incoming_migration(name)) {
     // Neither the planner nor `disk restore` without an id may take it for the instance's disk.
     owner.last = {};
@@ -633,6 +636,7 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const Supersessio
   const std::string path = overlay_path(name);
   if (!path_exists(path) || !path_exists(owner_path(name))) return;
   DiskOwner owner = owner_of(name);
+  require_no_writer({{"", path}});
   if (owner.unused || path_exists(migration_marker_path(name))) return remove_file(path);
   owner.stateful = owner.stateful || stateful;
   owner.reason = why.reason;

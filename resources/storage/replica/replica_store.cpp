@@ -582,7 +582,9 @@ void ReplicaStore::inspect(const InstanceName& name, std::uint64_t generation) {
 
 void ReplicaStore::erase(const InstanceName& name, std::uint64_t generation) {
   close(name, generation);
-  directory_of(name, generation).remove();
+  const ReplicaDirectory replica = directory_of(name, generation);
+  require_no_writer(replica.files());
+  replica.remove();
 }
 
 void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation, bool spare) {

@@ -28,17 +28,20 @@ std::map<std::string, std::string> find_lost_disks(const ClusterState& cluster,
   return lost;
 }
 
-bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s) {
-  if (!s.vm || s.ensure != Ensure::running) return false;
-  const std::size_t lost = find_lost_disks(ctx.cluster, s.instance, *s.vm).size();
-  // A host that is about to lose its power ends the VM anyway.
-  if (lost == 0 || ctx.index.host(s.vm->host)->shutdown_at || has_superseded_vm(ctx, s))
-    return false;
-  const DiskRecord& record = ctx.disk_record(s);
-  if (record.replication.state == ReplicationState::promoting) return false;
-  const bool has_lost_external_disk = lost > s.vm->lost_files.disks.size();
+bool has_only_copy_open(const ClusterState& cluster, const StateIndex& index,
+                        const Instance& instance, const Observed& vm, const DiskRecord& record) {
+  const std::size_t lost = find_lost_disks(cluster, instance, vm).size();
+  if (lost == 0 || record.replication.state == ReplicationState::promoting) return false;
+  const bool has_lost_external_disk = lost > vm.lost_files.disks.size();
   return has_lost_external_disk ||
-         (s.instance.stateful && find_replicas_in_sync(ctx.index, record).empty());
+         (instance.stateful && find_replicas_in_sync(index, record).empty());
+}
+
+bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s) {
+  // A host that is about to lose its power ends the VM anyway.
+  return s.vm && s.ensure == Ensure::running &&
+         has_only_copy_open(ctx.cluster, ctx.index, s.instance, *s.vm, ctx.disk_record(s)) &&
+         !ctx.index.host(s.vm->host)->shutdown_at && !has_superseded_vm(ctx, s);
 }
 
 Decision report_vm_kept_for_its_disk(Context& ctx, const Subject& s) {

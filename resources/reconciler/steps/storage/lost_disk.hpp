@@ -13,6 +13,11 @@ namespace cierzo::reconciler {
                                                                  const Instance& instance,
                                                                  const Observed& vm);
 
+// True when the VM's process may have the only copy of a stateful or external disk.
+[[nodiscard]] bool has_only_copy_open(const ClusterState& cluster, const StateIndex& index,
+                                      const Instance& instance, const Observed& vm,
+                                      const DiskRecord& record);
+
 // True when the end of the instance's VM would lose data, and no user has stopped it.
 [[nodiscard]] bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s);
 
