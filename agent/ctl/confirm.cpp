@@ -57,7 +57,10 @@ api::ApplyAnswer submit_declarations(const Context& context, const Declarations&
 
 // Shows a harmful plan and asks. Returns false for a harmless one.
 bool confirm_changes(Context& context, const api::PlanView& plan) {
-  return confirm_by_harm(context, harm_of(plan.changes()), show_plan(plan), "Apply these changes?");
+  const Harm harm = harm_of(plan.changes());
+  return confirm_by_harm(context, harm, show_plan(plan),
+                         harm == Harm::data_loss ? "Data will be given up. Apply these changes?"
+                                                 : "Apply these changes?");
 }
 
 }  // namespace
@@ -100,7 +103,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
-    shown = asks && confirm_changes(context, view);
+    shown = !options.yes && confirm_changes(context, view);
     request.unconfirmed = !options.yes && harm_of(view.changes()) != Harm::data_loss;
     RehearsedImages images;
     if (options.rehearsal.is_wanted && !changes_nothing(view.changes()))

@@ -6,6 +6,7 @@
 
 #include "agent/ctl/backup/addresses.hpp"
 #include "agent/ctl/backup/file_receiver.hpp"
+#include "agent/ctl/confirm.hpp"
 #include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/manifest_loader.hpp"
@@ -84,13 +85,7 @@ int run_job(Context& context, const BackupOptions& options, const std::string& w
 
 void confirm_backup_change(Context& context, const BackupOptions& options,
                            const std::string& effect, const std::string& question) {
-  if (options.yes) return;
-  context.messages() << effect << std::flush;
-  if (!context.interactive) {
-    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
-                  "to confirm, repeat the command with --yes"};
-  }
-  require_confirmation(context, question);
+  if (!options.yes) confirm_by_harm(context, Harm::data_loss, effect, question);
 }
 
 std::string show_backups(const api::BackupAnswer& answer) {

@@ -21,7 +21,8 @@ constexpr const char* recover_warning =
     "If a lost host is still running, its VMs will run twice and can corrupt their data. Before "
     "the agent of a lost host starts again, run rm /var/lib/cierzo/state.db* there (the directory "
     "is `state` in its configuration). Changes that only other hosts had stored are lost. Recover "
-    "on one host only: two recoveries create two clusters that run the same VMs.";
+    "on one host only: two recoveries create two clusters that run the same VMs. "
+    "The recovered cluster takes over the disks in Ceph and the backups.";
 
 constexpr const char* compare_advice =
     "Dry run: nothing was changed. Repeat it on every remaining voter, and recover on the one with "

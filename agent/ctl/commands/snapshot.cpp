@@ -4,6 +4,7 @@
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/backup/snapshots.hpp"
+#include "agent/ctl/confirm.hpp"
 #include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
@@ -40,12 +41,7 @@ api::SnapshotAnswer confirm_and_run(Context& context, const SnapshotOptions& opt
     const auto preview = api_post<api::SnapshotAnswer>(context, path, request);
     print_warnings(context, preview.warnings());
     if (options.dry_run) return preview;
-    context.messages() << preview.message() << "\n" << std::flush;
-    require_terminal(context, "",
-                     "snapshot " + verb + " " + quote_argument(options.resource) + " " +
-                         options.name + (options.no_undo ? " --no-undo" : "") +
-                         (options.force ? " --force" : "") + " --yes");
-    require_confirmation(context, question);
+    confirm_by_harm(context, Harm::data_loss, preview.message() + "\n", question);
     request.set_dry_run(false);
     // The name may be given to another snapshot while the question is open.
     request.set_id(preview.snapshot().id());
