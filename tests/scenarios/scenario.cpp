@@ -274,6 +274,11 @@ std::string Scenario::do_command(const test::Command& command) {
     }
     return take_log();
   }
+  if (command.keyword == "move-disk-away" || command.keyword == "put-disk-back") {
+    FakeDisks& disks = cluster_->provider(host(command.words.at(0))).disks();
+    disks.overlays.at({command.words.at(1)}).is_moved_away = command.keyword == "move-disk-away";
+    return take_log();
+  }
   if (command.keyword == "roll-back-disk") {
     cluster_->provider(host(command.words.at(0))).roll_back_disk({command.words.at(1)});
     return take_log();
@@ -781,8 +786,16 @@ std::string Scenario::agentctl(const test::Command& command) {
     const std::string target = "/v1/resources/" + command.words.at(2) + "/reset";
     return await_response(cluster_->request(at, "POST", target, api::to_json(reset)), "lab reset");
   }
-  if (subcommand == "delete")
-    return await_response(cluster_->request(at, "DELETE", name()), subcommand);
+  if (subcommand == "delete") {
+    const std::string query = command.option("purge") == "yes" ? "?purge=true" : "";
+    return await_response(cluster_->request(at, "DELETE", name() + query), subcommand);
+  }
+  if (subcommand == "undelete") {
+    api::UndeleteRequest body;
+    body.set_partial(command.option("partial") == "yes");
+    return await_response(cluster_->request(at, "POST", name() + "/undelete", api::to_json(body)),
+                          "apply");
+  }
   if (subcommand == "plan" && command.words.size() > 1) {
     return await_response(cluster_->apply(at, manifest(command.words.at(1)), "/v1/plan"),
                           subcommand);

@@ -1,10 +1,26 @@
 #include "tests/simulation/cluster/data_checker.hpp"
+#include "resources/common/lookup.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
 namespace cierzo::simulation {
+namespace {
+
+bool has_copy(FakeProvider& host, const InstanceName& name, std::uint64_t write) {
+  const auto has_write = [&](const auto& data) { return std::ranges::binary_search(data, write); };
+  const auto is_retained = [&](const auto& disk) { return has_write(disk.overlay.data); };
+  const auto is_replicated = [&](const Replica& replica) {
+    return replica.instance == name && has_write(host.replication().flushed_data(replica));
+  };
+  const FakeDisks::Overlay* own = find_value(host.disks().overlays, name);
+  return (own && has_write(own->data)) || std::ranges::any_of(host.disks().retained, is_retained) ||
+         std::ranges::any_of(host.replication().replicas(), is_replicated);
+}
+
+}  // namespace
 
 void DataChecker::protect(const std::set<InstanceName>& names) {
   for (const InstanceName& name : names) applications_.try_emplace(name);
@@ -15,12 +31,17 @@ void DataChecker::excuse(const InstanceName& name) {
   if (found != applications_.end()) found->second.excused = true;
 }
 
+void DataChecker::withdraw_excuse(const InstanceName& name) {
+  const auto found = applications_.find(name);
+  if (found != applications_.end()) found->second.excused = false;
+}
+
 void DataChecker::scale_in(const InstanceName& name) {
   const auto found = applications_.find(name);
   if (found != applications_.end()) found->second.scaled_in = true;
 }
 
-void DataChecker::check(HostIndex host, FakeProvider& hypervisor) {
+void DataChecker::check(Time now, HostIndex host, FakeProvider& hypervisor) {
   if (applications_.empty()) return;
   for (const auto& [name, vm] : hypervisor.vms()) {
     const auto found = applications_.find(name);
@@ -42,8 +63,42 @@ void DataChecker::check(HostIndex host, FakeProvider& hypervisor) {
     if (!hypervisor.write_data(name, ++last_write_)) continue;
     if (application.unflushed) application.writes.push_back(*application.unflushed);
     application.writes.push_back(last_write_);
+    if (!application.purged) application.last = {last_write_, now};
     const bool written = hypervisor.write_data(name, ++last_write_, false);
     application.unflushed = written ? std::optional(last_write_) : std::nullopt;
+  }
+}
+
+void DataChecker::purge(const InstanceName& name) {
+  const auto found = applications_.find(name);
+  if (found == applications_.end()) return;
+  Application& application = found->second;
+  application.former.clear();
+  application.purged = application.excused || application.scaled_in;
+  if (application.purged) application.last.reset();
+}
+
+void DataChecker::check_last_copies(Time now, Duration retention,
+                                    const std::vector<FakeProvider*>& hosts) {
+  const bool may_be_destroyed = std::exchange(has_destroyed_disks_, false);
+  const Duration on_a_fast_clock = retention - retention / 100;
+  for (auto& entry : applications_) {
+    const InstanceName& name = entry.first;
+    const auto check_if_gone = [&](const LastWrite& write, bool is_given_up) {
+      const auto has_it = [&](FakeProvider* host) { return has_copy(*host, name, write.number); };
+      if (std::ranges::any_of(hosts, has_it)) return false;
+      if (!may_be_destroyed && (!is_given_up || now < write.at + on_a_fast_clock)) {
+        fail_("D6: the last copy of a disk of " + name.value + " is gone " +
+              (is_given_up ? "before its retention has ended" : "although nobody gave it up"));
+      }
+      return true;
+    };
+    Application& application = entry.second;
+    std::erase_if(application.former,
+                  [&](const auto& write) { return check_if_gone(write, true); });
+    if (application.last &&
+        check_if_gone(*application.last, application.excused || application.scaled_in))
+      application.last.reset();
   }
 }
 
@@ -59,7 +114,11 @@ void DataChecker::read_back(const InstanceName& name, Application& application,
           std::to_string(lost) + " of its " + std::to_string(application.writes.size()) +
           " writes");
   }
-  if (lost > 0) application.writes = std::move(on_disk);
+  if (lost > 0) {
+    application.writes = std::move(on_disk);
+    application.purged = false;
+    if (const auto last = std::exchange(application.last, {})) application.former.push_back(*last);
+  }
   application.unflushed.reset();
   application.destroyed = false;
 }
@@ -74,6 +133,7 @@ std::size_t DataChecker::missing(const InstanceName& name,
 }
 
 std::vector<InstanceName> DataChecker::destroy_disks(HostIndex host) {
+  has_destroyed_disks_ = true;
   std::vector<InstanceName> names;
   for (auto& [name, application] : applications_) {
     if (application.writes.empty() || application.host != host) continue;

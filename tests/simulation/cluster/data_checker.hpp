@@ -28,10 +28,17 @@ class DataChecker {
   void protect(const std::set<InstanceName>& names);
   // An administrator has abandoned the data, so the instance may start once without it.
   void excuse(const InstanceName& name);
+  // The deletion is undone, so the instance must have its data again.
+  void withdraw_excuse(const InstanceName& name);
   // The instance was scaled in. If its retained disk is destroyed, it may start empty.
   void scale_in(const InstanceName& name);
+  // An administrator has purged disks of the instance, so its writes until now may vanish at once.
+  void purge(const InstanceName& name);
   // Call it when the host's VMs have changed, and periodically.
-  void check(HostIndex host, FakeProvider& hypervisor);
+  void check(Time now, HostIndex host, FakeProvider& hypervisor);
+  // Checks D6: the last write to each disk stays on some host. It may vanish only if the data was
+  // given up, and `retention` after it was written.
+  void check_last_copies(Time now, Duration retention, const std::vector<FakeProvider*>& hosts);
 
   // Notes that the host's disks are destroyed. Returns the instances whose data was there.
   std::vector<InstanceName> destroy_disks(HostIndex host);
@@ -44,6 +51,10 @@ class DataChecker {
                                     const std::vector<std::uint64_t>& on_disk) const;
 
  private:
+  struct LastWrite {
+    std::uint64_t number = 0;
+    Time at{};
+  };
   struct Application {
     std::vector<std::uint64_t> writes;  // Ascending.
     Incarnation vm;                     // The newest VM that has run.
@@ -51,6 +62,9 @@ class DataChecker {
     bool excused = false, destroyed = false, scaled_in = false;
     std::optional<std::uint64_t> unflushed{};  // That VM's last write.
     Incarnation given_up{};                    // The writes of VMs up to this one are excused.
+    std::optional<LastWrite> last{};           // On its current disk.
+    std::vector<LastWrite> former{};           // On the disks that it has left behind.
+    bool purged = false;                       // Until it runs on another disk.
   };
 
   void read_back(const InstanceName& name, Application& application,
@@ -59,6 +73,7 @@ class DataChecker {
   const std::function<void(const std::string&)> fail_;
   std::map<InstanceName, Application> applications_;
   std::uint64_t last_write_ = 0;
+  bool has_destroyed_disks_ = false;  // Since the last check_last_copies().
 };
 
 }  // namespace cierzo::simulation

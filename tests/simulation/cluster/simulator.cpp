@@ -209,7 +209,15 @@ void Simulator::check(Host& host) {
     check_cloud();
   if (!host.machine.frozen && (changed || now() - host.written >= write_every)) {
     host.written = now();
-    data_.check(host.index, *host.hypervisor);
+    data_.check(now(), host.index, *host.hypervisor);
+  }
+  if (now() - copies_checked_ >= std::chrono::seconds(1)) {
+    copies_checked_ = now();
+    std::vector<FakeProvider*> all;
+    for (const auto& other : hosts_) {
+      if (other->hypervisor) all.push_back(&*other->hypervisor);
+    }
+    data_.check_last_copies(now(), options_.retention.period, all);
   }
 }
 
@@ -427,12 +435,26 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
   Host& host = host_of(at);
   if (!host.agent) return reply;
   constexpr std::string_view resources = "/v1/resources/";
-  if (method == "DELETE" && target.starts_with(resources)) {
-    for (const InstanceName& name : ever_declared_[target.substr(resources.size())]) {
-      data_.excuse(name);
+  if (target.starts_with(resources)) {
+    const std::string resource =
+        target.substr(0, target.find_first_of("/?", resources.size())).substr(resources.size());
+    if (method == "DELETE") {
+      for (const InstanceName& name : ever_declared_[resource]) {
+        data_.excuse(name);
+        if (target.ends_with("?purge=true")) data_.purge(name);
+      }
+      if (!declared_[resource].empty()) last_deleted_[resource] = declared_[resource];
+      declare(resource, {});
+    } else if (target.ends_with("/undelete") && declared_[resource].empty()) {
+      for (const InstanceName& name : last_deleted_[resource]) {
+        checker_.may_be_replaced(name);
+        data_.withdraw_excuse(name);
+      }
+      declare(resource, last_deleted_[resource]);
     }
-    declare(target.substr(resources.size()), {});
   }
+  if (target == "/v1/disks/purge")
+    data_.purge({std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance()});
   const auto allow_other_disk = [this](const InstanceName& name) {
     data_.excuse(name);
     checker_.may_be_replaced(name);

@@ -301,13 +301,14 @@ class Simulator {
   MassFailureWatch mass_failure_watch_;
   DataChecker data_;
   FakeCloud cloud_;
-  Time reasons_checked_{}, replicas_checked_{}, releases_checked_{};
+  Time reasons_checked_{}, replicas_checked_{}, releases_checked_{}, copies_checked_{};
   std::map<ResourceName, int> without_reason_;  // Consecutive checks without a reason.
   void note_confirmed(const std::vector<std::string>& names);
   void declare(const std::string& resource, const std::set<InstanceName>& instances);
 
   std::map<std::string, std::set<InstanceName>> declared_;  // By resource, as last requested.
   std::map<std::string, std::set<InstanceName>> ever_declared_;
+  std::map<std::string, std::set<InstanceName>> last_deleted_;
   std::set<InstanceName> silenced_, failing_disks_;
   std::uint64_t ids_ = 0;
 };

@@ -41,6 +41,7 @@ struct FakeDisks final : StorageDriver {
     bool has_root = true;
     // Dirty bitmaps by generation: the position in `data` from which that copy may differ.
     std::map<std::uint64_t, std::size_t> bitmaps{};
+    bool is_moved_away = false;  // Polls report it as a lost file of its VM.
 
     void write(std::uint64_t write, bool flush) {
       for (auto& [generation, first] : bitmaps) first = std::min(first, data.size());

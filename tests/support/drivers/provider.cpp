@@ -220,6 +220,8 @@ HostPoll FakeProvider::poll() {
     poll.vms.push_back({vm.metadata, run, vm.memory_kib, vm.vcpus, vm.process, vm.arrival,
                         vm.paused && (disk_fails || vm.write_failed)});
     poll.vms.back().interfaces = learn_leases(vm);
+    if (const auto* disk = find_value(disks_.overlays, name); disk && disk->is_moved_away)
+      poll.vms.back().lost_files.disks["/disks/" + name.value + ".qcow2"];
     poll.memory_used_kib += vm.memory_kib;
     poll.cpus_used += vm.vcpus;
   }

@@ -236,9 +236,15 @@ class StorageWorld {
     (*request.mutable_roles())["node"] = wanted_.count = count;
     ask("POST", "/v1/resources/db/scale", api::to_json(request));
   }
-  // A new resource of the same name must start empty.
+  // An undeleted resource must have its data, and a new one of the same name must start empty.
   void remove() {
     ask("DELETE", "/v1/resources/db", "");
+    if (!std::exchange(has_deletion_, true) && random_.chance(0.6)) {
+      pass(random_.between(0s, 12s));
+      inject_fault();
+      has_deletion_ = false;
+      return ask("POST", "/v1/resources/db/undelete", "");
+    }
     wanted_.exists = false;
     wait_until("db is not deleted", [&] {
       const auto leader = cluster_.leader();
@@ -425,7 +431,7 @@ class StorageWorld {
   std::map<HostId, test::CephConnection> connections_;
   std::uint64_t ids_ = 0;
   std::uint64_t writes_until_freeze_ = 0;  // The host that makes this write freezes. 0: none does.
-  bool is_built_ = false, may_freeze_ = false, has_lab_ = false;
+  bool is_built_ = false, may_freeze_ = false, has_lab_ = false, has_deletion_ = false;
   std::optional<HostId> faulty_;
   std::function<Outcome()> held_removal_;  // On that host.
   Time repair_at_{};

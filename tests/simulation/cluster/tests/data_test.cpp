@@ -67,6 +67,25 @@ TEST_F(ApplicationData, is_missed_when_its_role_is_not_stateful) {
   EXPECT_NE(failures().find("data: shop-database-1 runs on host"), std::string::npos) << failures();
 }
 
+TEST_F(ApplicationData, is_missed_when_its_retained_disk_goes_early) {
+  const HostId host = deploy(shop(""));
+  (void)cluster_.request(host, "DELETE", "/v1/resources/shop");
+  cluster_.run_for(1min);
+  EXPECT_EQ(failures(), "");
+  cluster_.provider(host).disks().retained.clear();
+  cluster_.run_for(2s);
+  EXPECT_NE(failures().find("gone before its retention has ended"), std::string::npos);
+}
+
+TEST_F(ApplicationData, is_missed_when_the_disk_of_a_stopped_vm_goes) {
+  const HostId host = deploy(shop(""));
+  (void)cluster_.request(host, "POST", "/v1/resources/shop/stop");
+  cluster_.run_for(1min);
+  cluster_.provider(host).disks().overlays.erase(database);
+  cluster_.run_for(2s);
+  EXPECT_NE(failures().find("gone although nobody gave it up"), std::string::npos);
+}
+
 TEST_F(ApplicationData, is_not_replaced_when_its_host_returns_without_disks) {
   const HostId host = deploy(shop(""));
   cluster_.inject(fault::LoseDisks{host});
