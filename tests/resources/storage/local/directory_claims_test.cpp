@@ -2,10 +2,12 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <filesystem>
+#include <functional>
 
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/local_storage.hpp"
-#include "tests/resources/storage/local/test_disks.hpp"
+#include "resources/storage/replica/replica_store.hpp"
 #include "tests/support/scratch_directory.hpp"
 
 namespace cierzo::directory_claims_test {
@@ -73,25 +75,91 @@ UniqueFd open_like_qemu(const std::string& path) {
   return file;
 }
 
-TEST_F(DirectoryClaimsTest, AnOpenDiskIsNeitherRetainedNorDeleted) {
-  const InstanceName name{"db-1"};
-  const Incarnation run{{1, HostId{1}}, 1};
-  create_qcow2(first_.path + "/a.qcow2", nullptr, 4 << 20, "the image");
-  const TestDisks disks(first_.path, first_.path);
-  LocalStorage storage(disks, {});
-  disks.prepare(name, disks.find("a.qcow2"), false, run);
-  disks.note_use(name, run);
-  UniqueFd vm = open_like_qemu(disks.overlay_path(name));
-  EXPECT_THROW(storage.remove(name, Disposal::erase, {}), Refused);
-  EXPECT_THROW(storage.remove(name, Disposal::retain, {}), Refused);
-  vm = {};
-  storage.remove(name, Disposal::retain, {});
-  const std::string id = disks.retention().list().at(0).id;
-  vm = open_like_qemu(disks.retention().disk_path(name, id));
-  EXPECT_FALSE(storage.purge(name, id).ok());
-  vm = {};
-  EXPECT_TRUE(storage.purge(name, id).ok());
+// The same test for each place that removes or replaces a local disk. (docs/design/DELETION.md)
+class Removal : public DirectoryClaimsTest, public testing::WithParamInterface<std::string> {
+ protected:
+  struct Place {
+    std::string file;
+    std::function<void()> remove;
+  };
+
+  // The instance has a disk with a volume, a retained disk and a replica.
+  void SetUp() override {
+    create_qcow2(first_.path + "/a.qcow2", nullptr, 4 << 20, "the image");
+    start_.instance.name = name_;
+    start_.instance.image = "a.qcow2";
+    start_.instance.stateful = true;
+    start_.instance.volumes["data"].bytes = 16 << 20;
+    run_vm(false);
+    run_vm(true);
+    const std::string root = disks_.overlay_path(name_), id = disks_.retention().list().at(0).id;
+    const std::string replica = directory_ + "/replicas/db-1.1";
+    std::filesystem::create_directories(replica);
+    std::filesystem::copy(root, replica + "/disk.qcow2");
+    const auto without_volume = [this] {
+      start_.instance.volumes.clear();
+      run_vm(false);
+    };
+    place_ =
+        std::map<std::string, Place>{
+            {"erase", {root, [this] { storage_.remove(name_, Disposal::erase, {}); }}},
+            {"retain", {root, [this] { storage_.remove(name_, Disposal::retain, {}); }}},
+            {"new_disk", {root, [this] { run_vm(true); }}},
+            {"restore",
+             {root,
+              [this, id] {
+                storage_.restore(name_, {id, {}});
+              }}},
+            {"volume", {disks_.volumes(name_).at("data"), without_volume}},
+            {"purge",
+             {disks_.retention().disk_path(name_, id),
+              [this, id] { (void)storage_.purge(name_, id); }}},
+            {"replica",
+             {replica + "/disk.qcow2", [this] { ReplicaStore(disks_, {}).erase(name_, 1); }}},
+        }
+            .at(GetParam());
+  }
+
+  void run_vm(bool new_disk) {
+    start_.new_disk = new_disk;
+    start_.incarnation = {{1, HostId{1}}, start_.incarnation.sequence + 1};
+    storage_.prepare(start_, disks_.find("a.qcow2"));
+    storage_.note_use(name_, start_.incarnation);
+  }
+
+  // Tries the removal. Returns true if the same file is still in its place.
+  bool try_and_find_file() const {
+    const UniqueFd before(::open(place_.file.c_str(), O_RDONLY | O_CLOEXEC));
+    (void)guarded(place_.remove);
+    std::error_code missing;
+    return std::filesystem::equivalent("/proc/self/fd/" + std::to_string(before.get()), place_.file,
+                                       missing);
+  }
+
+  const InstanceName name_{"db-1"};
+  const Disks disks_{first_.path, first_.path, {}, "node1"};
+  const std::string directory_ = first_.path + "/disks";
+  LocalStorage storage_{disks_, {}};
+  StartVm start_;
+  Place place_;
+};
+
+TEST_P(Removal, TakesAFileOfItsOwnHost) { EXPECT_FALSE(try_and_find_file()); }
+
+TEST_P(Removal, LeavesAnOpenFile) {
+  const UniqueFd vm = open_like_qemu(place_.file);
+  EXPECT_TRUE(try_and_find_file());
 }
+
+TEST_P(Removal, LeavesASharedDirectory) {
+  DirectoryClaims(second_.path, "node2").renew("", directory_);
+  EXPECT_TRUE(try_and_find_file());
+}
+
+INSTANTIATE_TEST_SUITE_P(Places, Removal,
+                         testing::Values("erase", "retain", "new_disk", "restore", "volume",
+                                         "purge", "replica"),
+                         [](const auto& place) { return place.param; });
 
 TEST(FileServer, IsTheAddressBehindANetworkMount) {
   const std::string mounts =
