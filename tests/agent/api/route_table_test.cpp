@@ -57,7 +57,7 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
     return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).hint();
   };
   EXPECT_EQ(refusal("POST", "/v1/resources/a/b"),
-            "/v1/resources/a/b: no such path|valid endings: settings, "
+            "/v1/resources/a/b: no such path|valid endings: settings, undelete, "
             "stop, start, scale, retry, outputs, "
             "history, seats, reset, snapshots, snapshots/create, snapshots/rollback, "
             "snapshots/delete, clone, rehearse, drill");

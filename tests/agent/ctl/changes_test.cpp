@@ -67,14 +67,16 @@ class CtlChanging : public Ctl {
 };
 
 TEST_F(CtlChanging, ApplyShowsChangesAndAsksOnATerminal) {
+  api::PlanView view;
+  (*view.add_changes() = changed()).set_disruptive(true);
+  script("POST /v1/plan", view);
   EXPECT_EQ(apply("n\n", true), exit_failed);
-  EXPECT_EQ(out_,
-            "mine: changed\n  vm_ncpu: 1 -> 2\n  => rolling update: mine-one-1\n\nnothing to do\n");
-  EXPECT_EQ(err_, "Apply these changes? [y/N] nothing was changed\n");
+  EXPECT_EQ(err_,
+            "mine: changed\n  vm_ncpu: 1 -> 2\n  => rolling update: mine-one-1\n\n\n"
+            "Apply these changes? [y/N] nothing was changed\n");
   EXPECT_EQ(requests(), "POST /v1/plan\n");
   EXPECT_EQ(apply("y\n", true), exit_done);
-  EXPECT_EQ(out_.find("mine: changed"), out_.rfind("mine: changed"))
-      << "the change is printed once";
+  EXPECT_EQ(out_.find("mine: changed"), std::string::npos) << "the change is printed once";
   EXPECT_EQ(sent().planned, (std::map<std::string, std::string>{{"mine", "7"}}))
       << "the request names the revision that was shown";
 }
@@ -165,6 +167,24 @@ TEST_F(CtlChanging, ApplyDoesNotAskWithoutATerminalOrWithoutChanges) {
   EXPECT_EQ(err_, "");
 }
 
+TEST_F(CtlChanging, AHarmlessChangeNeverAsksAndCannotGiveUpData) {
+  for (const bool has_terminal : {true, false}) {
+    EXPECT_EQ(apply("n\n", has_terminal), exit_done);
+    EXPECT_EQ(err_, "");
+    EXPECT_TRUE(sent().unconfirmed);
+  }
+}
+
+TEST_F(CtlChanging, NeitherASnapshotNorARehearsalConfirmsALoss) {
+  api::PlanView view;
+  (*view.add_changes() = changed()).set_removes_disks(true);
+  script("POST /v1/plan", view);
+  for (const char* option : {"--snapshot", "--rehearse"}) {
+    EXPECT_EQ(apply("", false, {option}), exit_failed);
+    EXPECT_NE(err_.find("again with --yes"), std::string::npos) << err_;
+  }
+}
+
 TEST_F(CtlChanging, TheQuestionWarnsOfDeletedDisks) {
   api::PlanView view;
   *view.add_changes() = changed();
@@ -172,7 +192,8 @@ TEST_F(CtlChanging, TheQuestionWarnsOfDeletedDisks) {
   script("POST /v1/plan", view);
   EXPECT_EQ(apply("\n", true), exit_failed);
   EXPECT_EQ(err_,
-            "Disks will be deleted permanently. Apply these changes? [y/N] nothing was changed\n");
+            "mine: changed\n  vm_ncpu: 1 -> 2\n  => rolling update: mine-one-1\n\n\n"
+            "Data will be given up. Apply these changes? [y/N] nothing was changed\n");
 }
 
 TEST_F(CtlChanging, ASavedPlanIsAppliedUnchanged) {
@@ -190,11 +211,14 @@ TEST_F(CtlChanging, ASavedPlanIsAppliedUnchanged) {
   EXPECT_EQ(run({"apply", "--plan", path, "m.yaml"}), exit_usage);
 }
 
-TEST_F(CtlChanging, RollbackNeedsConfirmation) {
-  EXPECT_EQ(run({"rollback", "mine", "--to", "3"}), exit_failed);
-  EXPECT_NE(err_.find(" rollback --yes mine --to 3\n"), std::string::npos) << err_;
+TEST_F(CtlChanging, RollbackNeedsConfirmationToGiveUpData) {
+  api::PlanView view;
+  (*view.add_changes() = changed()).set_removes_disks(true);
+  script("POST /v1/plan", view);
   EXPECT_EQ(run({"rollback", "mine"}, "n\n", true), exit_failed);
-  EXPECT_EQ(requests(), "GET /v1/status\nGET /v1/status\nPOST /v1/plan\n");
+  EXPECT_EQ(requests(), "GET /v1/status\nPOST /v1/plan\n");
+  EXPECT_EQ(run({"rollback", "mine", "--no-wait"}), exit_done);
+  EXPECT_TRUE(sent().unconfirmed) << "the leader refuses it for a script";
   EXPECT_EQ(run({"rollback", "mine", "--to", "3", "--no-wait"}, "y\n", true), exit_done);
   EXPECT_EQ(sent().rollback, (std::map<std::string, std::uint32_t>{{"mine", 3}}));
 }
@@ -224,24 +248,17 @@ TEST_F(CtlChanging, HistoryIsATable) {
 }
 
 TEST_F(CtlChanging, ScaleInAsksOnATerminal) {
-  api::StatusView status;
-  merge(status, R"pb(resources {
-                       type: "pair"
-                       name: "mine"
-                       ensure: running
-                       state: running
-                       scale { role: "one" desired: 4 declared: 4 addresses: 4 }
-                     })pb");
-  script("GET /v1/status", status);
-  script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
+  api::ApplyAnswer preview;
+  merge(preview,
+        R"pb(changes { name: "mine" change: changed details: "one: 4 -> 2" disruptive: true })pb");
+  script("POST /v1/resources/mine/scale", preview);
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}, "n\n", true), exit_failed);
-  EXPECT_EQ(err_,
-            "one: 4 -> 2: surplus VMs will be stopped and their disks retained. Scale in? [y/N] "
-            "nothing was changed\n");
-  EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done)
-      << "scale-out does not ask";
+  EXPECT_EQ(err_, "mine: changed\n  one: 4 -> 2\nScale in? [y/N] nothing was changed\n");
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}), exit_done)
       << "no terminal, so no question";
+  script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
+  EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done)
+      << "scale-out does not ask";
 }
 
 TEST_F(CtlChanging, AnExportIsPrivateAndIsImportedAtomically) {

@@ -70,11 +70,13 @@ TEST_F(Create, SendsOnlyTheCallersUnrestrictedPublicKeys) {
   EXPECT_TRUE(sent().dry_run());
 }
 
-TEST_F(Create, ChangesNothingWithoutAKeyOrWithoutConsent) {
+TEST_F(Create, ChangesNothingWithoutAKeyOrInADryRun) {
   EXPECT_EQ(run(command_), exit_failed);
   EXPECT_NE(err_.find("--ssh-key"), std::string::npos) << err_;
   add_key();
-  EXPECT_NE(run(command_, "n\n", true), 0);
+  std::vector<std::string> dry_run = command_;
+  dry_run.push_back("--dry-run");
+  EXPECT_EQ(run(dry_run, "", true), 0);
   EXPECT_EQ(requests(), "POST /v1/vms\nPOST /v1/vms\n");
   EXPECT_TRUE(sent().dry_run());
 }

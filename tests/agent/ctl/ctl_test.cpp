@@ -357,14 +357,21 @@ TEST_F(Ctl, PlanPrintsActionsAndWaitingInstances) {
 }
 
 TEST_F(Ctl, DeleteNeedsConfirmation) {
-  script("DELETE /v1/resources/mine",
+  script("DELETE /v1/resources/mine?planned=7",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: removed }
                                         outcome: accepted)pb"));
-  EXPECT_EQ(run({"delete", "mine"}), exit_failed);
-  EXPECT_NE(err_.find("delete --yes mine\n"), std::string::npos) << err_;
+  script("GET /v1/plan/deletion/mine", message<api::PlanView>(R"pb(changes {
+                                                                     name: "mine"
+                                                                     change: removed
+                                                                     before: "7"
+                                                                     effects: "gives up a disk"
+                                                                   })pb"));
+  EXPECT_EQ(run({"delete", "mine"}, "y\n"), exit_failed);
+  EXPECT_NE(err_.find("gives up a disk"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("again with --yes\n"), std::string::npos) << err_;
   EXPECT_EQ(run({"delete", "mine"}, "n\n", true), exit_failed);
   EXPECT_EQ(run({"delete", "mine"}, "", true), exit_failed);
-  EXPECT_EQ(requests(), "");
+  EXPECT_EQ(requests().find("DELETE"), std::string::npos);
   script("GET /v1/status", {{200, api::to_json(cluster("stopped", "stopping", "absent"))},
                             {200, api::to_json(api::StatusView{})}});
   EXPECT_EQ(run({"delete", "mine"}, "y\n", true), exit_done);
@@ -463,7 +470,7 @@ TEST_F(Ctl, ScaleSendsCountsAndRejectsInvalidOnes) {
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
                                         outcome: accepted)pb"));
   EXPECT_EQ(run({"scale", "mine", "other=0", "--no-wait"}), exit_done);
-  EXPECT_EQ(last_request().body, R"({"roles":{"other":0}})");
+  EXPECT_EQ(last_request().body, R"({"roles":{"other":0},"unconfirmed":true})");
 }
 
 TEST_F(Ctl, OutputsAreATable) {

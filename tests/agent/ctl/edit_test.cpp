@@ -37,9 +37,9 @@ class Editing : public Ctl {
   ~Editing() override { ::unsetenv("VISUAL"); }
 
   static ApiResponse plan(const std::string& name, const std::string& before) {
-    return {200, api::to_json(
-                     message<api::PlanView>("manifest: 'text' changes {change: changed name: '" +
-                                            name + "' before: '" + before + "'}"))};
+    return {200, api::to_json(message<api::PlanView>(
+                     "manifest: 'text' changes {change: changed disruptive: true name: '" + name +
+                     "' before: '" + before + "'}"))};
   }
   static bool has(const std::string& text, const std::string& part) {
     return text.find(part) != text.npos;

@@ -60,7 +60,10 @@ TEST_F(RestorePlanning, EachAdvisedChangeOfTheManifestIsAccepted) {
   for (const InstanceName& name : saved_) cluster.disk_records[name].host = HostId{1};
   const DesiredResource before = declare("image: v1"), now = declare(with_volume("v2", "64M"));
   EXPECT_EQ(plan(before, now).remedy,
-            "give it no volumes and the image v1 in the manifest, apply that with --new-disks");
+            "change its image to v1 in the manifest, apply that with --new-disks");
+  const DesiredResource advised = declare(with_volume("v1", "64M"));
+  EXPECT_EQ(find_unsafe_volume_changes(now, advised, cluster, true), Sentences{});
+  EXPECT_EQ(plan(before, advised).remedy, "");
   const DesiredResource next = declare("image: v2");
   EXPECT_EQ(find_unsafe_volume_changes(now, before, cluster, true), Sentences{});
   EXPECT_EQ(plan(before, next).remedy,
