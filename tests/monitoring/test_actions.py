@@ -7,7 +7,7 @@ import urllib.request
 import pytest
 from selenium.webdriver.common.keys import Keys
 
-from harness import disks, samples
+from harness import backups, disks, samples
 from harness.cluster import REPOSITORY
 from harness.guestless import GuestlessCluster
 from harness.web_console import ask
@@ -239,6 +239,19 @@ def test_the_forms_change_each_kind_of_device(page, cluster, tmp_path):
     assert "10.77.5.22" in cluster.agentctl(page.host, "get", "pc")
     page.begin("delete")
     page.confirm("pc")
+
+
+def test_a_deleted_resource_is_undeleted(page, cluster):
+    store = backups.Store(cluster, "notes").apply("10.77.5.40")
+    store.write("kept")
+    cluster.agentctl(page.host, "delete", "notes", "--yes")
+    page.go("storage")
+    page.click("[aria-label^='Undelete notes']")
+    page.shows("dialog", "notes-vm-1 gets its disk")
+    page.confirm()
+    samples.wait_for_state(cluster, "notes", "running")
+    assert store.read() == "kept"
+    cluster.agentctl(page.host, "delete", "notes", "--yes", "--purge")
 
 
 def test_a_deletion_shows_its_dry_run(page, cluster):

@@ -45,6 +45,8 @@ def _confirm_restart(page, vm):
 def _delete(page, resource):
     _open(page, resource)
     page.begin("delete")
+    page.click("[name=purge]")
+    page.shows("dialog", "permanently deleted")
     page.confirm(resource)
     samples.wait_until_deleted(page.cluster, resource, SECONDS)
 

@@ -79,7 +79,7 @@ def test_an_image_that_cannot_read_the_data_is_refused_and_no_client_notices(clu
     process = database.pid()
     with writers.RecordWriter(cluster, DATABASE, "/store/records") as client:
         client.wait_for_writes()
-        refusal = samples.expect_failure(cluster, cluster.leader(), "apply", "--rehearse",
+        refusal = samples.expect_failure(cluster, cluster.leader(), "apply", "--yes", "--rehearse",
                                          manifest(cluster, "bad.qcow2"), seconds=backups.SECONDS)
         assert not client.missing()
     assert "the start script of db failed" in refusal.errors
@@ -124,7 +124,7 @@ def test_a_good_image_is_applied_after_a_check_in_the_isolated_copy(cluster):
     application.shell(ask_production)
     check = (f"md5sum /store/rows && rm /store/rows && ping -c 1 -w 5 {DATABASE} && "
              f"! {ask_production}")
-    output = agentctl(cluster, "apply", "--rehearse", "--check", check, "--check-on", "app",
+    output = agentctl(cluster, "apply", "--yes", "--rehearse", "--check", check, "--check-on", "app",
                       manifest(cluster, "good.qcow2"))
     assert digest in output and digest in application.shell("md5sum /store/rows")
     assert Instance(cluster, "shop-db-1").shell("cat /etc/format") == "1"

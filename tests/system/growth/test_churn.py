@@ -40,13 +40,13 @@ def churned_cluster(request):
         yield created
 
 
-def apply(cluster, number, ensure, memory):
+def apply(cluster, number, memory):
     """Applies the resources of a round. All rounds have names of the same length."""
     disks = ["local"] * 20 if isinstance(cluster, GuestlessCluster) else ["local", "replicated"]
     manifest = cluster.directory / "churn.yaml"
     manifest.write_text("box:\n" + "".join(f"""\
   churn{number:05}x{index}:
-    ensure: {ensure}
+    ensure: running
     vm_mem: {memory} MiB
     shutdown_timeout: 5s
     box: {{ip: 10.77.5.{index}, image: mini.qcow2, stateful: true, disk: {disk}}}
@@ -165,10 +165,11 @@ def test_nothing_grows_with_new_resources(cluster):
     end, rounds = time.monotonic() + SECONDS, 0
     while time.monotonic() < end or rounds < ROUNDS_MIN:
         rounds += 1
-        apply(cluster, rounds, "running", 160)
-        apply(cluster, rounds, "running", 128)  # Less memory needs a restart.
+        apply(cluster, rounds, 160)
+        apply(cluster, rounds, 128)  # Less memory needs a restart.
         names = [row["name"] for one in cluster.status()["resources"] for row in one["instances"]]
-        apply(cluster, rounds, "absent", 128)
+        for row in cluster.status()["resources"]:
+            cluster.agentctl(cluster.hosts[rounds % 3], "delete", row["name"], "--purge", "--yes", "--no-wait")
         cluster.wait_until(lambda: not cluster.status()["resources"], 120, "all are deleted")
         deleted.update(dict.fromkeys(names, time.monotonic()))
         for host in cluster.hosts:

@@ -50,7 +50,11 @@ def check_that_it_follows_the_disk(cluster, kind, **fields):
     vm.check("backed up")
     if kind == "replicated":
         backups.backup(cluster, "verify", kind)
+    vm.write("before the deletion")
     vm.agentctl("delete", kind, "--yes")
+    vm.agentctl("undelete", kind)
+    vm.check()
+    vm.agentctl("delete", kind, "--yes", "--purge")
     samples.wait_until_deleted(cluster, kind)
     for host in cluster.hosts:
         assert not has_tpm_state(host, vm), host.name

@@ -1,5 +1,7 @@
 """A cluster as an administrator makes it: with `cluster init`, `host join` and their defaults."""
 
+import shutil
+
 from .cluster import TIMING, Cluster
 from .waiting import SLOWDOWN
 
@@ -11,6 +13,14 @@ class JoinedCluster(Cluster):
 
     def __init__(self, hosts=3, **options):
         super().__init__(hosts, own=OWN, **options)
+
+    def add_mini_image(self, name="mini"):
+        """Gives the first host the tests' small guest as NAME.qcow2, and returns the cluster."""
+        images = self.hosts[0].directory / "cierzo/state/images"
+        shutil.copytree(self.images / "boot", images / "boot", dirs_exist_ok=True)
+        for ending in (".qcow2", ".qcow2.yaml"):
+            shutil.copy(self.images / f"mini{ending}", images / f"{name}{ending}")
+        return self
 
     def form(self, *options):
         """Creates the cluster with these options of `cluster init`, and returns it."""

@@ -65,7 +65,10 @@ class Instance:
             with contextlib.suppress(OSError):
                 words = arguments(pid)
                 if words[0].endswith("qemu-storage-daemon"):
-                    found[pid] = pathlib.Path(words[words.index("--pidfile") + 1]).parents[1]
+                    path = words[words.index("--pidfile") + 1]
+                    # A host of a JoinedCluster sees its state at the default path.
+                    path = path.replace("/var/lib/cierzo/", f"{host.directory}/cierzo/state/")
+                    found[pid] = pathlib.Path(path).parents[1]
         return {pid: directory for pid, directory in found.items() if directory.stem == self.name}
 
     def disk_file(self, host=None):

@@ -77,7 +77,7 @@ def write(cluster, name, text):
 def apply(cluster, host, text, *options, seconds=BOOT_SECONDS, name="manifest.yaml"):
     """Applies the manifest `text` on `host`, and returns agentctl's JSON output."""
     return json.loads(cluster.agentctl(host, "--output", "json", "--types", TYPES, "apply",
-                                       write(cluster, name, text), *options, seconds=seconds))
+                                       write(cluster, name, text), "--yes", *options, seconds=seconds))
 
 
 def expect_failure(cluster, host, *arguments, seconds=30):
@@ -111,6 +111,12 @@ def retained_disks(cluster, instance=None):
     """The rows of `agentctl disk list`, newest first: of one instance, or of all instances."""
     words = ["--output", "json", "disk", "list", *([instance] if instance else [])]
     return json.loads(cluster.agentctl(cluster.leader(), *words))["disks"]
+
+
+def undo_of_restore(cluster, instance):
+    """The arguments that `agentctl disk restore` names for undoing the last restore."""
+    output = cluster.agentctl(cluster.leader(), "disk", "restore", instance, "--dry-run")
+    return re.search("To undo that: agentctl (.*)", output)[1].split()
 
 
 def wait_until_blocked_on_disk(cluster, instance, host, seconds=60):

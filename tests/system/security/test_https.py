@@ -129,3 +129,19 @@ def test_garbage_and_stalled_handshakes_lock_nobody_out(cluster):
         assert ask(leader, token, "/v1/status")[0] == 200
         assert time.monotonic() - began < 10, "it must not have waited for a timeout"
         assert ask(leader, token, "/v1/plan", "POST", "[" * 1_000_000)[0] == 400
+
+
+def test_a_limited_token_can_neither_purge_nor_fill_the_hosts(cluster):
+    token = create_token(cluster, "loop", "--role", "operator", "--resource", "loop")
+
+    def send(method, query="", stateful=True):
+        role = {"ip": "10.77.8.9", "image": "mini.qcow2", "stateful": stateful}
+        manifest = json.dumps({"generic": {"loop": {"ensure": "running", "vm_mem": "128M", "vm": role}}})
+        body = json.dumps({"manifest": manifest}) if method == "PUT" else None
+        return ask(cluster.host(1), token, f"/v1/manifests/loop{query}", method, body)
+    for expected in (200, 200, 200, 403):
+        samples.wait_until_deleted(cluster, "loop")
+        assert send("PUT")[0] == 200
+        samples.wait_for_state(cluster, "loop", "running")
+        assert send("DELETE", "?purge=true")[0] == send("PUT", "?new_disks=true", stateful=False)[0] == 403
+        assert send("DELETE")[0] == expected

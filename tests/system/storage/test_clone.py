@@ -53,7 +53,7 @@ def test_the_clone_of_a_running_vm_is_independent_of_it(cluster, store):
     assert copy.shell("hostname") == copy.name and "10.77.8.2/" in copy.shell("ip -4 addr")
     copy.write("third")
     copy.wait_until_in_sync()
-    agentctl(cluster, "delete", "--yes", "copy")
+    agentctl(cluster, "delete", "--yes", "--purge", "copy")
     assert (store.read(), store.pid()) == ("second", process)
     assert "full" not in backups.create(cluster, "db")["notes"]
 
@@ -77,7 +77,7 @@ def test_a_guest_with_its_own_address_has_no_link_until_it_is_connected(cluster)
     assert twin.shell("cat /run/table") == "first"  # Its start script has run.
     assert not backups.leftovers(cluster)
     for name in ("old", "twin"):
-        agentctl(cluster, "delete", "--yes", name)
+        agentctl(cluster, "delete", "--yes", "--purge", name)
 
 
 def declare_stopped(cluster, name, **role):

@@ -37,7 +37,7 @@ def test_each_clone_has_its_own_images_with_the_data_of_its_source(cluster):
     agentctl(cluster, "clone", "db", "old", "--snapshot", "a", "--first-address", "10.77.8.3",
              "--stopped")
     agentctl(cluster, "clone", "old", "twin", "--first-address", "10.77.8.4")
-    agentctl(cluster, "delete", "--yes", "old")
+    agentctl(cluster, "delete", "--yes", "--purge", "old")
     cluster.wait_until(lambda: not [name for name in cluster.ceph.images() if ".old-vm-1." in name],
                        30, "the images of old are deleted")
     assert Store(cluster, "twin").read() == "first"

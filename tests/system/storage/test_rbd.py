@@ -165,11 +165,11 @@ def test_two_hosts_import_one_image_and_the_key_stays_secret(cluster):
 
 def test_a_scale_in_retains_the_disk(cluster):
     shell(find_guest(cluster, instance="db-vm-2"), "echo kept >/store/note && sync")
-    agentctl(cluster, "scale", "db", "vm=1")
+    agentctl(cluster, "scale", "db", "vm=1", "--yes")
     cluster.wait_until(lambda: samples.retained_disks(cluster, "db-vm-2"), 60, "it is retained")
     agentctl(cluster, "scale", "db", "vm=2")
     assert shell(find_guest(cluster, instance="db-vm-2"), "cat /store/note") == "kept"
-    agentctl(cluster, "apply", manifest(cluster))
+    agentctl(cluster, "apply", manifest(cluster), "--yes")
     cluster.wait_until(lambda: "db-vm-2" not in vms.qemu_pids(), 60, "the second VM has stopped")
 
 
@@ -268,7 +268,7 @@ def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
     process = vms.qemu_pids()[DB]
     path = manifest(cluster, image="next.qcow2", disk_size="128M",
                     volumes={"store": {"size": "64M", "mount": "/store"}})
-    cluster.wait_until(lambda: agentctl(cluster, "apply", path), 90, "it is applied")
+    cluster.wait_until(lambda: agentctl(cluster, "apply", path, "--yes"), 90, "it is applied")
     cluster.wait_until(lambda: vms.qemu_pids()[DB] != process, 90, "the VM is restarted")
     guest = find_guest(cluster)
     assert_has_lines(guest, "/store/cut", 5)
@@ -281,8 +281,14 @@ def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
                        "the retained disk is deleted")
 
 
-def test_deleting_the_resource_deletes_its_images(cluster):
+def test_a_deletion_is_undone(cluster):
     agentctl(cluster, "delete", "db", "--yes")
+    agentctl(cluster, "undelete", "db")
+    assert_has_lines(find_guest(cluster), "/store/cut", 5)
+
+
+def test_purging_the_resource_deletes_its_images(cluster):
+    agentctl(cluster, "delete", "db", "--yes", "--purge")
     samples.wait_until_deleted(cluster, "db")
     cluster.wait_until(lambda: not [name for name in cluster.ceph.images() if DB in name], 60,
                        "its images are deleted")
@@ -292,7 +298,7 @@ def test_a_new_resource_does_not_get_the_scaled_in_disk_of_a_deleted_one(cluster
     path = manifest(cluster, "again", "10.77.2.5-10.77.2.6")
     agentctl(cluster, "apply", path)
     shell(find_guest(cluster, instance="again-vm-2"), "echo old >/store/note && sync")
-    agentctl(cluster, "scale", "again", "vm=1")
+    agentctl(cluster, "scale", "again", "vm=1", "--yes")
     cluster.wait_until(lambda: samples.retained_disks(cluster, "again-vm-2"), 60, "it is retained")
     agentctl(cluster, "delete", "again", "--yes")
     samples.wait_until_deleted(cluster, "again")

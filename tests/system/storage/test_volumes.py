@@ -132,6 +132,6 @@ def test_a_damaged_volume_is_not_formatted_and_its_role_does_not_start(cluster):
     assert shell(cluster, "dd if=/dev/vdb bs=4096 count=1 2>/dev/null | tr -d '\\0'") == ""
 
 
-def test_deleting_the_resource_deletes_the_volume(cluster):
-    cluster.agentctl(cluster.leader(), "delete", "--yes", "db", seconds=samples.BOOT_SECONDS)
+def test_purging_the_resource_deletes_the_volume(cluster):
+    cluster.agentctl(cluster.leader(), "delete", "--yes", "--purge", "db", seconds=samples.BOOT_SECONDS)
     assert [file for host in cluster.hosts for file in state_files(host)] == []
