@@ -13,7 +13,6 @@
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "resources/storage/promotion.hpp"
-#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -226,7 +225,8 @@ const ExternalDisk* find_unshared_disk(const Instance& instance, const Replicati
   for (const ExternalDisk& disk : instance.external_disks) {
     std::set<std::string> seen;
     const auto may_share = [&](const HostView* host) {
-      const std::string* identity = storage_identity_on(*host, disk.source);
+      // A file that no manifest has declared yet has no marker, and only its path as its identity.
+      const std::string* identity = find_value(host->storage, disk.source);
       return !identity || (!identity->empty() && !seen.insert(*identity).second);
     };
     if (std::ranges::none_of(pool.hosts, may_share) && !seen.empty()) return &disk;

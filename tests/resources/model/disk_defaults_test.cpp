@@ -275,6 +275,18 @@ TEST_F(DiskDefaults, ANewDiskOfTheTemplateIsReportedAsNotReplicated) {
   EXPECT_TRUE(find_replication_problems(disks_, &after, after, cluster_).empty());
 }
 
+TEST_F(DiskDefaults, ADiskOfTheTemplateIsRefusedUnlessTheHostsShareIt) {
+  apply();
+  DesiredResource after = *stored_;
+  for (Instance& vm : after.instances.edit()) vm.external_disks.push_back({"/dev/sdb", false});
+  for (const bool is_shared : {false, true}) {
+    for (HostView& host : cluster_.hosts) host.storage["/dev/sdb"] = is_shared ? "lun" : host.name;
+    problems_ = find_replication_problems(disks_, &*stored_, after, cluster_);
+    ASSERT_EQ(problems_.size(), 1U);
+    EXPECT_EQ(problems_[0].is_error, !is_shared) << problems_[0].text;
+  }
+}
+
 class ProtectionChanges : public DiskDefaults {
  protected:
   // Returns the first error of the last change.
