@@ -222,7 +222,12 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     if (!counts || !has_run(*seen) || (!stored && is_being_erased(cluster_, *seen))) continue;
     if (!newest || seen->incarnation > newest->incarnation) newest = seen;
   }
-  if (newest && (record.host == no_host || newest->incarnation > record.incarnation)) {
+  // An undelete records the next incarnation, which a restore on another host may then get.
+  const bool is_first_restore = newest && newest->host == record.restore_host &&
+                                newest->host != record.host && instance.since != Incarnation{} &&
+                                record.incarnation == instance.since;
+  if (newest && (record.host == no_host || newest->incarnation > record.incarnation ||
+                 (is_first_restore && newest->incarnation == record.incarnation))) {
     record.host = newest->host;
     record.incarnation = newest->incarnation;
     record.local = !storage_traits(newest->disk).survives_host_loss;
