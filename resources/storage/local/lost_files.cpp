@@ -27,6 +27,15 @@ std::map<std::string, std::string> list_deleted_files(const fs::path& process) {
   return files;
 }
 
+// False if the process has the file open, and also if that cannot be determined.
+bool is_unused_by(const fs::path& process, const std::string& path) {
+  const auto links = try_list_directory(process / "fd");
+  return !links.empty() && std::ranges::none_of(links, [&](const fs::path& link) {
+    std::error_code error;
+    return (fs::is_regular_file(link, error) && fs::equivalent(link, path, error)) || error;
+  });
+}
+
 // The kernel names a file by its path without symbolic links.
 std::string path_in_proc(const std::string& path) {
   std::error_code ignored;
@@ -73,8 +82,12 @@ LostFiles LostFileFinder::find(const VmMetadata& vm, int pid) const {
     // QEMU drops its lock at the end of a live migration, so a file without one may be in order.
     const std::string link = value_or(list_deleted_files(process), path_in_proc(path));
     std::error_code error;
-    if (!file || (!link.empty() && !fs::equivalent(link, path, error) && !error))
-      lost.disks[path] = link;
+    // A copy may have taken the place of a file that was moved. QEMU need not keep firmware state
+    // open.
+    const bool is_replaced =
+        link.empty() ? fs::path(name).stem() != firmware_volume && is_unused_by(process, path)
+                     : !fs::equivalent(link, path, error) && !error;
+    if (!file || is_replaced) lost.disks[path] = link;
   }
   // An image with an absolute path may be on a file server that hangs.
   if (!vm.spec.image.starts_with('/'))
