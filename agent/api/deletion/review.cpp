@@ -50,15 +50,19 @@ std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows
 std::string DataReview::describe_backup(const InstanceName& instance) const {
   std::int64_t newest = 0;
   bool is_of_current_disks = false;
+  std::string
+      renamed;  // A renamed resource keeps the names of its VMs, which another one may have had.
   for (const auto& [resource, history] : backups_.histories) {
     for (const backup::History::Saved& saved : history.saved()) {
       if (saved.instance() != instance.value || saved.at() <= newest) continue;
       newest = saved.at();
       is_of_current_disks = !history.lineage().empty();
+      renamed =
+          instance.value.starts_with(resource + "-") ? "" : " (of the resource " + resource + ")";
     }
   }
   if (newest == 0) return "it has no backup";
-  return "its newest backup is " +
+  return "its newest backup" + renamed + " is " +
          describe_age(static_cast<double>(std::max<std::int64_t>(now_ - newest, 0))) +
          (is_of_current_disks ? "" : ", and is of disks that have since been deleted or replaced");
 }

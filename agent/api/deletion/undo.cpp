@@ -63,9 +63,8 @@ ApiResponse explain_no_single_deletion(const std::string& name,
                                        const std::vector<const Deletion*>& deletions) {
   if (deletions.empty()) {
     return not_found("there is no deletion of " + name + " to undo",
-                     "list the deleted resources with: agentctl disk list. One without retained "
-                     "disks returns with: agentctl rollback " +
-                         name);
+                     "see: agentctl disk list. For a disk that is listed without its resource, "
+                     "apply the manifest, and then run: agentctl disk restore INSTANCE --id ID");
   }
   std::vector<std::string> choices;
   for (const Deletion* deletion : deletions) {
@@ -90,6 +89,12 @@ Verdict decide_undelete(const ResourceName& name, const UndeleteRequest& request
   }
   if (named.size() != 1) return explain_no_single_deletion(name.value, all);
   const Deletion& deletion = *named.front();
+  if (exists && std::ranges::any_of(deletion.disk_records, &DiskRecord::local) &&
+      find_retained_disks(state.cluster, deletion).empty()) {
+    return refused("another resource has the name " + name.value +
+                       " now, and no host lists a disk of the deleted one",
+                   {}, "see: agentctl disk list");
+  }
   if (exists) {
     return refused("another resource has the name " + name.value + " now; nothing was changed", {},
                    "delete it, which retains its stateful disks too: agentctl delete " +
