@@ -41,7 +41,7 @@ def manifest(cluster, database_image):
 @contextlib.contextmanager
 def rehearsal(cluster, verb, database_image, check):
     """Yields the process of agentctl and the host of the test VMs, once one of these runs."""
-    command = cluster.agentctl_command(cluster.hosts[2], verb, "--rehearse", "--check", check,
+    command = cluster.agentctl_command(cluster.hosts[2], *verb.split(), "--rehearse", "--check", check,
                                        manifest(cluster, database_image))
     # A shell makes its background jobs ignore SIGINT.
     with subprocess.Popen(["env", "--default-signal=INT", *command], stdin=subprocess.DEVNULL,
@@ -92,7 +92,7 @@ def test_an_image_that_cannot_read_the_data_is_refused_and_no_client_notices(clu
 
 
 def test_ctrl_c_cancels_the_job_and_removes_the_copy(cluster):
-    with rehearsal(cluster, "apply", "good.qcow2", "sleep 200") as (client, _):
+    with rehearsal(cluster, "apply --yes", "good.qcow2", "sleep 200") as (client, _):
         os.killpg(client.pid, signal.SIGINT)
         assert "the rehearsal was canceled" in client.communicate(timeout=60)[1]
     assert not backups.leftovers(cluster)
@@ -102,7 +102,7 @@ def test_ctrl_c_cancels_the_job_and_removes_the_copy(cluster):
 
 def test_an_image_that_is_replaced_meanwhile_is_not_applied(cluster):
     directory = samples.images_of(cluster.hosts[2])
-    with rehearsal(cluster, "apply", "replaced.qcow2", "true") as (client, _):
+    with rehearsal(cluster, "apply --yes", "replaced.qcow2", "true") as (client, _):
         shutil.copy(directory / "bad.cpio", directory / "replaced.cpio")
         assert "replaced.qcow2 was replaced" in client.communicate(timeout=backups.SECONDS)[1]
     assert "replaced.qcow2" not in agentctl(cluster, "get", "shop")
@@ -110,7 +110,7 @@ def test_an_image_that_is_replaced_meanwhile_is_not_applied(cluster):
 
 def test_an_image_without_a_checksum_is_watched_as_well(cluster):
     path = cluster.images / writers.RECORDER_IMAGE
-    with rehearsal(cluster, "apply", str(path), "true") as (client, _):
+    with rehearsal(cluster, "apply --yes", str(path), "true") as (client, _):
         os.replace(shutil.copy(path, f"{path}.new"), path)
         assert f"{path} was replaced" in client.communicate(timeout=backups.SECONDS)[1]
     assert str(path) not in agentctl(cluster, "get", "shop")

@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from harness import samples
+from harness import samples, snapshots
 from harness.joined import JoinedCluster
 from harness.replication import Instance
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
@@ -59,6 +59,8 @@ def test_a_cleared_host_rejoins(cluster, number, files):
 
 def test_the_vm_outlasts_the_loss_of_every_state(cluster):
     first = cluster.host(1)
+    snapshots.snapshot(cluster, "create", "db", "one")
+    saved = snapshots.listed(cluster, "db")["one"]["id"]
     clear_state(cluster, cluster.hosts)
     cluster.wait_until(lambda: "keep the VMs and disks, run: agentctl cluster recover" in str(cluster.status(first)),
                        30, "the status names the command")
@@ -67,3 +69,4 @@ def test_the_vm_outlasts_the_loss_of_every_state(cluster):
     cluster.wait_until(lambda: "db-vm-1" in cluster.agentctl(first, "host", "list"), 30, "the VM is reported as kept")
     samples.apply(cluster, first, MANIFEST)
     assert_unharmed(cluster)
+    assert snapshots.listed(cluster, "db")[f"recovered-{saved}"]["available"]

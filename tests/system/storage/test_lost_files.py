@@ -1,12 +1,13 @@
 """Somebody deletes or adds files under running VMs. The cluster has the defaults of `cluster init`."""
 
+import json
 import os
 import re
 import shutil
 
 import pytest
 
-from harness import samples
+from harness import imports, samples
 from harness.backups import Store
 from harness.joined import JoinedCluster
 
@@ -43,6 +44,7 @@ def test_the_hint_saves_a_deleted_disk(cluster, disk):
     assert found["critical"]
     if disk == "local":
         assert "only copy" in samples.expect_failure(cluster, host, "restart", store.name).errors
+        assert "only copy" in samples.expect_failure(cluster, host, "stop", disk).errors
         cluster.agentctl(host, "set", disk, "vm_mem=96M", "--no-wait")
         cluster.wait_until(lambda: "neither restarted nor moved" in store.row()["reason"], 30, "the update waits")
     store.write("after-the-deletion")
@@ -63,3 +65,31 @@ def test_a_deleted_image_is_copied_back(cluster):
     assert image.read_bytes() == content and store.pid() == process
     cluster.agentctl(cluster.leader(), "restart", store.name, seconds=samples.BOOT_SECONDS)
     assert store.read() == "kept"
+
+
+def test_a_moved_disk_is_put_back_after_a_restart_of_the_agent(cluster):
+    store = Store(cluster, "moved", "/data/table").apply("10.77.8.3", disk="local", volumes=None)
+    store.write("kept")
+    host, root = store.primary(), store.disk_file()
+    moved = root.rename(root.with_name("stray.qcow2"))
+    cluster.restart_agent(host)
+    assert "Bring the file back" in problem(cluster, root.name)["hint"]
+    assert "unknown origin" in problem(cluster, moved.name)["text"]
+    shutil.copy(moved, root)
+    cluster.restart_agent(host)  # The next problem is from a new poll.
+    assert problem(cluster, root.name)["critical"]
+    moved.rename(root)
+    cluster.wait_until(lambda: root.name not in str(cluster.status()["problems"]), 30, "the problem has ended")
+    for command in ("stop", "start"):
+        cluster.agentctl(host, command, "moved", seconds=samples.BOOT_SECONDS)
+    assert store.read() == "kept"
+
+
+def test_a_replicated_vm_gets_no_template_disk_that_only_one_host_has(cluster):
+    cluster.host(1).run("truncate", "-s", "8M", "/var/lib/cierzo/extra.img")
+    template = samples.write(cluster, "template.xml", "<domain><devices>" + imports.disk("/root.img", "vda", "virtio")
+                             + imports.disk("/var/lib/cierzo/extra.img", "vdb", "virtio") + "</devices></domain>")
+    role = {"ip": "10.77.8.4", "image": "mini.qcow2", "stateful": True, "vm_domain": str(template)}
+    manifest = json.dumps({"generic": {"extra": {"ensure": "running", "vm_mem": "128M", "vm": role}}})
+    assert "Make it a volume" in samples.expect_failure(
+        cluster, cluster.host(1), "apply", "--no-wait", samples.write(cluster, "extra.yaml", manifest)).errors

@@ -10,6 +10,19 @@ from harness.restores import agentctl
 RAW = "/dev/$(grep -lx 32768 /sys/block/*/size | cut -d/ -f4)"
 
 
+def test_a_snapshot_whose_volume_expires_is_a_problem_and_never_restores_an_empty_one():
+    with JoinedCluster(1, settings="retention: {period: 1d}") as cluster:
+        store = Store(cluster.add_mini_image().form(), table="/data/table").apply("10.77.8.1", volumes=None)
+        agentctl(cluster, "snapshot", "create", "db", "old")
+        store.apply("10.77.8.1")
+        agentctl(cluster, "snapshot", "rollback", "db", "old", "--yes")
+        cluster.wait_until(lambda: "undo-1 of db-vm-1 is about to be lost" in agentctl(cluster, "status"), 30,
+                           "the status has the problem")
+        agentctl(cluster, "disk", "purge", store.name, "--yes")
+        cluster.wait_until(lambda: "about to be lost" not in agentctl(cluster, "status"), 30, "the volume is gone")
+        assert "store was replaced" in snapshots.failure(cluster, "rollback", "db", "undo-1", "--yes")
+
+
 @pytest.fixture(scope="module", name="cluster")
 def cluster_fixture():
     """Three hosts with the defaults of `cluster init`."""
@@ -58,3 +71,17 @@ def test_a_rollback_does_not_spread_repaired_damage(cluster):
     assert store.shell("cat /data/note") == "intact-42"
     cluster.wait_until(lambda: len(store.disk()["in_sync"]) == 2, 120, "three copies are in sync")
     assert "are identical" in agentctl(cluster, "disk", "scrub", store.name)
+
+
+def test_the_replica_of_a_deleted_resource_replaces_a_lost_disk(cluster):
+    store = Store(cluster, "notes").apply("10.77.8.3")
+    replica, primary = store.wait_until_in_sync().host, store.primary()
+    store.write("kept")
+    agentctl(cluster, "delete", "ledger", "--yes")  # No other VM starts between the next steps.
+    agentctl(cluster, "delete", "notes", "--yes")
+    disk, = [row for row in samples.retained_disks(cluster, store.name) if row["host"] == replica.name]
+    primary.power_cut()
+    cluster.wait_until(lambda: any(row["state"] == "lost" for row in cluster.status()["hosts"]), 90, "the host is lost")
+    agentctl(cluster, "undelete", "notes", "--partial")
+    agentctl(cluster, "disk", "restore", store.name, "--id", disk["id"], "--yes")
+    assert store.read() == "kept"

@@ -306,6 +306,20 @@ def test_a_new_resource_does_not_get_the_scaled_in_disk_of_a_deleted_one(cluster
     assert "note" not in shell(find_guest(cluster, instance="again-vm-2"), "ls /store")
 
 
+def test_a_stopped_instance_takes_its_disk_back_before_it_expires(cluster):
+    def retained():
+        return {row["id"] for row in samples.retained_disks(cluster, "again-vm-2")}
+    earlier = retained()
+    shell(find_guest(cluster, instance="again-vm-2"), "echo new >/store/note")
+    agentctl(cluster, "scale", "again", "vm=1", "--yes")
+    cluster.wait_until(lambda: retained() - earlier, 60, "the disk is retained")
+    agentctl(cluster, "stop", "again")
+    agentctl(cluster, "scale", "again", "vm=2")
+    cluster.wait_until(lambda: retained() == earlier, 60, "the disk is back")
+    agentctl(cluster, "start", "again")
+    assert shell(find_guest(cluster, instance="again-vm-2"), "cat /store/note") == "new"
+
+
 def test_an_rbd_disk_grows_and_moves(cluster):
     vm = Elastic(cluster, "elastic", "10.77.9.4", disk="rbd").apply()
     boot, first = vm.boot_id(), vm.primary()

@@ -568,6 +568,15 @@ TEST_F(Rbd, RecoveredClusterTakesOverTheDisks) {
   EXPECT_EQ(ceph.blocklist, old);
 }
 
+TEST_F(Rbd, OnlyTheClusterThatWasRecoveredFromTheOwnerInheritsThePrefix) {
+  const auto images = start(a);
+  RbdHost stranger(ceph, directory, {"other", "c", {"third"}});
+  EXPECT_THROW(start(stranger), Refused);
+  RbdHost heir(ceph, directory, {"recovered", "d", {"cluster"}});
+  EXPECT_EQ(start(heir), images);
+  EXPECT_THROW(start(a), Refused);
+}
+
 TEST_F(Rbd, DamagedIndexEntryDoesNotCountAsNoDisk) {
   start(a);
   FakePool(ceph).set("cierzo.index", "disks/db-1", "{");
