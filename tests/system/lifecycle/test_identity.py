@@ -46,7 +46,8 @@ def three_members(cluster):
 
 def test_removing_the_middle_member_removes_that_vm_and_no_other(cluster, pids):
     change = apply(cluster, [13, 11])
-    assert change["effects"] == ["VMs to remove, with their disks retained: kv-n-2"]
+    assert change["effects"] == ["VMs to remove, with their disks retained: kv-n-2",
+                                 "kv-n-2 gives up: root disk (64 MiB); it has no backup"]
     cluster.wait_until(lambda: any(retained_files(host, "kv-n-2") for host in cluster.hosts), 60,
                        "the disk of the removed VM is retained")
     assert qemu_pids() == {name: pids[name] for name in ("kv-n-1", "kv-n-3")}

@@ -161,8 +161,9 @@ def test_apply_takes_a_snapshot_before_a_volume_grows_or_is_added(cluster):
 
     volumes["logs"] = {"size": "32M", "mount": "/logs"}
     samples.apply(cluster, cluster.leader(), json.dumps(manifest))
-    refusal = failure(cluster, "rollback", "db", name, "--yes")
-    assert f"agentctl rollback db --to {row['revision']}" in refusal
+    store.write("third")
+    snapshot(cluster, "rollback", "db", name, "--yes")
+    assert store.read() == "first" and "/logs" in store.shell("cat /proc/mounts")
 
 
 def test_an_rbd_snapshot_survives_a_failover_and_works_for_a_stopped_vm(cluster):
