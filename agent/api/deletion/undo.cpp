@@ -38,12 +38,15 @@ const RetainedDisk* find_removed_volumes(const ClusterState& cluster, const Inst
   return newest;
 }
 
-// A volume stays with its VM until the next start.
-bool may_have_kept_volumes(const ClusterState& cluster, const Instance& with_volumes) {
+// A volume stays with its VM until the next start. A start that is due can overtake the rollback.
+bool may_have_kept_volumes(const ClusterState& cluster, const DesiredResource& before,
+                           const Instance& with_volumes) {
   const StateIndex index(cluster);
+  const InstanceName& name = with_volumes.name;
+  if (index.in_flight<StartVm>(name) || index.in_flight<StopVm>(name)) return false;
   const Observed* vm = index.copies(with_volumes).current_vm();
-  return !index.in_flight<StartVm>(with_volumes.name) &&
-         (!vm || has_same_volumes(vm->spec, with_volumes.spec));
+  return vm ? has_same_volumes(vm->spec, with_volumes.spec)
+            : cluster.desired_state_of(before, name) == Ensure::stopped;
 }
 
 // True when a removed instance that is declared again continues with its disk.
@@ -184,9 +187,11 @@ ReturningVolumes find_returning_volumes(const DesiredResource& before, const Des
     if (volumes.empty()) continue;
     const std::string subject = now.name.value + ": the data of " + manifests::join(volumes, ", ");
     const RetainedDisk* disk = find_removed_volumes(cluster, now.name, volumes, removed_at);
-    if (!disk && may_have_kept_volumes(cluster, now)) continue;
+    if (!disk && may_have_kept_volumes(cluster, before, now)) continue;
     if (!disk || !std::ranges::includes(disk->only_volumes, volumes)) {
-      found.problems.push_back(subject + " is not in one retained disk; see: agentctl disk list " +
+      found.problems.push_back(subject +
+                               " is not in one retained disk. If the VM is restarting, try again "
+                               "afterward; see: agentctl disk list " +
                                now.name.value);
       continue;
     }

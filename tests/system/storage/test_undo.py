@@ -12,7 +12,7 @@ import uuid
 import pytest
 
 from harness import backups, samples, snapshots
-from harness.cluster import REPOSITORY, SOCKET
+from harness.cluster import REPOSITORY, SOCKET, CommandFailed
 from harness.joined import JoinedCluster
 from harness.replication import Instance
 
@@ -185,7 +185,12 @@ def test_a_change_of_the_manifest_is_undone(db, settings):
     db.check_refusals(*words)
     undo = db.give_up(*words, "--no-wait")
     db.cluster.wait_until(lambda: not db.hosts() or db.pid() != process, 60, "the VM has ended")
-    db.undo(undo)
+    try:
+        db.undo(undo)
+    except CommandFailed as refusal:  # The start that retains the volume was in progress.
+        assert "If the VM is restarting, try again afterward" in refusal.errors
+        db.cluster.wait_until(lambda: db.pid() != process and db.row()["state"] == "running", 90, "it has restarted")
+        db.undo(undo)
 
 
 @pytest.mark.parametrize("ensure", ["absent", "running"])
@@ -238,6 +243,8 @@ def test_a_working_disk_is_not_given_up(db):
 
 
 def test_a_purge_frees_the_space_of_a_deleted_resource(deployed):
+    # A deletion does not include the disks that were retained before an undelete.
+    deployed.run("disk", "purge", deployed.name, "--yes")
     deployed.run("delete", "db", "--yes")
     assert "--yes" in deployed.refusal("delete", "db", "--purge")
     assert all(deployed.files_on(host) for host in deployed.cluster.hosts)
