@@ -7,7 +7,7 @@ import urllib.request
 import pytest
 from selenium.webdriver.common.keys import Keys
 
-from harness import backups, disks, samples
+from harness import disks, samples
 from harness.cluster import REPOSITORY
 from harness.guestless import GuestlessCluster
 from harness.web_console import ask
@@ -242,15 +242,16 @@ def test_the_forms_change_each_kind_of_device(page, cluster, tmp_path):
 
 
 def test_a_deleted_resource_is_undeleted(page, cluster):
-    store = backups.Store(cluster, "notes").apply("10.77.5.40")
-    store.write("kept")
+    notes = FARM.replace("farm", "notes").replace("ips: 10.77.5.1-10.77.5.3", "ip: 10.77.5.40, stateful: true, disk: local")
+    cluster.agentctl(page.host, "apply", samples.write(cluster, "notes.yaml", notes))
     cluster.agentctl(page.host, "delete", "notes", "--yes")
+    disk, = samples.retained_disks(cluster, "notes-box-1")
     page.go("storage")
     page.click("[aria-label^='Undelete notes']")
-    page.shows("dialog", "notes-vm-1 gets its disk")
+    page.shows("dialog", f"gets its disk {disk['id']} back")
     page.confirm()
     samples.wait_for_state(cluster, "notes", "running")
-    assert store.read() == "kept"
+    assert samples.retained_disks(cluster, "notes-box-1") == []
     cluster.agentctl(page.host, "delete", "notes", "--yes", "--purge")
 
 
