@@ -26,7 +26,7 @@ struct Blocked {
 struct Kept {
   InstanceName instance;
   HostId host;
-  ResourceName resource;    // It is empty for a disk that does not name its resource.
+  ResourceName resource;    // Empty for a disk that does not name its resource.
   bool is_foreign = false;  // No recovery explains it, and no user of this cluster has given it up.
   auto operator<=>(const Kept&) const = default;
 };

@@ -50,8 +50,8 @@ std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows
 std::string DataReview::describe_backup(const InstanceName& instance) const {
   std::int64_t newest = 0;
   bool is_of_current_disks = false;
-  std::string
-      renamed;  // A renamed resource keeps the names of its VMs, which another one may have had.
+  // A renamed resource keeps the names of its VMs, which another resource may have had.
+  std::string renamed;
   for (const auto& [resource, history] : backups_.histories) {
     for (const backup::History::Saved& saved : history.saved()) {
       if (saved.instance() != instance.value || saved.at() <= newest) continue;

@@ -114,8 +114,8 @@ Verdict decide_undelete(const ResourceName& name, const UndeleteRequest& request
     return refused(name.value + " cannot get all of its disks back; nothing was changed",
                    plan.missing,
                    "bring back what is offline, or add --partial. These VMs then wait for their "
-                   "host, or until you "
-                   "restore a retained replica or a backup; see: agentctl disk list");
+                   "host, or until you restore a retained replica or a backup; see: "
+                   "agentctl disk list");
   }
   std::erase_if(verdict.changes,
                 [&](const auto& change) { return deletion.entries.contains(change.key); });

@@ -6,6 +6,7 @@
 #include "agent/ctl/output/format.hpp"
 
 #include "agent/ctl/commands/disk.hpp"
+#include "agent/ctl/confirm.hpp"
 #include "agent/ctl/wait.hpp"
 #include "resources/model/reason.hpp"
 
@@ -100,12 +101,9 @@ int print_effects(Context& context, const DiskOptions& options, const api::Apply
 void confirm(Context& context, const DiskOptions& options, const api::ApplyAnswer& preview,
              const std::string& question) {
   if (options.yes) return;
-  if (!context.interactive) {
-    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
-                  "to confirm, run it again with --yes", effects_of(preview)};
-  }
-  for (const std::string& effect : effects_of(preview)) context.err << effect << "\n";
-  require_confirmation(context, question);
+  std::string effects;
+  for (const std::string& effect : effects_of(preview)) effects += effect + "\n";
+  confirm_by_harm(context, Harm::data_loss, effects, question);
 }
 
 // Previews, confirms and stores a decision. With --dry-run it returns the preview.

@@ -122,7 +122,7 @@ struct RetainedDisk {
   bool outdated_replica = false;  // It may lack the latest writes, so a restore needs its ID.
   std::set<std::string> only_volumes{};  // The names of its volumes, if it has no root disk.
   std::string storage_class{};
-  bool resumable = false;  // It is in the pool, and the next start of its instance takes it back.
+  bool resumable = false;  // The next start of the instance takes this disk of the pool back.
   bool operator==(const RetainedDisk&) const = default;
 };
 

@@ -41,7 +41,7 @@ struct Rollback {
   // the snapshot that undoes the rollback exists.
   std::set<InstanceName> instances{};
   InstanceName only{};          // If it is set, the other VMs of the resource keep running.
-  bool accepts_damage = false;  // It may use a copy of SnapshotCatalog::suspect.
+  bool accepts_damage = false;  // The rollback may use a copy in SnapshotCatalog::suspect.
 
   [[nodiscard]] bool covers(const InstanceName& instance) const {
     return only.value.empty() || only == instance;

@@ -40,15 +40,18 @@ class InstanceRollback {
         id_(id),
         copies_(find_snapshot_copies(cluster, index, instance, record)) {}
 
+  // What to do with a copy in which a scrub has found damage.
+  enum class SuspectCopies { refuse, accept };
+
   // The best copy decides on the problem, if no copy can be used.
-  [[nodiscard]] RollbackPlan plan(bool accepts_damage) const {
+  [[nodiscard]] RollbackPlan plan(SuspectCopies suspect) const {
     std::optional<RollbackPlan> refusal;
     for (const SnapshotCopy& copy : copies_) {
       const SnapshotCopy* rest = find_rest(copy);
       if (!copy.holder->snapshots.contains(id_) || !(copy.has(id_) || (rest && rest->has(id_))))
         continue;
       RollbackPlan from = check_content(copy, rest);
-      if (from.problem.empty() && !accepts_damage &&
+      if (from.problem.empty() && suspect == SuspectCopies::refuse &&
           is_suspect_snapshot(cluster_, id_, instance_.name, copy.host->id)) {
         from = impossible(describe_suspect_copy(*copy.host) + ", and no other copy is available",
                           "restore a backup instead, or accept the damage with --force");
@@ -197,21 +200,23 @@ RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
       continue;
     }
     const InstanceRollback rollback(cluster, index, instance, records.of(instance), id);
-    RollbackPlan one = rollback.plan(false);
-    if (!one.problem.empty() && accepts_damage) one = rollback.plan(true);
-    if (!one.problem.empty()) {
-      all.warnings.push_back(name + " keeps its data: " + one.problem);
-      one.problem = name + ": " + one.problem;
-      if (instance.stateful) return one;
-      if (!first_refusal) first_refusal = std::move(one);
+    RollbackPlan of_instance = rollback.plan(InstanceRollback::SuspectCopies::refuse);
+    if (!of_instance.problem.empty() && accepts_damage)
+      of_instance = rollback.plan(InstanceRollback::SuspectCopies::accept);
+    if (!of_instance.problem.empty()) {
+      all.warnings.push_back(name + " keeps its data: " + of_instance.problem);
+      of_instance.problem = name + ": " + of_instance.problem;
+      if (instance.stateful) return of_instance;
+      if (!first_refusal) first_refusal = std::move(of_instance);
       continue;
     }
     all.instances.insert(instance.name);
     for (std::string& text : describe_unrestored_disks(instance))
       all.warnings.push_back(std::move(text));
-    all.records.insert(all.records.end(), one.records.begin(), one.records.end());
-    all.warnings.insert(all.warnings.end(), one.warnings.begin(), one.warnings.end());
-    if (all.wait_reason.empty()) all.wait_reason = one.wait_reason;
+    all.records.insert(all.records.end(), of_instance.records.begin(), of_instance.records.end());
+    all.warnings.insert(all.warnings.end(), of_instance.warnings.begin(),
+                        of_instance.warnings.end());
+    if (all.wait_reason.empty()) all.wait_reason = of_instance.wait_reason;
   }
   for (const InstanceName& name : covered) {
     if (scope.covers(name) && !find_by(desired.instances, &Instance::name, name))

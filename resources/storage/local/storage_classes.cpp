@@ -85,9 +85,8 @@ std::string class_problem(const ClassDirectories& directories, const std::string
   // Recreating the directory now would give VMs empty disks, although theirs may come back.
   return directory +
          " is missing; restore it or, to continue without its disks, run: systemctl restart "
-         "agentd. "
-         "Do not reboot: running VMs still have their data, and after that restart, agentctl "
-         "status says how to save it";
+         "agentd. Do not reboot: running VMs still have their data, and after that restart, "
+         "agentctl status says how to save it";
 }
 
 // It reads nothing of a mounted drive, which may hang.
