@@ -5,6 +5,7 @@
 #include "agent/api/views/backups_view.hpp"
 #include "resources/common/text.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -34,6 +35,20 @@ std::optional<ApiResponse> refuse_if_protected(const Resource& resource,
       effects,
       name + " is protected until a separate change ends that: agentctl set " + name +
           " protected=false");
+}
+
+std::optional<ApiResponse> refuse_end_of_only_copy(const ClusterState& cluster,
+                                                   const DesiredResource& desired,
+                                                   const InstanceName& only) {
+  for (const InstanceName& name : reconciler::find_vms_with_only_copy(cluster, desired)) {
+    if (!only.value.empty() && name != only) continue;
+    return refused("a disk of " + name.value +
+                       " is missing, and its VM may have the only copy; nothing was changed",
+                   {},
+                   "to save the data, see: agentctl status. To lose it, run: agentctl stop " +
+                       name.value + " --ignore-missing-disk");
+  }
+  return std::nullopt;
 }
 
 std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows) {
@@ -110,6 +125,9 @@ std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
                                               const DesiredResource* after, const Identity& client,
                                               ChangeRow& row) const {
   const Resource& stored = *before.resource;
+  if (after && after->resource->ensure == Ensure::stopped && stored.ensure == Ensure::running) {
+    if (auto refusal = refuse_end_of_only_copy(cluster_, before)) return refusal;
+  }
   const std::vector<DataLoss> losses = find_data_losses(before, after, cluster_);
   if (stored.ensure == Ensure::absent || (after && losses.empty())) return std::nullopt;
   std::vector<std::string> effects;

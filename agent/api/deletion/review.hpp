@@ -20,6 +20,12 @@ inline constexpr std::size_t retained_by_token_max = 3;
 [[nodiscard]] std::optional<ApiResponse> refuse_if_protected(
     const Resource& resource, const std::vector<std::string>& effects = {});
 
+// Returns the response that refuses to end a VM whose process may have the only copy of a disk, or
+// none. The request ends the VM of `only`, or all VMs of the resource if that name is empty.
+[[nodiscard]] std::optional<ApiResponse> refuse_end_of_only_copy(const ClusterState& cluster,
+                                                                 const DesiredResource& desired,
+                                                                 const InstanceName& only = {});
+
 // Returns the response for a client that has no confirmation, if one of the rows gives up data.
 [[nodiscard]] std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows);
 

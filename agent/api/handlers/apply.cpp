@@ -366,11 +366,13 @@ struct Admission {
   void find_stops() {
     for (std::size_t i = 0; i < made.resources.size(); ++i) {
       std::vector<std::string> names;
-      for (const Instance& one : made.resources[i].instances) {
-        if (!requested.stopped.contains(one.name.value) || cluster.stopped.contains(one.name))
+      for (const Instance& vm : made.resources[i].instances) {
+        if (!requested.stopped.contains(vm.name.value) || cluster.stopped.contains(vm.name))
           continue;
-        stops.push_back(one.name);
-        names.push_back(one.name.value);
+        stops.push_back(vm.name);
+        if (const DesiredResource* stored = desired.find(vm.resource); stored && !data_refusal)
+          data_refusal = refuse_end_of_only_copy(cluster, *stored, vm.name);
+        names.push_back(vm.name.value);
       }
       if (names.empty()) continue;
       ChangeRow& row = made.changes[i];

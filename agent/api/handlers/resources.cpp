@@ -27,7 +27,6 @@
 #include "resources/lab/expiry.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/diff.hpp"
-#include "resources/reconciler/steps/storage/lost_disk.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 
 namespace cierzo::api {
@@ -112,24 +111,6 @@ std::optional<ApiResponse> review_deletion(const Call& call, Leader& leader,
   return std::nullopt;
 }
 
-// The stop of one instance stays possible, because saving a deleted disk needs it.
-std::optional<ApiResponse> refuse_stop_with_lost_disk(const ClusterState& cluster,
-                                                      const DesiredResource& desired) {
-  for (const Observed& vm : cluster.observed) {
-    if (vm.lost_files.disks.empty()) continue;
-    const Instance* instance = find_by(desired.instances, &Instance::name, vm.name);
-    if (!instance || !reconciler::has_only_copy_open(cluster, StateIndex(cluster), *instance, vm,
-                                                     value_or(cluster.disk_records, vm.name)))
-      continue;
-    return refused(
-        "a disk of " + vm.name.value +
-            " is missing, and its VM may have the only copy; nothing was changed",
-        {},
-        "to save the data, see: agentctl status. To lose it, run: agentctl stop " + vm.name.value);
-  }
-  return std::nullopt;
-}
-
 // Nothing is expanded or planned, so that even the most costly resource can be stopped and deleted.
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
@@ -154,7 +135,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
                 "to bring it back with its data, run: agentctl undelete " + name.value));
   }
   if (wanted == Ensure::stopped && resource.ensure == Ensure::running) {
-    if (auto refusal = refuse_stop_with_lost_disk(leader.cluster(), *found))
+    if (auto refusal = refuse_end_of_only_copy(leader.cluster(), *found))
       return call.answer(*refusal);
   }
   const std::string expired = describe_expiry(resource, leader.wall_seconds());

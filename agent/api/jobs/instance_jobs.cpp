@@ -1,6 +1,7 @@
 // Creates the jobs that start, stop, restart, reset or migrate one instance.
 #include <algorithm>
 
+#include "agent/api/deletion/review.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
@@ -12,7 +13,6 @@
 #include "resources/desired/quarantine.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/instances/requests.hpp"
-#include "resources/reconciler/steps/storage/lost_disk.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -48,6 +48,8 @@ std::optional<jobs::Job> make_request_job(const Call& call, const Leader& leader
   const bool takes_host = kind != jobs::STOP && kind != jobs::RESET;
   if ((!body.host().empty() && !takes_host) || (body.force() && kind != jobs::STOP))
     return call.finish(usage("only a stop takes `force`, and neither a stop nor a reset `host`"));
+  if (body.ignore_missing_disk() && kind != jobs::STOP)
+    return call.finish(usage("only a stop takes `ignore_missing_disk`"));
   jobs::Job job = make_user_job(call, leader, kind);
   if (!body.request_id().empty()) {
     job.set_id(sha256_of({call.request.user, call.target.name, kind_name(kind), body.request_id()})
@@ -90,15 +92,8 @@ std::optional<ApiResponse> refuse_loss(const ClusterState& cluster, const Desire
     const auto left = disks_on_drained_hosts(cluster, desired.resource->name, {name});
     if (!left.empty()) return would_lose_disks(left);
   }
-  const StateIndex index(cluster);
-  const Instance& instance = *find_by(desired.instances, &Instance::name, name);
-  const Observed* vm = index.copies(instance).current_vm();
-  if (vm && request.kind != InstanceRequest::Kind::start &&
-      request.kind != InstanceRequest::Kind::stop &&
-      reconciler::has_only_copy_open(cluster, index, instance, *vm,
-                                     value_or(cluster.disk_records, name))) {
-    return refused("a disk of " + name.value + " is missing, and its VM may have the only copy", {},
-                   "to save the data, see: agentctl status");
+  if (request.kind != InstanceRequest::Kind::start && !body.ignore_missing_disk()) {
+    if (auto refusal = refuse_end_of_only_copy(cluster, desired, name)) return refusal;
   }
   if (request.from == HostId{} || body.leave_snapshots()) return std::nullopt;
   const auto left = find_snapshots_left_behind(cluster, {name, {}, request.from, request.to});

@@ -32,7 +32,8 @@ std::string command_to_save(const std::string& instance,
     if (file.stem() == instance)
       copy += " && touch " + shell_quote(file.replace_extension("owner").string());
   }
-  return open + " && agentctl stop " + instance + copy + " && sync && agentctl start " + instance;
+  return open + " && agentctl stop " + instance + " --ignore-missing-disk" + copy +
+         " && sync && agentctl start " + instance;
 }
 
 class DataProblems {

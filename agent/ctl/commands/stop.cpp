@@ -8,13 +8,16 @@ namespace {
 int run_stop(Context& context, const InstanceOptions& options) {
   const Named named = look_up_name(context, options.name);
   if (!named.instance.empty()) return run_instance_job(context, options, "stop", named.instance);
-  if (options.force) return run_instance_job(context, options, "stop");
+  if (options.force || options.ignore_missing_disk)
+    return run_instance_job(context, options, "stop");
   return change_resource(context, options, "POST", "/stop", Ensure::stopped);
 }
 
 std::vector<Option> declare_stop(InstanceOptions& options) {
   return {resource_or_instance_argument(options.name).require(),
           Option("--force", &options.force, "Power the instance off without a shutdown"),
+          Option("--ignore-missing-disk", &options.ignore_missing_disk,
+                 "End a VM that has the only copy of a deleted disk"),
           no_wait_option(options), timeout_option(options)};
 }
 

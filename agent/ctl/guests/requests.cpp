@@ -13,6 +13,7 @@ int run_instance_job(Context& context, const InstanceOptions& options, const std
   request.set_host(options.to);
   request.set_force(options.force);
   request.set_leave_snapshots(options.leave_snapshots);
+  request.set_ignore_missing_disk(options.ignore_missing_disk);
   request.set_request_id(random_id());  // It makes the request idempotent.
   api::JobRow job = post_idempotent<api::JobRow>(
       context, "/v1/instances/" + encode_path_segment(instance) + "/" + verb, request);

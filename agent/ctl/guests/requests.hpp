@@ -8,7 +8,7 @@ namespace cierzo::ctl {
 
 struct InstanceOptions : ResourceOptions {
   std::string to;  // A host.
-  bool force = false, leave_snapshots = false;
+  bool force = false, leave_snapshots = false, ignore_missing_disk = false;
 };
 
 // Creates the job of this subcommand for the instance, and waits for its end unless --no-wait is

@@ -4,6 +4,7 @@
 #include "agent/leader/leader.hpp"
 #include "agent/runtime/clock.hpp"
 #include "resources/lab/expiry.hpp"
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
 
 namespace cierzo {
 namespace {
@@ -20,7 +21,9 @@ class LabExpiryController final : public Controller {
     for (const auto& [name, desired] : leader_.desired().resources()) {
       if (desired.resource->ensure != Ensure::running) continue;
       const std::string expired = describe_expiry(*desired.resource, now);
-      if (!expired.empty()) return stop(*desired.resource, expired);
+      if (!expired.empty() &&
+          reconciler::find_vms_with_only_copy(leader_.cluster(), desired).empty())
+        return stop(*desired.resource, expired);
     }
   }
 

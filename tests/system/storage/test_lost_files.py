@@ -43,8 +43,9 @@ def test_the_hint_saves_a_deleted_disk(cluster, disk):
     found = problem(cluster, root.name)
     assert found["critical"]
     if disk == "local":
-        assert "only copy" in samples.expect_failure(cluster, host, "restart", store.name).errors
-        assert "only copy" in samples.expect_failure(cluster, host, "stop", disk).errors
+        for words in (("restart", store.name), ("stop", disk), ("stop", store.name), ("stop", disk, "--force"),
+                      ("set", disk, "ensure=stopped", "--yes")):
+            assert "only copy" in samples.expect_failure(cluster, host, *words).errors
         cluster.agentctl(host, "set", disk, "vm_mem=96M", "--no-wait")
         cluster.wait_until(lambda: "neither restarted nor moved" in store.row()["reason"], 30, "the update waits")
     store.write("after-the-deletion")

@@ -26,7 +26,7 @@ def names(text):
 
 UNDONE = set()  # `covers` fills it.
 
-# Removing data is the purpose of these, and of `delete --purge`.
+# Removing data is the purpose of these, of `delete --purge` and of `stop --ignore-missing-disk`.
 FINAL = names("""
     disk purge, POST /disks/purge, backup prune, POST /backups/prune, image delete, POST /images/delete,
     snapshot delete, POST /resources/*/snapshots/delete""")

@@ -7,6 +7,18 @@
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo::reconciler {
+namespace {
+
+bool has_only_copy_open(const ClusterState& cluster, const StateIndex& index,
+                        const Instance& instance, const Observed& vm, const DiskRecord& record) {
+  const std::size_t lost = find_lost_disks(cluster, instance, vm).size();
+  if (lost == 0 || record.replication.state == ReplicationState::promoting) return false;
+  const bool has_lost_external_disk = lost > vm.lost_files.disks.size();
+  return has_lost_external_disk ||
+         (instance.stateful && find_replicas_in_sync(index, record).empty());
+}
+
+}  // namespace
 
 std::map<std::string, std::string> find_lost_disks(const ClusterState& cluster,
                                                    const Instance& instance, const Observed& vm) {
@@ -28,13 +40,17 @@ std::map<std::string, std::string> find_lost_disks(const ClusterState& cluster,
   return lost;
 }
 
-bool has_only_copy_open(const ClusterState& cluster, const StateIndex& index,
-                        const Instance& instance, const Observed& vm, const DiskRecord& record) {
-  const std::size_t lost = find_lost_disks(cluster, instance, vm).size();
-  if (lost == 0 || record.replication.state == ReplicationState::promoting) return false;
-  const bool has_lost_external_disk = lost > vm.lost_files.disks.size();
-  return has_lost_external_disk ||
-         (instance.stateful && find_replicas_in_sync(index, record).empty());
+std::set<InstanceName> find_vms_with_only_copy(const ClusterState& cluster,
+                                               const DesiredResource& desired) {
+  const StateIndex index(cluster);
+  std::set<InstanceName> names;
+  for (const Instance& instance : desired.instances) {
+    const Observed* vm = index.copies(instance).current_vm();
+    if (vm && has_only_copy_open(cluster, index, instance, *vm,
+                                 value_or(cluster.disk_records, instance.name)))
+      names.insert(instance.name);
+  }
+  return names;
 }
 
 bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s) {

@@ -2,6 +2,7 @@
 // (docs/design/STORAGE.md, "Lost files")
 #pragma once
 #include <map>
+#include <set>
 #include <string>
 
 #include "resources/reconciler/context.hpp"
@@ -13,10 +14,9 @@ namespace cierzo::reconciler {
                                                                  const Instance& instance,
                                                                  const Observed& vm);
 
-// True when the VM's process may have the only copy of a stateful or external disk.
-[[nodiscard]] bool has_only_copy_open(const ClusterState& cluster, const StateIndex& index,
-                                      const Instance& instance, const Observed& vm,
-                                      const DiskRecord& record);
+// Returns the instances whose VM's process may have the only copy of a stateful or external disk.
+[[nodiscard]] std::set<InstanceName> find_vms_with_only_copy(const ClusterState& cluster,
+                                                             const DesiredResource& desired);
 
 // True when the end of the instance's VM would lose data, and no user has stopped it.
 [[nodiscard]] bool must_keep_vm_for_its_disk(const Context& ctx, const Subject& s);
