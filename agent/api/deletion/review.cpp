@@ -4,6 +4,7 @@
 
 #include "agent/api/views/backups_view.hpp"
 #include "resources/common/text.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/steps/storage/lost_disk.hpp"
 
@@ -13,6 +14,10 @@ namespace {
 constexpr std::size_t shown_losses_max = 20;
 // Deletions without disks take space only in the catalog.
 constexpr std::size_t deletions_by_token_max = 10;
+// The size of a root disk can be unknown while its host is offline.
+constexpr std::uint64_t assumed_root_bytes_min = 1U << 30;
+// Hosts do not report how much of a disk in Ceph is used.
+constexpr double assumed_share_in_ceph = 0.1;
 
 // No rollback exchanges disks of different kinds, so that change has no such command.
 std::string command_to_roll_back(const Resource& before, const std::vector<DataLoss>& losses) {
@@ -22,6 +27,40 @@ std::string command_to_roll_back(const Resource& before, const std::vector<DataL
   if (has(DataLoss::Cause::new_kind)) return {};
   return "agentctl rollback " + before.name.value + " --to " + std::to_string(before.revision) +
          (has(DataLoss::Cause::new_image) ? " --new-disks" : "");
+}
+
+// Returns the share of the instance's full root disk that the retained disk takes.
+double share_of_root_disk(const ClusterState& cluster, const DesiredResource& desired,
+                          const RetainedDisk& disk) {
+  if (disk.pooled) return assumed_share_in_ceph;
+  const Instance* instance = find_instance_or_surplus(desired, disk.instance);
+  const std::uint64_t full_bytes =
+      std::max(instance ? root_disk_size(cluster, *instance) : 0, assumed_root_bytes_min);
+  return std::min(1.0, static_cast<double>(disk.bytes) / static_cast<double>(full_bytes));
+}
+
+// Counts the stateful retained disks of the resource, and of deleted resources of its name. Each
+// failover to a standby, each update of the image and each reset of a seat leaves a disk that is
+// usually almost empty. Those disks count by their space.
+std::size_t count_retained_disks(const ClusterState& cluster, const DesiredResource& desired) {
+  auto vms = list_all_vms(*desired.resource);
+  for (const Deletion* deletion : find_deletions(cluster, desired.resource->name))
+    vms.merge(list_all_vms(deletion->resource));
+  std::set<std::string> seen;  // Every host with Ceph lists the disks in the pool.
+  double count = 0;
+  for (const HostView& host : cluster.hosts) {
+    for (const RetainedDisk& disk : host.retained) {
+      if (!disk.stateful || disk.outdated_replica || !vms.contains(disk.instance) ||
+          !seen.insert(disk.id).second)
+        continue;
+      const bool is_root_only = disk.only_volumes.empty() &&
+                                (disk.pooled ? !disk.switched && !disk.resumable : disk.partial);
+      count += is_root_only || is_lab(*desired.resource)
+                   ? share_of_root_disk(cluster, desired, disk)
+                   : 1;
+    }
+  }
+  return static_cast<std::size_t>(count);
 }
 
 }  // namespace
@@ -95,24 +134,13 @@ std::string DataReview::describe(const Instance& instance, const DiskNames& disk
 
 std::optional<ApiResponse> DataReview::check_token_quota(const DesiredResource& desired,
                                                          const Identity& client) const {
-  if (client.resources.empty() || !can_undo_deletion(desired)) return std::nullopt;
-  const auto deletions = find_deletions(cluster_, desired.resource->name);
-  auto vms = list_all_vms(*desired.resource);
-  for (const Deletion* deletion : deletions) vms.merge(list_all_vms(deletion->resource));
-  std::set<std::string> retained;
-  for (const HostView& host : cluster_.hosts) {
-    for (const RetainedDisk& disk : host.retained) {
-      // Failovers and updates of the image leave these in ordinary use.
-      const bool is_root_only = disk.only_volumes.empty() &&
-                                (disk.pooled ? !disk.switched && !disk.resumable : disk.partial);
-      if (disk.outdated_replica || is_root_only) continue;
-      if (disk.stateful && vms.contains(disk.instance)) retained.insert(disk.id);
-    }
-  }
+  if (client.resources.empty()) return std::nullopt;
   const auto stateful =
       static_cast<std::size_t>(std::ranges::count(desired.instances, true, &Instance::stateful));
-  if (deletions.size() < deletions_by_token_max &&
-      retained.size() < retained_by_token_max * std::max<std::size_t>(stateful, 1))
+  if (stateful == 0 && !can_undo_deletion(desired)) return std::nullopt;
+  if (find_deletions(cluster_, desired.resource->name).size() < deletions_by_token_max &&
+      count_retained_disks(cluster_, desired) <
+          retained_by_token_max * std::max<std::size_t>(stateful, 1))
     return std::nullopt;
   return failure(
       403,
@@ -152,7 +180,9 @@ std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
                        " stateless; nothing was changed",
                    "ask an operator to apply it");
   }
-  if (auto refusal = check_token_quota(before, client)) return refusal;
+  if (after || can_undo_deletion(before)) {
+    if (auto refusal = check_token_quota(before, client)) return refusal;
+  }
   row.set_removes_disks(true);
   for (const std::string& effect : effects) row.add_effects(effect);
   if (const std::string undo = command_to_roll_back(stored, losses); after && !undo.empty())

@@ -177,11 +177,14 @@ void reset_seats(const Call& call, Leader&, const SeatResetRequest& request) {
   const auto prepare = [call, seats, dry_run = request.dry_run()](Leader& leader) -> Decide {
     const DesiredResource* found = find_lab(call, leader);
     if (found == nullptr) return nullptr;
-    return [lab = *found, cluster = leader.cluster(), seats, dry_run,
-            now = leader.wall_seconds()](const election::Catalog& catalog) {
-      return decide_reset(cluster, lab, seats, {cluster, read_backup_records(catalog), now},
-                          dry_run);
-    };
+    return
+        [lab = *found, cluster = leader.cluster(), seats, dry_run, client = call.request.identity,
+         now = leader.wall_seconds()](const election::Catalog& catalog) -> Verdict {
+          const BackupRecords backups = read_backup_records(catalog);
+          const DataReview data(cluster, backups, now);
+          if (auto refusal = data.check_token_quota(lab, client)) return *refusal;
+          return decide_reset(cluster, lab, seats, data, dry_run);
+        };
   };
   const std::string message =
       call.target.name + ": resetting the seats of " + manifests::join(seats, ", ");

@@ -30,9 +30,7 @@ DataLoss compare_disks(const Instance& was, const Instance* now) {
 
 std::string describe_root_disk(const ClusterState& cluster, const Instance& instance) {
   if (!storage_traits(instance.disk).managed) return "shared disk " + instance.image;
-  std::uint64_t bytes = instance.disk_bytes;
-  for (const HostView& host : cluster.hosts)
-    bytes = std::max(bytes, value_or(host.disk_facts, instance.name).root_bytes);
+  const std::uint64_t bytes = root_disk_size(cluster, instance);
   return "root disk (" + (bytes > 0 ? print_disk_space(bytes) : "the size of " + instance.image) +
          ")";
 }
@@ -65,6 +63,13 @@ std::vector<DataLoss> find_data_losses(const DesiredResource& before, const Desi
     if (!loss.disks.empty()) losses.push_back(std::move(loss));
   }
   return losses;
+}
+
+std::uint64_t root_disk_size(const ClusterState& cluster, const Instance& instance) {
+  std::uint64_t bytes = instance.disk_bytes;
+  for (const HostView& host : cluster.hosts)
+    bytes = std::max(bytes, value_or(host.disk_facts, instance.name).root_bytes);
+  return bytes;
 }
 
 std::string describe_disk_sizes(const ClusterState& cluster, const Instance& instance,

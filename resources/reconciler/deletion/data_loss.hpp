@@ -31,6 +31,9 @@ struct DataLoss {
                                                      const DesiredResource* after,
                                                      const ClusterState& cluster);
 
+// Returns the size in bytes as the guest sees it, or 0 if it is neither declared nor reported.
+[[nodiscard]] std::uint64_t root_disk_size(const ClusterState& cluster, const Instance& instance);
+
 // Returns "root disk (20 GiB), volume data (50 GiB)".
 [[nodiscard]] std::string describe_disk_sizes(const ClusterState& cluster, const Instance& instance,
                                               const DiskNames& disks);

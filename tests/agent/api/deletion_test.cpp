@@ -1,0 +1,52 @@
+// The pure decisions about requests that give up data or bring it back.
+#include <gtest/gtest.h>
+
+#include "agent/api/deletion/review.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo::deletion_test {
+namespace {
+
+class DeletionReview : public test::RouterTest {
+ protected:
+  static constexpr std::uint64_t root_bytes = 20ULL << 30;
+
+  DeletionReview() {
+    shop_.instances.edit()[0].stateful = true;
+    shop_.instances.edit()[0].disk_bytes = root_bytes;
+    state_.hosts.emplace_back();
+  }
+
+  void retain_root_disk(std::uint64_t bytes) {
+    RetainedDisk disk;
+    disk.id = std::to_string(state_.hosts[0].retained.size());
+    disk.instance = shop_.instances[0].name;
+    disk.stateful = disk.partial = true;
+    disk.bytes = bytes;
+    state_.hosts[0].retained.push_back(disk);
+  }
+
+  [[nodiscard]] bool exceeds_quota() const {
+    api::Identity token;
+    token.resources = {"shop"};
+    return api::DataReview(state_, {}, 0).check_token_quota(shop_, token).has_value();
+  }
+
+  DesiredResource shop_ =
+      make_desired(std::make_shared<const Resource>(plain("shop", "10.0.0.11").resources[0]),
+                   std::make_shared<const Type>(*read_type(test::type_files, "plain").type), {});
+  ClusterState state_;
+};
+
+TEST_F(DeletionReview, ImageUpdatesCountAgainstATokenByTheSpaceThatTheyLeave) {
+  for (int update = 0; update < 100; ++update) retain_root_disk(root_bytes / 100);
+  EXPECT_FALSE(exceeds_quota());
+  for (std::size_t update = 0; update < api::retained_by_token_max; ++update)
+    retain_root_disk(root_bytes);
+  EXPECT_TRUE(exceeds_quota());
+}
+
+}  // namespace
+}  // namespace cierzo::deletion_test
