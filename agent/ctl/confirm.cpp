@@ -33,12 +33,23 @@ Goals goals_of(const Changes& changes, const Declarations& request) {
   return goals;
 }
 
+// The leader defers a rollback while a VM whose volume it brings back is restarting.
+template <class View>
+auto post_declarations(const Context& context, Duration limit, const std::string& target,
+                       const Declarations& request) {
+  const std::string body = api::to_request_json(to_request(request));
+  return request.rollback.empty() ? ask_view<View>(context, "POST", target, body)
+                                  : post_while_busy<View>(context, limit, target, body);
+}
+
 // One slow sync of a voter's disk is enough to end the leader's lease during the write. Storing the
 // same declarations twice does no harm, so the next leader is asked again. A rollback is relative
 // to the current revision, and a second one could undo the first.
-api::ApplyAnswer submit_declarations(const Context& context, const Declarations& request) {
-  const std::string body = api::to_request_json(to_request(request));
-  const auto ask = [&] { return ask_view<api::ApplyAnswer>(context, "POST", "/v1/apply", body); };
+api::ApplyAnswer submit_declarations(const Context& context, const Declarations& request,
+                                     Duration limit) {
+  const auto ask = [&] {
+    return post_declarations<api::ApplyAnswer>(context, limit, "/v1/apply", request);
+  };
   const auto first = ask();
   const auto* uncertain = std::get_if<Refusal>(&first);
   if (!uncertain || !uncertain->is_uncertain || !request.rollback.empty())
@@ -100,7 +111,8 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
   const bool asks = context.interactive && !options.yes;
   request.unconfirmed = !options.yes && !asks;
   if (asks || options.snapshot || options.rehearsal.is_wanted) {
-    const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
+    const auto view = value_or_throw(
+        post_declarations<api::PlanView>(context, options.timeout, "/v1/plan", request));
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     shown = !options.yes && confirm_changes(context, view);
@@ -112,7 +124,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
     require_same_images(context, images);
   }
   imports.copy_disks();
-  auto accepted = submit_declarations(context, request);
+  auto accepted = submit_declarations(context, request, options.timeout);
   if (!shown) context.messages() << show_changes(accepted) << std::flush;
   Goals goals = goals_of(accepted.changes(), request);
   return Stored{std::move(accepted), std::move(goals)};

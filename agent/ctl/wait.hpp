@@ -116,6 +116,20 @@ View ask_with_retries(const Context& context, Duration limit, const std::set<int
   }
 }
 
+// Posts the request again for up to `limit`, while the leader answers that it is busy and has done
+// nothing. Returns the last answer.
+template <class View>
+auto post_while_busy(const Context& context, Duration limit, const std::string& target,
+                     const std::string& body) {
+  for (Waiting waiting(context, limit);;) {
+    auto answer = ask_view<View>(context, "POST", target, body);
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (!refusal || !refusal->is_busy) return answer;
+    waiting.report_problem(refusal->message + "; waiting");
+    if (!waiting.again()) return answer;
+  }
+}
+
 // Like api_post(), but repeats the request through an election, while the leader is busy, and if
 // its outcome is unknown.
 template <class View>

@@ -15,6 +15,7 @@
 #include "manifests/join.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
+#include "resources/reconciler/plan.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -38,15 +39,22 @@ const RetainedDisk* find_removed_volumes(const ClusterState& cluster, const Inst
   return newest;
 }
 
-// A volume stays with its VM until the next start. A start that is due can overtake the rollback.
+// True while the instance is between two VMs. A start that is blocked does not count.
+bool is_restarting(const ClusterState& cluster, const Instance& instance) {
+  const StateIndex index(cluster);
+  const InstanceName& name = instance.name;
+  if (index.copies(instance).current_vm())
+    return index.in_flight<StartVm>(name) || index.in_flight<StopVm>(name);
+  return index.in_flight(name) ||
+         std::ranges::count(plan(cluster).actions, name, &Action::instance) > 0;
+}
+
+// A removed volume stays with its VM until the next start.
 bool may_have_kept_volumes(const ClusterState& cluster, const DesiredResource& before,
                            const Instance& with_volumes) {
-  const StateIndex index(cluster);
-  const InstanceName& name = with_volumes.name;
-  if (index.in_flight<StartVm>(name) || index.in_flight<StopVm>(name)) return false;
-  const Observed* vm = index.copies(with_volumes).current_vm();
+  const Observed* vm = StateIndex(cluster).copies(with_volumes).current_vm();
   return vm ? has_same_volumes(vm->spec, with_volumes.spec)
-            : cluster.desired_state_of(before, name) == Ensure::stopped;
+            : cluster.desired_state_of(before, with_volumes.name) == Ensure::stopped;
 }
 
 // True when a removed instance that is declared again continues with its disk.
@@ -187,11 +195,11 @@ ReturningVolumes find_returning_volumes(const DesiredResource& before, const Des
     if (volumes.empty()) continue;
     const std::string subject = now.name.value + ": the data of " + manifests::join(volumes, ", ");
     const RetainedDisk* disk = find_removed_volumes(cluster, now.name, volumes, removed_at);
+    if (!disk && is_restarting(cluster, *was))
+      return {.wait_reason = now.name.value + " is restarting, and has yet to retain its volumes"};
     if (!disk && may_have_kept_volumes(cluster, before, now)) continue;
     if (!disk || !std::ranges::includes(disk->only_volumes, volumes)) {
-      found.problems.push_back(subject +
-                               " is not in one retained disk. If the VM is restarting, try again "
-                               "afterward; see: agentctl disk list " +
+      found.problems.push_back(subject + " is not in one retained disk; see: agentctl disk list " +
                                now.name.value);
       continue;
     }

@@ -27,6 +27,7 @@ struct ReturningVolumes {
   std::vector<DiskRecord> records{};  // These restore the retained volumes.
   std::vector<std::string> effects{};
   std::vector<std::string> problems{};  // Why a volume would return empty.
+  std::string wait_reason{};            // Why the rollback cannot be decided yet; otherwise empty.
 };
 
 // Finds the data of the volumes that the rollback from `before` to `after` declares again.

@@ -312,6 +312,8 @@ struct Admission {
       } else if (const std::uint32_t* revision = find_value(requested.rollback, row.name())) {
         const ReturningVolumes volumes =
             find_returning_volumes(*before, after, *revision, cluster, catalog);
+        if (!volumes.wait_reason.empty() && !data_refusal)
+          data_refusal = failure(429, volumes.wait_reason, "try again; see: agentctl status");
         for (const DiskRecord& record : volumes.records)
           undo_changes.push_back(store_disk_record(record));
         append(*row.mutable_effects(), volumes.effects);

@@ -117,14 +117,9 @@ api::ApplyAnswer request_undelete(const Context& context, const DeleteOptions& o
   request.set_id(options.id);
   request.set_partial(options.partial);
   request.set_dry_run(options.dry_run);
-  for (Waiting waiting(context, options.timeout);;) {
-    auto answer = ask_view<api::ApplyAnswer>(
-        context, "POST", resource_path(options.name) + "/undelete", api::to_request_json(request));
-    const auto* refusal = std::get_if<Refusal>(&answer);
-    if (!refusal || !refusal->is_busy) return value_or_throw(std::move(answer));
-    waiting.report_problem(refusal->message + "; waiting");
-    if (!waiting.again()) throw *refusal;
-  }
+  return value_or_throw(post_while_busy<api::ApplyAnswer>(context, options.timeout,
+                                                          resource_path(options.name) + "/undelete",
+                                                          api::to_request_json(request)));
 }
 
 int run_undelete(Context& context, const DeleteOptions& options) {

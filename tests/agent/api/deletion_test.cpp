@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/api/deletion/review.hpp"
+#include "agent/api/deletion/undo.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/agent/api/router_fixture.hpp"
@@ -46,6 +47,16 @@ TEST_F(DeletionReview, ImageUpdatesCountAgainstATokenByTheSpaceThatTheyLeave) {
   for (std::size_t update = 0; update < api::retained_by_token_max; ++update)
     retain_root_disk(root_bytes);
   EXPECT_TRUE(exceeds_quota());
+}
+
+TEST_F(DeletionReview, ARollbackWaitsForTheStartThatRetainsItsVolume) {
+  DesiredResource with_volume = shop_;
+  with_volume.instances.edit()[0].volumes["data"].bytes = 1 << 20;
+  Action& start = state_.in_flight.emplace_back().action;
+  start.instance = shop_.instances[0].name;
+  start.work = StartVm{};
+  EXPECT_EQ(api::find_returning_volumes(shop_, with_volume, 1, state_, {}).wait_reason,
+            "shop-app-1 is restarting, and has yet to retain its volumes");
 }
 
 }  // namespace

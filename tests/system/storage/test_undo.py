@@ -12,7 +12,7 @@ import uuid
 import pytest
 
 from harness import backups, samples, snapshots
-from harness.cluster import REPOSITORY, SOCKET, CommandFailed
+from harness.cluster import REPOSITORY, SOCKET
 from harness.joined import JoinedCluster
 from harness.replication import Instance
 
@@ -185,12 +185,7 @@ def test_a_change_of_the_manifest_is_undone(db, settings):
     db.check_refusals(*words)
     undo = db.give_up(*words, "--no-wait")
     db.cluster.wait_until(lambda: not db.hosts() or db.pid() != process, 60, "the VM has ended")
-    try:
-        db.undo(undo)
-    except CommandFailed as refusal:  # The start that retains the volume was in progress.
-        assert "If the VM is restarting, try again afterward" in refusal.errors
-        db.cluster.wait_until(lambda: db.pid() != process and db.row()["state"] == "running", 90, "it has restarted")
-        db.undo(undo)
+    db.undo(undo)
 
 
 @pytest.mark.parametrize("ensure", ["absent", "running"])
