@@ -210,6 +210,7 @@ void describe(Table<Resource>& table) {
   table.add("recover_within", &Resource::recover_within, duration);
   table.add("purge", &Resource::purge);
   table.add("is_protected", &Resource::is_protected);
+  table.add("inherited_disks", &Resource::inherited_disks);
   table.add("revision", &Resource::revision);
   table.add("attributes", &Resource::attributes);
   table.add("secrets", &Resource::secrets);

@@ -129,6 +129,7 @@ std::string describe_link_down_warning(const DesiredResource& copy) {
 std::string rename_resource(Resource& resource, const Type& type, const Renaming& renaming) {
   resource.leaving.clear();
   resource.removed.clear();
+  resource.inherited_disks.clear();
   resource.leases.clear();  // The restored VMs ask for their own.
   const Resource original = resource;
   const std::vector<Instance> before = expand(resource, type);

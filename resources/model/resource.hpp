@@ -271,6 +271,9 @@ struct Resource : VmSettings {
   // The deletion of the resource erases its stateful disks too. Only the leader sets this.
   bool purge = false;
   bool is_protected = false;  // The leader refuses every change that deletes or replaces its data.
+  // The IDs of the retained disks that the resource had when it was last undeleted. They are older
+  // than Slot::since, but still its own. Only the leader writes them.
+  std::set<std::string> inherited_disks{};
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

@@ -112,7 +112,12 @@ Verdict decide_undelete(const ResourceName& name, const UndeleteRequest& request
                        name.value + " && " + undelete_command(deletion));
   }
 
-  Verdict verdict = judge({.resources = {deletion.resource}, .undeletes = true});
+  Resource returning = deletion.resource;
+  if (std::ranges::all_of(state.cluster.hosts, StateIndex::answers))
+    returning.inherited_disks.clear();
+  for (const auto& [host, disk] : find_retained_disks(state.cluster, deletion))
+    returning.inherited_disks.insert(disk->id);
+  Verdict verdict = judge({.resources = {returning}, .undeletes = true});
   if (verdict.response.status != 200) return verdict;
   const DesiredResource& admitted = state.admitted.front();
   const UndeletePlan plan = plan_undelete(state.cluster, deletion, admitted);

@@ -619,6 +619,9 @@ Declared declared(const Declarations& request, const Desired& desired,
       continue;
     }
     merged.purge = false;
+    if (!request.undeletes) merged.inherited_disks.clear();
+    if (stored && stored->ensure != Ensure::absent)
+      merged.inherited_disks = stored->inherited_disks;
     merged.revision = stored ? stored->revision : 0;
     merged.leases = stored ? stored->leases : Leases{};
     merged.grants = stored ? stored->grants : Grants{};

@@ -42,6 +42,9 @@ std::vector<HostedDisk> collect_retained_disks(const ClusterState& cluster,
     after_earlier = earlier->until;
   }
   const auto is_own = [&](const RetainedDisk& disk) {
+    // A disk in Ceph keeps its ID when a later resource uses it.
+    if (resource.inherited_disks.contains(disk.id) && (!deletion || disk.last < deletion->until))
+      return true;
     const Incarnation* since = find_value(vms, disk.instance);
     if (since == nullptr) return false;
     const DiskRecord* record =
@@ -81,9 +84,10 @@ bool is_still_in_place(const ClusterState& cluster, const StateIndex& index,
          std::ranges::any_of(cluster.hosts, is_pooled);
 }
 
-// Returns the retained disk with all data of the record, or null.
+// Returns the retained disk with all data of the record, or null. A disk from before `since`, the
+// Slot::since of the deleted VM, was only inherited.
 const HostedDisk* choose_deleted_disk(const std::vector<HostedDisk>& disks,
-                                      const DiskRecord& record) {
+                                      const DiskRecord& record, Incarnation since) {
   const auto newness = [](const RetainedDisk& disk) {
     return std::tuple(disk.last, !disk.partial, disk.retained_at);
   };
@@ -92,6 +96,7 @@ const HostedDisk* choose_deleted_disk(const std::vector<HostedDisk>& disks,
     const RetainedDisk& disk = *candidate.disk;
     if (disk.instance != record.instance || disk.last == Incarnation{} || disk.outdated_replica)
       continue;
+    if (disk.last < since && !is_undeleted_disk(record, disk)) continue;
     // A resume raises the incarnation of the record, but not that of a disk in the pool.
     if (disk.last < record.incarnation && (!disk.pooled || record.local) &&
         !is_undeleted_disk(record, disk))
@@ -203,6 +208,7 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
                            const DesiredResource& declared) {
   const StateIndex index(cluster);
   const std::vector<HostedDisk> disks = find_retained_disks(cluster, deletion);
+  const auto deleted_vms = list_all_vms(deletion.resource);
   UndeletePlan plan;
   for (const Instance* instance : declared.instances_and_surplus()) {
     if (!instance->stateful) continue;
@@ -214,7 +220,8 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
     DiskRecord former = stored ? *stored : DiskRecord{};
     former.instance = instance->name;
     const StorageTraits storage = storage_traits(instance->disk);
-    const HostedDisk* found = choose_deleted_disk(disks, former);
+    const Incarnation since = value_or(deleted_vms, instance->name);
+    const HostedDisk* found = choose_deleted_disk(disks, former, since);
     const HostView* silent =
         storage.survives_host_loss ? nullptr : find_silent_holder(index, former, found);
     const bool had_data =
@@ -233,9 +240,7 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
       const bool is_repeated = !former.undeleted.empty();
       record.undeleted = is_repeated ? former.undeleted : unknown_disk_id;
       record.undeleted_from =
-          is_repeated ? former.undeleted_from
-                      : std::max(former.incarnation,
-                                 value_or(list_all_vms(deletion.resource), instance->name));
+          is_repeated ? former.undeleted_from : std::max(former.incarnation, since);
       record.undeleted_until = is_repeated ? former.undeleted_until : deletion.until;
       plan.missing.push_back("the disk of " + name + " is on " + silent->name +
                              ", which is offline or lacks a storage class");

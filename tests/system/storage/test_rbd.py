@@ -282,9 +282,10 @@ def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
 
 
 def test_a_deletion_is_undone(cluster):
-    agentctl(cluster, "delete", "db", "--yes")
-    agentctl(cluster, "undelete", "db")
-    assert_has_lines(find_guest(cluster), "/store/cut", 5)
+    for _ in range(2):  # Unlike a file, the disk has the same ID each time.
+        agentctl(cluster, "delete", "db", "--yes")
+        agentctl(cluster, "undelete", "db")
+        assert_has_lines(find_guest(cluster), "/store/cut", 5)
 
 
 def test_purging_the_resource_deletes_its_images(cluster):

@@ -238,8 +238,6 @@ def test_a_working_disk_is_not_given_up(db):
 
 
 def test_a_purge_frees_the_space_of_a_deleted_resource(deployed):
-    # A deletion does not include the disks that were retained before an undelete.
-    deployed.run("disk", "purge", deployed.name, "--yes")
     deployed.run("delete", "db", "--yes")
     assert "--yes" in deployed.refusal("delete", "db", "--purge")
     assert all(deployed.files_on(host) for host in deployed.cluster.hosts)
