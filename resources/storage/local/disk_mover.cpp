@@ -145,7 +145,7 @@ bool continue_copy(const fs::path& from, Paths entries, const fs::path& staging,
 
 void DiskMover::advance(const InstanceName& name, const MoveDisk& move, Duration limit) const {
   if (!move.retained.empty()) return advance_retained(name, move, limit);
-  const fs::path from = disks_.directory_of(name),
+  const fs::path from = disks_.classes().directory(disks_.classes().locate(name)),
                  to = disks_.classes().directory(move.storage_class);
   if (from == to) return clear(name);
   if (fs::equivalent(from, to))
@@ -159,6 +159,7 @@ void DiskMover::advance(const InstanceName& name, const MoveDisk& move, Duration
   }
 
   const VolumePaths files = disks_.files(name);
+  require_no_writer(files);
   repair_after_snapshot_change(files);
   std::vector<UniqueFd> locks;
   for (const auto& [volume, path] : files) {

@@ -752,7 +752,10 @@ void Disks::prepare_incoming_migration(const Instance& instance, const Image& im
                                        std::optional<std::uint64_t> bytes) const {
   const InstanceName& name = instance.name;
   clear_unfinished();
-  if (has_incoming_migration(name)) remove(name);
+  if (has_incoming_migration(name)) {
+    require_no_writer({{"", overlay_path(name)}});
+    remove(name);
+  }
   if (storage_traits(instance.disk).copied_on_migration)
     classes_.choose(name, instance.storage_class);
   const std::string marker = migration_marker_path(name), path = overlay_path(name);

@@ -107,6 +107,12 @@ void change_replica(const ReplicaDirectory& replica, const std::string& id, bool
   replica.note_closed(was_closed_in_order);
 }
 
+// Like files_for_snapshot(), but refuses a directory that another host uses too.
+VolumePaths files_to_overwrite(const Disks& disks, const InstanceName& name) {
+  (void)disks.classes().directory(disks.classes().locate(name));
+  return files_for_snapshot(disks, name);
+}
+
 }  // namespace
 
 std::vector<SnapshotHolder> list_snapshot_holders(
@@ -185,14 +191,14 @@ void snapshot_disk(const Disks& disks, const InstanceName& name, const std::stri
 }
 
 void delete_disk_snapshot(const Disks& disks, const InstanceName& name, const std::string& id) {
-  const VolumePaths files = files_for_snapshot(disks, name);
+  const VolumePaths files = files_to_overwrite(disks, name);
   change_disk(disks, name, [&] {
     for (const auto& [volume, path] : files) delete_from_file(path, snapshot_tag(id));
   });
 }
 
 void roll_back_disk(const Disks& disks, const InstanceName& name, const RollBackDisk& work) {
-  VolumePaths files = files_for_snapshot(disks, name);
+  VolumePaths files = files_to_overwrite(disks, name);
   const DiskOwner owner = disks.owner_of(name);
   if (owner.rolled_back == work.rollback) return;
   std::erase_if(files, [&](const auto& file) { return !has_snapshot(file.second, work.snapshot); });

@@ -59,6 +59,7 @@ void StandbyDisks::create(
 void StandbyDisks::remove(const InstanceName& name) const {
   const auto found = disks_.classes().find("standbys/" + name.value);
   if (!found) return;
+  require_no_writer({{"", disk_path(name)}});
   const std::string own = std::filesystem::path(*found).parent_path().replace_filename(name.value);
   // A root disk that is the instance's own has an owner file.
   if (!path_exists(own + ".owner") && !path_exists(disk_path(name))) remove_file(own + ".qcow2");

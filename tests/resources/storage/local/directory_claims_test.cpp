@@ -6,8 +6,11 @@
 #include <functional>
 
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/disk_mover.hpp"
 #include "resources/storage/local/local_storage.hpp"
+#include "resources/storage/local/standby/disks.hpp"
 #include "resources/storage/replica/replica_store.hpp"
+#include "resources/storage/snapshot/local_snapshots.hpp"
 #include "tests/support/scratch_directory.hpp"
 
 namespace cierzo::directory_claims_test {
@@ -83,8 +86,10 @@ class Removal : public DirectoryClaimsTest, public testing::WithParamInterface<s
     std::function<void()> remove;
   };
 
-  // The instance has a disk with a volume, a retained disk and a replica.
+  // The instance has a disk with a volume, a snapshot, a retained disk and a replica. db-2 has a
+  // standby, and the migration of db-3 has failed.
   void SetUp() override {
+    make_qemu_directory(share_.path + "/cierzo-disks");
     create_qcow2(first_.path + "/a.qcow2", nullptr, 4 << 20, "the image");
     start_.instance.name = name_;
     start_.instance.image = "a.qcow2";
@@ -96,6 +101,21 @@ class Removal : public DirectoryClaimsTest, public testing::WithParamInterface<s
     const std::string replica = directory_ + "/replicas/db-1.1";
     std::filesystem::create_directories(replica);
     std::filesystem::copy(root, replica + "/disk.qcow2");
+    snapshot_disk(disks_, name_, "0000000a");
+    const std::string standby = directory_ + "/standbys/db-2/disk.qcow2";
+    std::filesystem::create_directories(directory_ + "/standbys/db-2");
+    std::filesystem::copy(root, standby);
+    const auto migrate_again = [this] {
+      disks_.prepare_incoming_migration(arriving_, disks_.find("a.qcow2"), 4 << 20);
+    };
+    arriving_ = start_.instance;
+    arriving_.name = {"db-3"};
+    migrate_again();
+    // A crash between the removal of a root disk and that of its volumes leaves the same state.
+    const auto restart_without_root = [this, root] {
+      remove_file(root);
+      (void)Disks(first_.path, first_.path, {}, "node1").overlays();
+    };
     const auto without_volume = [this] {
       start_.instance.volumes.clear();
       run_vm(false);
@@ -116,6 +136,16 @@ class Removal : public DirectoryClaimsTest, public testing::WithParamInterface<s
               [this, id] { (void)storage_.purge(name_, id); }}},
             {"replica",
              {replica + "/disk.qcow2", [this] { ReplicaStore(disks_, {}).erase(name_, 1); }}},
+            {"unfinished", {disks_.volumes(name_).at("data"), restart_without_root}},
+            {"migration", {disks_.overlay_path(arriving_.name), migrate_again}},
+            {"move", {root, [this] { DiskMover(disks_).advance(name_, {"other"}); }}},
+            {"standby", {standby, [this] { StandbyDisks(disks_).remove({"db-2"}); }}},
+            {"rollback",
+             {root,
+              [this] {
+                roll_back_disk(disks_, name_, {"job", "0000000a"});
+              }}},
+            {"snapshot", {root, [this] { delete_disk_snapshot(disks_, name_, "0000000a"); }}},
         }
             .at(GetParam());
   }
@@ -127,20 +157,24 @@ class Removal : public DirectoryClaimsTest, public testing::WithParamInterface<s
     storage_.note_use(name_, start_.incarnation);
   }
 
-  // Tries the removal. Returns true if the same file is still in its place.
+  // Tries the removal. Returns true if the same file is still in its place, and is unchanged.
   bool try_and_find_file() const {
     const UniqueFd before(::open(place_.file.c_str(), O_RDONLY | O_CLOEXEC));
+    const auto long_ago = std::filesystem::last_write_time(place_.file) - std::chrono::hours(1);
+    std::filesystem::last_write_time(place_.file, long_ago);
     (void)guarded(place_.remove);
     std::error_code missing;
     return std::filesystem::equivalent("/proc/self/fd/" + std::to_string(before.get()), place_.file,
-                                       missing);
+                                       missing) &&
+           std::filesystem::last_write_time(place_.file) == long_ago;
   }
 
   const InstanceName name_{"db-1"};
-  const Disks disks_{first_.path, first_.path, {}, "node1"};
+  const Disks disks_{first_.path, first_.path, {{"other", share_.path}}, "node1"};
   const std::string directory_ = first_.path + "/disks";
   LocalStorage storage_{disks_, {}};
   StartVm start_;
+  Instance arriving_;
   Place place_;
 };
 
@@ -158,7 +192,8 @@ TEST_P(Removal, LeavesASharedDirectory) {
 
 INSTANTIATE_TEST_SUITE_P(Places, Removal,
                          testing::Values("erase", "retain", "new_disk", "restore", "volume",
-                                         "purge", "replica"),
+                                         "purge", "replica", "unfinished", "migration", "move",
+                                         "standby", "rollback", "snapshot"),
                          [](const auto& place) { return place.param; });
 
 TEST(FileServer, IsTheAddressBehindANetworkMount) {
