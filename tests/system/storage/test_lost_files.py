@@ -94,3 +94,22 @@ def test_a_replicated_vm_gets_no_template_disk_that_only_one_host_has(cluster):
     manifest = json.dumps({"generic": {"extra": {"ensure": "running", "vm_mem": "128M", "vm": role}}})
     assert "Make it a volume" in samples.expect_failure(
         cluster, cluster.host(1), "apply", "--no-wait", samples.write(cluster, "extra.yaml", manifest)).errors
+
+
+def test_the_guide_makes_a_volume_of_a_template_disk(cluster):
+    path = "/var/lib/cierzo/old.qcow2"
+    cluster.host(1).run("qemu-img", "create", "-f", "qcow2", path, "16M")
+    root, old = imports.disk("/root.img", "vda", "virtio"), imports.disk(path, "vdb", "virtio", form="qcow2")
+
+    def apply(disks, **settings):
+        template = samples.write(cluster, "template.xml", "<domain type='qemu'><os><type>hvm</type></os>"
+                                 f"<features><acpi/></features><devices>{disks}</devices></domain>")
+        return Store(cluster, "legacy").apply("10.77.8.5", vm_domain=str(template), start="echo 1 >/run/table", **settings)
+    apply(root + old, disk="local", volumes=None).shell("echo kept | dd of=/dev/vdb conv=fsync")
+    cluster.agentctl(cluster.leader(), "stop", "legacy")
+    apply(root + old, disk="local").shell("head -c 4 /dev/vdb >/store/copy")
+    cluster.agentctl(cluster.leader(), "stop", "legacy")
+    store = apply(root, disk="replicated")
+    store.wait_until_in_sync()
+    cluster.agentctl(cluster.leader(), "restart", store.name, "--to", "node2", seconds=samples.BOOT_SECONDS)
+    assert store.shell("cat /store/copy") == "kept"
