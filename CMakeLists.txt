@@ -40,6 +40,9 @@ add_library(cierzo_options INTERFACE)
 target_compile_options(cierzo_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow)
 # GCC takes each source of a combined unit for a header, where this warning would be right.
 target_compile_options(cierzo_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+# Clang 19 warns about libvirt's casts of callbacks, and about std::stable_sort in libstdc++ 12.
+target_compile_options(cierzo_options INTERFACE
+  $<$<CXX_COMPILER_ID:Clang>:-Wno-cast-function-type -Wno-deprecated-declarations>)
 target_include_directories(cierzo_options INTERFACE ${CMAKE_SOURCE_DIR})
 if(CIERZO_SANITIZE)
   target_compile_options(cierzo_options INTERFACE -fsanitize=${CIERZO_SANITIZE} -fno-sanitize-recover=all

@@ -191,7 +191,7 @@ void ImageCopier::clean_up_stale_transfers() {
     if (!copy.in_progress) {
       executor_.offload(
           {Pool::image, write_strand}, disk_deadline,
-          [&store = store_, image = image] { store.drop(image); }, [](CallEnd) {});
+          [&store = store_, name = image] { store.drop(name); }, [](CallEnd) {});
     }
     return true;
   });

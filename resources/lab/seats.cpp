@@ -98,8 +98,8 @@ std::string keep_seat_addresses(const Resource& before, Resource& lab) {
   const bool stays_running = before.ensure == Ensure::running && lab.ensure == Ensure::running;
   std::map<std::pair<RoleName, std::string>, std::string> kept;
   for (const auto& [role, slots] : all_slots(before)) {
-    const auto has_seat = [&role = role](const Resource& one, const Slot& slot) {
-      return std::ranges::count(one.role(role).slots, slot.seat, &Slot::seat) > 0;
+    const auto has_seat = [&name = role](const Resource& resource, const Slot& slot) {
+      return std::ranges::count(resource.role(name).slots, slot.seat, &Slot::seat) > 0;
     };
     for (const Slot& slot : slots) {
       unused.erase(slot.address);

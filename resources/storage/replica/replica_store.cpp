@@ -321,10 +321,10 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
     remove_file(digests);  // A scrub of the old generation may still have it open.
     clear_digests(digests, virtual_size(path));
     if (!path_exists(replica.changes_path(volume))) continue;
-    const std::uintmax_t digest_bytes = fs::file_size(digests);
+    const std::uintmax_t file_bytes = fs::file_size(digests);
     run_disk_tool({"cp", "--", replica.changes_path(volume), digests}, qemu_img_limit,
                   "cannot list the changed blocks");
-    fs::resize_file(digests, digest_bytes);  // The list may be from before the disk has grown.
+    fs::resize_file(digests, file_bytes);  // The list may be from before the disk has grown.
   }
   if (logs) UndoLog{replica}.create();
   marker.port = 0;

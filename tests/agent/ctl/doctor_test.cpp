@@ -22,7 +22,7 @@ TEST_F(Ctl, DoctorShowsEachFixAndFailsOnlyForAnError) {
 TEST_F(Ctl, ABugReportHasNoSecretsAndSurvivesMissingPartsAndErrors) {
   Resource shop;
   shop.name = {"shop"};
-  shop.type = {"pair"};
+  shop.type = "pair";
   shop.secrets = {{"first", "hun<ter"}, {"second", "hun<ter\"2\nline two"}};
   api::CatalogExport catalog;
   *catalog.mutable_declared() = to_request({.resources = {shop}});

@@ -514,7 +514,7 @@ TEST_F(BackupJobs, PruningDoesNotDependOnTheFirstHost) {
   jobs::Job job = leader_->backups().make_job("prune", jobs::PRUNE, "shop", "nas");
   const auto hosts_of_two_jobs = [&] {
     std::set<std::uint32_t> hosts;
-    for (const int number : {1, 2}) {
+    for (const unsigned number : {1U, 2U}) {
       job.set_number(number);
       hosts.insert(assign_job(state, job).parts.at(0).host());
     }

@@ -139,7 +139,7 @@ TEST(CutOff, IsFinalOnceAHostHasStartedTheInstance) {
 
   Observed& successor = state.observed.emplace_back();
   successor.name = name;
-  successor.incarnation = Incarnation{1, 1};
+  successor.incarnation = Incarnation{{1, HostId{1}}, 0};
   derive_cloud_vms(state);
   EXPECT_FALSE(state.cloud.vms.contains(name));
 }
