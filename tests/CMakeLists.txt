@@ -11,12 +11,13 @@ endif()
 find_program(MOLD mold REQUIRED)
 add_link_options(-fuse-ld=mold)
 
-# cierzo_test(NAME DIRECTORY... [DEPENDS name...] [LINKS target...] [EXCEPT file...])
+# cierzo_test(NAME DIRECTORY... [DEPENDS name...] [LINKS target...] [EXCEPT file...] [ROOT pattern...])
 #
 # Builds the sources of the directories as one GoogleTest program. The arguments are those of
 # cierzo_library(). Several files are compiled as one unit, so each has a namespace of its own.
+#   ROOT  The tests with SKIP_WITHOUT_ROOT(), as patterns of --gtest_filter. They get the label `root`.
 function(cierzo_test NAME)
-  cmake_parse_arguments(ARG "" "" "DEPENDS;LINKS;EXCEPT" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "DEPENDS;LINKS;EXCEPT;ROOT" ${ARGN})
   list(TRANSFORM ARG_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${patterns})
   list(REMOVE_ITEM sources ${ARG_EXCEPT})
@@ -25,8 +26,12 @@ function(cierzo_test NAME)
   target_link_libraries(${NAME} PRIVATE ${ARG_DEPENDS} ${ARG_LINKS} cierzo_source_path GTest::gtest GTest::gtest_main)
   set_target_properties(${NAME} PROPERTIES UNITY_BUILD ${CIERZO_UNITY} UNITY_BUILD_BATCH_SIZE 20)
   target_compile_options(${NAME} PRIVATE -O0)  # Halves the compile time. The libraries are still optimized.
-  gtest_discover_tests(${NAME} TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT ${test_timeout}
-    PROPERTIES TIMEOUT ${test_timeout})
+  list(JOIN ARG_ROOT : needs_root)
+  set(discovery TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT ${test_timeout} PROPERTIES TIMEOUT ${test_timeout})
+  gtest_discover_tests(${NAME} TEST_FILTER *-${needs_root} ${discovery})
+  if(needs_root)
+    gtest_discover_tests(${NAME} TEST_FILTER ${needs_root} ${discovery} LABELS root)
+  endif()
 endfunction()
 
 add_subdirectory(support)

@@ -16,6 +16,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "tests/agent/api/api_server.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::api::authorization_test {
 namespace {
@@ -112,9 +113,7 @@ std::string asked_by(std::vector<gid_t> groups, const std::string& socket,
 
 class Roles : public testing::Test {
  protected:
-  void SetUp() override {
-    if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";  // CI runs as root.
-  }
+  void SetUp() override { SKIP_WITHOUT_ROOT(); }
   static void open_directory(const ApiServer& server) {
     std::filesystem::permissions(std::filesystem::path(server.socket()).parent_path(),
                                  std::filesystem::perms(0755));

@@ -20,6 +20,7 @@
 #include "agent/runtime/asio.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/space_reserve.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::store_test {
 namespace {
@@ -212,8 +213,8 @@ int opened_by_libvirt_qemu(const fs::path& path, int flags) {
 }
 
 TEST_F(StoreTest, qemu_reaches_a_disk_and_nothing_else) {
-  // Only root can become the user that QEMU runs as. CI runs as root.
-  if (geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";
+  // Only root can become the user that QEMU runs as.
+  SKIP_WITHOUT_ROOT();
   fs::permissions(fs::path(directory_).parent_path(), fs::perms(0711));
   const auto store = open();
   const fs::path disk = fs::path(directory_) / "disk.qcow2";
@@ -374,8 +375,8 @@ TEST_F(StoreTest, a_truncated_wal_loses_only_the_unacknowledged_write) {
 }
 
 TEST_F(StoreTest, a_full_disk_at_the_start_is_reported) {
-  // Only root can mount a small file system. CI runs as root.
-  if (geteuid() != 0) GTEST_SKIP() << "needs root, to mount a disk of 16 KiB";
+  // Only root can mount a small file system.
+  SKIP_WITHOUT_ROOT();
   const fs::path disk = fs::path(directory_).parent_path() / "disk";
   fs::create_directory(disk);
   ASSERT_EQ(std::system(("mount -t tmpfs -o size=16k tmpfs " + disk.string()).c_str()), 0);
@@ -388,8 +389,8 @@ TEST_F(StoreTest, a_full_disk_at_the_start_is_reported) {
 }
 
 TEST_F(StoreTest, the_reserve_outlasts_a_program_that_takes_every_free_byte) {
-  // Only root can mount a small file system. CI runs as root.
-  if (geteuid() != 0) GTEST_SKIP() << "needs root, to mount a disk of 64 MiB";
+  // Only root can mount a small file system.
+  SKIP_WITHOUT_ROOT();
   const fs::path disk = fs::path(directory_).parent_path() / "disk";
   fs::create_directory(disk);
   ASSERT_EQ(std::system(("mount -t tmpfs -o size=64m tmpfs " + disk.string()).c_str()), 0);
@@ -415,8 +416,8 @@ TEST_F(StoreTest, the_reserve_outlasts_a_program_that_takes_every_free_byte) {
 }
 
 TEST_F(StoreTest, a_full_disk_stops_all_commits_and_is_reported) {
-  // Only root can mount a small file system. CI runs as root.
-  if (geteuid() != 0) GTEST_SKIP() << "needs root, to mount a disk of 1 MiB";
+  // Only root can mount a small file system.
+  SKIP_WITHOUT_ROOT();
   const fs::path disk = fs::path(directory_).parent_path() / "disk";
   fs::create_directory(disk);
   ASSERT_EQ(std::system(("mount -t tmpfs -o size=1m tmpfs " + disk.string()).c_str()), 0);

@@ -20,6 +20,7 @@
 #include "agent/tunnel/stream.hpp"
 #include "resources/os/tcp_socket.hpp"
 #include "resources/os/unix_socket.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::socket_tunnel_test {
 namespace {
@@ -284,6 +285,7 @@ TEST_F(SocketTunnelTest, a_host_that_falls_silent_loses_the_tunnel) {
 }
 
 TEST_F(SocketTunnelTest, one_blackholed_stream_ends_the_tunnel_at_both_ends_even_if_it_is_idle) {
+  SKIP_WITHOUT_ROOT();  // Some kernels let only root filter a TCP socket.
   ASSERT_EQ(open(), "");
   const Ends healthy = connect();
   const std::set<int> spared = sockets_at(ticket_.port);
@@ -296,6 +298,7 @@ TEST_F(SocketTunnelTest, one_blackholed_stream_ends_the_tunnel_at_both_ends_even
 }
 
 TEST_F(SocketTunnelTest, a_stream_that_cannot_connect_ends_the_tunnel) {
+  SKIP_WITHOUT_ROOT();  // Some kernels let only root filter a TCP socket.
   const std::set<int> listeners = sockets_at(ticket_.port);
   ASSERT_EQ(open(), "");
   for (const int socket : listeners) drop_incoming_packets(socket);

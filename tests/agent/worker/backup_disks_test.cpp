@@ -12,6 +12,7 @@
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/backup/extract/mounted_disk.hpp"
 #include "resources/os/files.hpp"
+#include "tests/support/privileges.hpp"
 #include "tests/support/source_path.hpp"
 
 namespace cierzo::backup_disks_test {
@@ -144,7 +145,7 @@ TEST_F(BackupDisks, ALostPackOrAPrunedParentEndsInAFullBackup) {
 }
 
 TEST_F(BackupDisks, ALayerThatLinksToAFileOfTheHostIsNotMounted) {
-  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to mount";  // CI runs as root.
+  SKIP_WITHOUT_ROOT();
   (void)back_up();
   shell(R"(restic --no-cache restore latest --target layers; cd layers; mv db.* regular
            ln -s "$PWD/regular" link; restic --no-cache -r ../nas backup --tag crafted .)");

@@ -13,6 +13,7 @@
 #include "resources/os/socket_address.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::socket_probe_test {
 namespace {
@@ -90,8 +91,9 @@ TEST_F(SocketProbeTest, AServerThatOnlyAcceptsFailsAtTheDeadline) {
 
 // The namespace has the route 10.0.0.0/24 to nobody, and a default route through a router there.
 TEST_F(SocketProbeTest, SendsOnlyOverADirectRoute) {
+  SKIP_WITHOUT_ROOT();
   std::thread([] {
-    ASSERT_EQ(::unshare(CLONE_NEWNET), 0) << "the tests need root";
+    ASSERT_EQ(::unshare(CLONE_NEWNET), 0);
     const auto result = [](const char* address, HostCheck::Kind kind = HostCheck::Kind::ping) {
       return send_check_and_wait({{"vm"}, {kind, 80}, address, 100ms}).kind;
     };
@@ -118,8 +120,9 @@ TEST_F(SocketProbeTest, SendsOnlyOverADirectRoute) {
 
 // The guest is a second network namespace behind the device `port`, and has no open TCP port.
 TEST_F(SocketProbeTest, ATraceTellsTheFirewallOfTheHostFromThatOfTheGuest) {
+  SKIP_WITHOUT_ROOT();
   std::thread([] {
-    ASSERT_EQ(::unshare(CLONE_NEWNET), 0) << "the tests need root";
+    ASSERT_EQ(::unshare(CLONE_NEWNET), 0);
     std::promise<pid_t> guest_id;
     std::promise<void> ended;
     const std::jthread guest([&] {

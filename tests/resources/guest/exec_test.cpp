@@ -10,6 +10,7 @@
 
 #include "resources/common/shell.hpp"
 #include "resources/os/subprocess.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::exec_test {
 namespace {
@@ -24,7 +25,7 @@ class GuestTools : public testing::TestWithParam<const char*> {
     const std::string shell = GetParam();
     const auto found =
         run_program({"sh", "-c", "command -v " + shell.substr(0, shell.find(' '))}, 5s);
-    if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
+    SKIP_WITHOUT_ROOT();
     if (!found.ok) GTEST_SKIP() << "not run: this host has no " << shell;
     std::string name = (fs::temp_directory_path() / "cierzo-tools-XXXXXX").string();
     directory_ = mkdtemp(name.data());

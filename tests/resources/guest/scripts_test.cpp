@@ -13,6 +13,7 @@
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/subprocess.hpp"
 #include "tests/support/drivers/script_purpose.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::scripts_test {
 namespace {
@@ -27,7 +28,7 @@ class Sandbox : public testing::TestWithParam<const char*> {
     const auto found = run_program({"sh", "-c", "command -v " + shell.substr(0, shell.find(' '))},
                                    std::chrono::seconds(5));
     // CI runs as root, and tests/packages lists all of these shells.
-    if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
+    SKIP_WITHOUT_ROOT();
     if (!found.ok) GTEST_SKIP() << "not run: this host has no " << shell;
     std::string name = (fs::temp_directory_path() / "cierzo-guest-XXXXXX").string();
     directory_ = mkdtemp(name.data());

@@ -19,6 +19,7 @@
 #include "resources/guest/ssh/guests.hpp"
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::ssh_test {
 namespace {
@@ -33,7 +34,7 @@ constexpr const char* vm_uuid = "01234567-89ab-5def-8123-456789abcdef";
 class SshTest : public testing::Test {
  protected:
   void SetUp() override {
-    if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
+    SKIP_WITHOUT_ROOT();
     // A private network namespace lets sshd use port 22.
     ASSERT_EQ(unshare(CLONE_NEWNET), 0);
     ASSERT_TRUE(run_program({"ip", "link", "set", "lo", "up"}, 5s).ok);

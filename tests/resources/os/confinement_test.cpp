@@ -10,6 +10,7 @@
 #include <csignal>
 
 #include "resources/os/subprocess.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::confinement_test {
 namespace {
@@ -50,7 +51,7 @@ std::string output_of(const Confinement& confinement, const std::string& script)
 }
 
 TEST(ConfinedCommand, HasOnlyTheRightsOfItsKind) {
-  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";  // CI runs as root.
+  SKIP_WITHOUT_ROOT();
   using Kind = Confinement::Kind;
   const std::string attempt =
       "echo $(id -u; true </etc/passwd && echo host; true </etc/shadow && echo read; true "

@@ -9,6 +9,7 @@
 #include "resources/os/vlans.hpp"
 #include "resources/providers/bridge/packet_socket.hpp"
 #include "resources/providers/bridge/probe.hpp"
+#include "tests/support/privileges.hpp"
 #include "tests/support/scratch_directory.hpp"
 
 namespace cierzo::test::bridge_probe_test {
@@ -29,9 +30,7 @@ const std::string bridge_with_router = R"(
 
 class BridgeProbeTest : public testing::Test {
  protected:
-  void SetUp() override {
-    if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
-  }
+  void SetUp() override { SKIP_WITHOUT_ROOT(); }
 
   static void run(const std::string& script) {
     const ProgramResult ended = run_program({"sh", "-ec", script}, std::chrono::seconds(20));

@@ -10,6 +10,7 @@
 #include "resources/guest/scripts.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "tests/resources/providers/fixture.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::contract_test {
 namespace {
@@ -227,6 +228,7 @@ TEST_P(Contract, a_disk_is_not_removed_while_its_vm_exists) {
 
 // Rule 24 (migration switchover): the destination prepares for a VM that still runs on the source.
 TEST_P(Contract, an_incoming_disk_is_not_listed_until_it_is_complete) {
+  SKIP_WITHOUT_ROOT();  // The driver gives a directory to QEMU's user.
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   const auto expected = std::vector<InstanceName>{name};

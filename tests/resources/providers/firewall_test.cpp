@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "resources/os/subprocess.hpp"
+#include "tests/support/privileges.hpp"
 #include "tests/support/scratch_directory.hpp"
 
 namespace cierzo::test::firewall_test {
@@ -16,7 +17,7 @@ namespace {
 class FirewallTest : public testing::Test {
  protected:
   void SetUp() override {
-    if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
+    SKIP_WITHOUT_ROOT();
     config_.state_directory = directory_.path;
   }
 

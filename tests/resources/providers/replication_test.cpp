@@ -14,6 +14,7 @@
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 #include "tests/resources/providers/fixture.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::libvirt::replication_test {
 
@@ -102,6 +103,7 @@ TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
 }
 
 TEST(ReplicaSync, hashes_no_disk_whose_flush_may_have_failed) {
+  SKIP_WITHOUT_ROOT();
   std::string why;
   const auto host = make_test_host(HostKind::test_driver, why);
   StartVm start = start_of(1, 1);
@@ -138,7 +140,7 @@ TEST(ReplicaSync, hashes_no_disk_whose_flush_may_have_failed) {
   EXPECT_EQ(virDomainResume(domain.handle.get()), 0);
 
   const std::string directory = disks.directory_of(name);
-  EXPECT_EQ(mount("tmpfs", directory.c_str(), "tmpfs", 0, "size=64k"), 0) << "the tests need root";
+  EXPECT_EQ(mount("tmpfs", directory.c_str(), "tmpfs", 0, "size=64k"), 0);
   EXPECT_EQ(hash(), "the disk cannot be compared while its file system is full");
   EXPECT_EQ(run_state(domain.handle), RunState::running);
   EXPECT_EQ(bitmaps, 0);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include "resources/os/subprocess.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::ruleset_test {
 namespace {
@@ -32,6 +33,7 @@ FilterInput example_cluster() {
 }
 
 TEST(Ruleset, IsAcceptedByTheKernel) {
+  SKIP_WITHOUT_ROOT();  // Many systems forbid user namespaces.
   FilterInput largest = example_cluster();
   for (int i = 0; i < 5000; ++i)
     largest.vms[{"web"}][0].further.push_back("10." + std::to_string(i % 200) + ".0.0/16");
@@ -62,6 +64,7 @@ std::string listing_after(const std::vector<std::string>& texts) {
 
 // A guest may attack just while a host's new address is being loaded.
 TEST(Ruleset, KeepsTheCountersOfTheVmsThatRemain) {
+  SKIP_WITHOUT_ROOT();  // Many systems forbid user namespaces.
   const FilterInput before = example_cluster();
   FilterInput after = before;
   after.own_addresses = {"fe80::2"};

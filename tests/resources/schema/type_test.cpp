@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <unistd.h>
 #include <filesystem>
 #include <fstream>
 
@@ -103,8 +104,8 @@ TEST(Type, AnInlineRoleMayHaveAnUnreservedCommonName) {
 // A broken custom type must not silently fall back to the built-in type of the same name.
 TEST(TypeLoader, ReportsInvalidTypes) {
   namespace fs = std::filesystem;
-  const fs::path root = fs::path(testing::TempDir()) / "type-directories";
-  fs::remove_all(root);
+  const fs::path root =
+      fs::path(testing::TempDir()) / ("type-directories-" + std::to_string(::getpid()));
   const auto file = [&](const std::string& name, const std::string& text) {
     fs::create_directories((root / name).parent_path());
     std::ofstream(root / name) << text;
@@ -115,6 +116,7 @@ TEST(TypeLoader, ReportsInvalidTypes) {
   file("second/large/type.yaml", "type: large\nroles: {a: {}}\n");
   for (std::size_t i = 0; i < type_files_max; ++i) file("second/large/" + std::to_string(i), "");
   const TypesRead read = load_types({(root / "first").string(), (root / "second").string()});
+  fs::remove_all(root);
   EXPECT_EQ(read.types.size(), 1U);
   EXPECT_EQ(read.types.count("good"), 1U);
   ASSERT_EQ(read.unusable.size(), 2U);

@@ -8,6 +8,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::guest_files_test {
 namespace {
@@ -17,7 +18,7 @@ using Files = std::map<std::string, std::string>;
 class GuestDisk : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";  // CI runs as root.
+    SKIP_WITHOUT_ROOT();
     std::string name = std::filesystem::temp_directory_path() / "cierzo-extract-XXXXXX";
     root_ = ::mkdtemp(name.data());
     disk_ = {root_ + "/disk", root_ + "/root"};

@@ -11,6 +11,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::importer_test {
 namespace {
@@ -158,7 +159,7 @@ TEST_F(ImporterTest, a_canceled_import_leaves_nothing) {
 }
 
 TEST_F(ImporterTest, the_programs_run_without_root_and_read_files_that_only_root_can) {
-  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";  // CI runs as root.
+  SKIP_WITHOUT_ROOT();
   shell("truncate -s 32M disk.raw; tar -czf in disk.raw; chmod 600 in disk.raw");
   bool has_looked = false;
   const ImageImporter importer(directory_ + "/images", [&](const auto&, const std::string& done) {
@@ -171,7 +172,7 @@ TEST_F(ImporterTest, the_programs_run_without_root_and_read_files_that_only_root
 }
 
 TEST_F(ImporterTest, an_image_that_escapes_the_checks_finds_no_file_of_the_host) {
-  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";
+  SKIP_WITHOUT_ROOT();
   shell("qemu-img create -f qcow2 -F raw -b /etc/passwd in");
   const HashedFile staged = importer_.copy(directory_ + "/in");
   const Outcome outcome = guarded([&] { (void)importer_.flatten(staged.file.path(), "qcow2"); });

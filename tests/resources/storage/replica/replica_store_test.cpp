@@ -16,6 +16,7 @@
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/nbd/digests.hpp"
+#include "tests/support/privileges.hpp"
 
 namespace cierzo::replica_store_test {
 namespace {
@@ -557,7 +558,7 @@ TEST_F(ReplicaStoreTest, AVolumeThatNamesAFileOfTheHostIsNeitherPromotedNorReuse
 }
 
 TEST_F(ReplicaStoreTest, AServerCannotPutALinkAmongTheFilesOfItsReplica) {
-  if (::geteuid() != 0) GTEST_SKIP() << "only root can confine a server";
+  SKIP_WITHOUT_ROOT();
   store_->serve(name_, serving(2));
   const std::string replica = store_->directory_of(name_, 2).path;
   const std::string root =
