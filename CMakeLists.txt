@@ -1,11 +1,20 @@
 cmake_minimum_required(VERSION 3.25)
+
+# The default build is optimized, and keeps its assertions and the line numbers for backtraces.
+set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel")
+set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1" CACHE STRING "The compiler's flags for RelWithDebInfo")
 project(cierzo LANGUAGES CXX)
 set(cierzo_version 0.1.0-rc1)  # project() accepts only numbers.
 
 option(CIERZO_PURE_ONLY "Build only the pure libraries and their tests (for sanitizers)" OFF)
-option(CIERZO_TESTS "Build the tests, which need more packages" OFF)
+option(BUILD_TESTING "Build the tests, which need the packages of tests/packages" ON)
 option(CIERZO_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(CIERZO_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "Clang ${CMAKE_CXX_COMPILER_VERSION} lacks parts of C++20. Use GCC, or install "
+    "clang-19 and run: CXX=clang++-19 cmake --fresh -B ${CMAKE_BINARY_DIR}")
+endif()
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -23,6 +32,12 @@ endif()
 # A compiler needs up to 2.5 GiB, so a computer with many cores may lack the memory to use them all.
 cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
 cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+if(EXISTS /sys/fs/cgroup/memory.max)  # A container may get only a part of the memory.
+  file(STRINGS /sys/fs/cgroup/memory.max container_bytes REGEX "^[0-9]+$")
+  if(container_bytes)
+    math(EXPR memory_mib "${container_bytes} >> 20")
+  endif()
+endif()
 math(EXPR compilers "${memory_mib} / 2560")
 if(compilers GREATER cores)
   set(compilers ${cores})
@@ -35,7 +50,7 @@ set(CMAKE_JOB_POOL_COMPILE compilers)
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
 
 # Every target of the project links this: warnings, sanitizers and the include root in one place.
-# Warnings are not errors in the release preset, so that a newer compiler does not stop a user.
+# Warnings are errors only in the preset `dev`, so that a newer compiler does not stop a user.
 add_library(cierzo_options INTERFACE)
 target_compile_options(cierzo_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow)
 # GCC takes each source of a combined unit for a header, where this warning would be right.
@@ -109,7 +124,7 @@ add_subdirectory(election)
 add_subdirectory(monitor)
 add_subdirectory(agent)
 
-if(CIERZO_TESTS)
+if(BUILD_TESTING)
   enable_testing()
   add_subdirectory(tests)
 endif()

@@ -8,8 +8,10 @@ if(CIERZO_SANITIZE)
 endif()
 
 # GNU ld takes up to 25 s for a program that contains the agent.
-find_program(MOLD mold REQUIRED)
-add_link_options(-fuse-ld=mold)
+find_program(MOLD mold)
+if(MOLD)
+  add_link_options(-fuse-ld=mold)
+endif()
 
 # cierzo_test(NAME DIRECTORY... [DEPENDS name...] [LINKS target...] [EXCEPT file...] [ROOT pattern...])
 #
