@@ -28,7 +28,7 @@ def package():
     """The newest package that was built."""
     found = sorted((enclosure.REPOSITORY / "build").glob("cierzo_*_amd64.deb"),
                    key=lambda path: path.stat().st_mtime)
-    assert found, "no package found; build it with: ninja -C build package_deb"
+    assert found, "no package found; build it with: agent/package/build"
     return found[-1]
 
 

@@ -89,7 +89,7 @@ def stateful_guest(cluster):
 
 
 def install(cluster, host, previous):
-    """Installs the old or the new build on a host, in the order of agent/package/postinst."""
+    """Installs the old or the new build on a host, in the order of agent/package/debian/postinst."""
     before = qemu_pids()
     host.stop("agentd")
     (cluster.previous.add if previous else cluster.previous.discard)(host.name)
