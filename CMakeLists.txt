@@ -8,6 +8,7 @@ set(cierzo_version 0.1.0-rc1)  # project() accepts only numbers.
 
 option(CIERZO_PURE_ONLY "Build only the pure libraries and their tests (for sanitizers)" OFF)
 option(BUILD_TESTING "Build the tests, which need the packages of tests/packages" ON)
+option(CIERZO_QUICK "Optimize only the hot libraries; for trials and tests, never for production" OFF)
 option(CIERZO_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(CIERZO_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
 
@@ -108,6 +109,8 @@ function(cierzo_library NAME)
   target_compile_options(cierzo_${NAME} PRIVATE ${cierzo_hardening})
   if(NOT ARG_HOT)
     target_compile_options(cierzo_${NAME} PRIVATE ${cierzo_light_optimization})
+  elseif(CIERZO_QUICK)
+    target_compile_options(cierzo_${NAME} PRIVATE -O1)
   endif()
   if(CIERZO_FUZZ)
     target_compile_options(cierzo_${NAME} PRIVATE -fsanitize=fuzzer-no-link)

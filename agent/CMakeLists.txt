@@ -5,7 +5,8 @@ pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
 # compile their users again.
 set_target_properties(PkgConfig::ZMQ PROPERTIES
   INTERFACE_COMPILE_OPTIONS "" INTERFACE_INCLUDE_DIRECTORIES ${ZMQ_INCLUDEDIR})
-target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${cierzo_version}")
+target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${cierzo_version}"
+  "CIERZO_BUILD_NOTE=\"$<$<CONFIG:Debug>: (not optimized, for trials and tests only)>\"")
 
 # These two read untrusted input and are fuzzed, so they must build with clang and without the rest.
 include(proto/wire.cmake)

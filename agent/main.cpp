@@ -36,7 +36,8 @@ int main(int count, char** words) {
                "Check the configuration and the files and groups that it names, then exit (status "
                "0 if it is valid)");
   app.add_flag("--help-config", help_config, "Describe all configuration keys, then exit");
-  app.set_version_flag("--version", std::string("agentd ") + cierzo::software_version);
+  app.set_version_flag("--version",
+                       std::string("agentd ") + cierzo::software_version + CIERZO_BUILD_NOTE);
   try {
     app.parse(count, words);
   } catch (const CLI::ParseError& error) {

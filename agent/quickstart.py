@@ -28,6 +28,7 @@ from harness.cluster import BUILD, IMAGES, CommandFailed, Cluster  # noqa: E402
 from harness.port_forward import PortForward  # noqa: E402
 from harness.writers import Visitors  # noqa: E402
 
+QUICK_BUILD = "build/quick"
 HOSTS = 3
 MANIFEST = "manifests/examples/web.yaml"
 RESOURCE = "myweb"
@@ -100,9 +101,10 @@ def prepare(reporter):
     def run(*command):
         subprocess.run(command, cwd=REPOSITORY, stdout=reporter.stream, stdin=subprocess.DEVNULL,
                        check=True)
-    run("cmake", "--preset", "quickstart", "--log-level=WARNING")
+    if not (REPOSITORY / QUICK_BUILD / "build.ninja").exists():  # tests/run may have added the tests.
+        run("cmake", "--preset", "quickstart", "--log-level=WARNING")
     # Without nice, the compilers could delay the probe's guest until KVM is taken for broken.
-    with subprocess.Popen(["nice", "ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
+    with subprocess.Popen(["nice", "ninja", "-C", QUICK_BUILD, "agentd", "cierzo-guard", "agentctl"],
                           cwd=REPOSITORY, env={**os.environ, "NINJA_STATUS": "[%f/%t] "},
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           errors="replace") as ninja:
@@ -118,7 +120,7 @@ def prepare(reporter):
         finally:
             ninja.terminate()
             progress.join()
-    reporter.success("programs are in build/bin, images in build/images")
+    reporter.success(f"the programs are in {QUICK_BUILD}/bin; they are not optimized, so do not install them")
 
 
 def enter_enclosure(command):

@@ -68,7 +68,8 @@ struct TargetBinder {
   const Option& option;
 
   CLI::Option* operator()(std::monostate) const {
-    return app.set_version_flag(option.name, "agentctl " CIERZO_VERSION, option.help);
+    return app.set_version_flag(option.name, "agentctl " CIERZO_VERSION CIERZO_BUILD_NOTE,
+                                option.help);
   }
   CLI::Option* operator()(bool* flag) const {
     return app.add_flag(option.name, *flag, option.help);

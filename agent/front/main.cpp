@@ -19,7 +19,7 @@ constexpr int agent_socket = 3, port_socket = 4;
 int main(int count, char** words) {
   using namespace cierzo;
   if (count == 2 && std::string_view(words[1]) == "--version") {
-    std::puts("cierzo-front " CIERZO_VERSION);
+    std::puts("cierzo-front " CIERZO_VERSION CIERZO_BUILD_NOTE);
     return 0;
   }
   if (count > 1 || ::isfdtype(agent_socket, S_IFSOCK) != 1) {

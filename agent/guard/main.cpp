@@ -66,7 +66,7 @@ int main(int count, char** words) {
       return 0;
     }
     if (word == "--version") {
-      std::puts("cierzo-guard " CIERZO_VERSION);
+      std::puts("cierzo-guard " CIERZO_VERSION CIERZO_BUILD_NOTE);
       return 0;
     }
     if (word == "--") {

@@ -11,6 +11,12 @@ endif()
 # The production agents on simulated hosts.
 cierzo_library(cluster_simulation cluster cluster/cloud cluster/storage DEPENDS agent fake_ceph EXCEPT cluster/main.cpp)
 target_link_libraries(cierzo_cluster_simulation PRIVATE cierzo_source_path)
+if(CIERZO_QUICK)
+  # The linker takes the first instance of a template. Optimized ones save a third of the run time.
+  foreach(hot model reconciler election inventory)
+    target_link_options(cierzo_cluster_simulation INTERFACE $<TARGET_FILE:cierzo_${hot}>)
+  endforeach()
+endif()
 add_executable(cluster_simulation cluster/main.cpp)
 target_compile_options(cluster_simulation PRIVATE ${cierzo_light_optimization})
 target_link_libraries(cluster_simulation PRIVATE cierzo_cluster_simulation cierzo_election_simulation)

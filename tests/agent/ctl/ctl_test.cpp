@@ -613,7 +613,7 @@ TEST_F(Ctl, ConvertDefaultsToTheOtherSyntaxAndWarnsOfSecrets) {
 
 TEST_F(Ctl, VersionAndHelpNeedNoAgent) {
   EXPECT_EQ(run_bare({"agentctl", "--version"}), exit_done);
-  EXPECT_EQ(out_, std::string("agentctl ") + CIERZO_VERSION + "\n");
+  EXPECT_EQ(out_, std::string("agentctl ") + CIERZO_VERSION CIERZO_BUILD_NOTE + "\n");
   EXPECT_EQ(run_bare({"agentctl", "help", "--all"}), exit_done);
   EXPECT_NE(out_.find("Examples:"), std::string::npos) << out_;
   EXPECT_EQ(run_bare({"agentctl", "help", "apply"}), exit_done);

@@ -1,7 +1,7 @@
 """Clusters that run the test build, into which injected_bugs.cpp injects bugs."""
 
 from . import enclosure
-from .cluster import BUILD, Cluster
+from .cluster import PROGRAMS, Cluster
 
 
 def inject(*lines):
@@ -22,7 +22,7 @@ class ClusterWithBugs(Cluster):
         programs = enclosure.scratch() / "programs"
         programs.mkdir()
         for name in ("agentd-with-bugs", "agentctl", "cierzo-guard"):
-            (programs / name.removesuffix("-with-bugs")).symlink_to(BUILD / "bin" / name)
+            (programs / name.removesuffix("-with-bugs")).symlink_to(PROGRAMS / name)
         (enclosure.scratch() / "bugs").touch()
         inject()
         super().__init__(programs=programs, **options)

@@ -24,7 +24,7 @@ from .waiting import SLOWDOWN, wait_until
 
 REPOSITORY = enclosure.REPOSITORY
 BUILD = REPOSITORY / "build"
-PROGRAMS = BUILD / os.environ.get("CIERZO_PROGRAMS", "bin")  # `tests/run agents` sets it.
+PROGRAMS = BUILD / os.environ.get("CIERZO_PROGRAMS", "bin")  # The quickstart and tests/run set it.
 # A restarted agent must be back within the host lease, also if a sanitizer slows it down.
 TIMING = ("profile: default" if SLOWDOWN == 1
           else f"leader_lease: {500 * SLOWDOWN}ms, host_lease: {2 * SLOWDOWN}s")

@@ -16,7 +16,7 @@ import subprocess
 import time
 
 from . import enclosure, guard_memory
-from .cluster import BUILD, CommandFailed
+from .cluster import PROGRAMS, CommandFailed
 from .network import run
 from .waiting import wait_until
 
@@ -103,7 +103,7 @@ class Crowd:
     restarted as systemd would do it, and counted in `killed_agents`. Otherwise the wait fails.
     """
 
-    def __init__(self, hosts, voters, programs=BUILD / "bin", restarts_agents=False):
+    def __init__(self, hosts, voters, programs=PROGRAMS, restarts_agents=False):
         self.restarts_agents, self.killed_agents = restarts_agents, 0
         # A tmpfs, because real hosts do not wait for each other's syncs.
         assert enclosure.inside()

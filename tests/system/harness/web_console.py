@@ -9,7 +9,7 @@ import subprocess
 import sysconfig
 import urllib.parse
 
-from .cluster import BUILD
+from .cluster import PROGRAMS
 from .waiting import wait_until
 
 PASSWORD = "correct horse ñ"
@@ -82,7 +82,7 @@ class BareAgent:
         """Starts the agent, and waits for its listener."""
         with open(self.directory / "log", "wb") as log:
             self.process = subprocess.Popen(
-                [BUILD / "bin" / "agentd", "--config", self.config], stdout=log, stderr=log,
+                [PROGRAMS / "agentd", "--config", self.config], stdout=log, stderr=log,
                 env={**os.environ, "LD_PRELOAD": "libpam_wrapper.so", "PAM_WRAPPER": "1",
                      "PAM_WRAPPER_SERVICE_DIR": str(self.directory / "pam.d")})
         wait_until(lambda: "at https://" in self.log(), 30, "the agent listens", logs=self.log)
@@ -99,7 +99,7 @@ class BareAgent:
     def agentctl(self, *arguments):
         """Runs agentctl, which must succeed, and returns its output."""
         done = subprocess.run(
-            [BUILD / "bin" / "agentctl", "--socket", self.directory / "agent.sock", *arguments],
+            [PROGRAMS / "agentctl", "--socket", self.directory / "agent.sock", *arguments],
             capture_output=True, text=True, timeout=60, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout.strip()

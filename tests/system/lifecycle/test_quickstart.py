@@ -39,8 +39,9 @@ def processes():
 def run():
     """Runs the quickstart once, and returns its (exit status, JSON result, progress output)."""
     before = processes()
+    # The time includes the quick build, which `tests/run full` does not otherwise make.
     done = subprocess.run([QUICKSTART, "--once", "--output", "json"], capture_output=True,
-                          text=True, timeout=600, check=False, cwd="/")
+                          text=True, timeout=1800, check=False, cwd="/")
     assert processes() <= before, "the quickstart left processes behind"
     return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
