@@ -15,6 +15,7 @@ import shlex
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import urllib.error
@@ -25,6 +26,7 @@ sys.path.insert(0, str(REPOSITORY / "tests" / "system"))
 
 from harness import enclosure  # noqa: E402  (needs the path above)
 from harness.cluster import BUILD, IMAGES, CommandFailed, Cluster  # noqa: E402
+from harness.crowd import Crowd  # noqa: E402
 from harness.port_forward import PortForward  # noqa: E402
 from harness.writers import Visitors  # noqa: E402
 
@@ -94,15 +96,17 @@ def report_build(lines, reporter, clock=time.monotonic):
             reporter.info(text)
 
 
-def prepare(reporter):
-    """Builds the programs. Meanwhile it builds the images, and probes KVM and QEMU."""
-    reporter.heading("Building the programs and guest images, unless they are up to date")
+def prepare(reporter, *, for_vms=True):
+    """Builds the programs. For VMs, it meanwhile builds the images, and probes KVM and QEMU."""
+    reporter.heading(f"Building the programs{' and guest images' if for_vms else ''}, unless they are up to date")
 
     def run(*command):
         subprocess.run(command, cwd=REPOSITORY, stdout=reporter.stream, stdin=subprocess.DEVNULL,
                        check=True)
-    if not (REPOSITORY / QUICK_BUILD / "build.ninja").exists():  # tests/run may have added the tests.
-        run("cmake", "--preset", "quickstart", "--log-level=WARNING")
+    # A current configuration stays, because tests/run may have added the tests to it.
+    configured = REPOSITORY / QUICK_BUILD / "build.ninja"
+    if not configured.exists() or configured.stat().st_mtime < (REPOSITORY / "CMakePresets.json").stat().st_mtime:
+        run("cmake", "--fresh", "--preset", "quickstart", "--log-level=WARNING")
     # Without nice, the compilers could delay the probe's guest until KVM is taken for broken.
     with subprocess.Popen(["nice", "ninja", "-C", QUICK_BUILD, "agentd", "cierzo-guard", "agentctl"],
                           cwd=REPOSITORY, env={**os.environ, "NINJA_STATUS": "[%f/%t] "},
@@ -111,10 +115,11 @@ def prepare(reporter):
         progress = threading.Thread(target=report_build, args=(ninja.stdout, reporter))
         progress.start()
         try:
-            run(str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES))
-            probe = [enclosure.PYTHON, __file__, "--once", "--probe"]
-            if status := enclosure.run(probe):
-                raise subprocess.CalledProcessError(status, probe)
+            if for_vms:
+                run(str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES))
+                probe = [enclosure.PYTHON, __file__, "--once", "--probe"]
+                if status := enclosure.run(probe):
+                    raise subprocess.CalledProcessError(status, probe)
             if status := ninja.wait():
                 raise subprocess.CalledProcessError(status, ninja.args)
         finally:
@@ -509,6 +514,53 @@ def run_demo(options, reporter):
             print(json.dumps(demo.result), flush=True)
 
 
+# Without an enclosure, where VMs cannot run.
+
+def show_simulated_failover(crowd, reporter):
+    """Deploys a VM on each host, and stops the leader. Returns the results for --output json."""
+    reporter.heading("Starting three real agents on libvirt's test driver, which only simulates VMs")
+    crowd.provide_image(crowd.hosts)
+    crowd.start()
+    crowd.deploy(HOSTS)
+    leader = crowd.leader()
+    reporter.success(f"{leader.name} is the leader")
+    reporter.show(crowd.agentctl("status"))
+
+    lost = sorted(name for name, host in crowd.placement().items() if host == leader.name)
+    reporter.heading(f"Killing {leader.name}, which is the leader and runs {', '.join(lost)}")
+    leader.kill()
+    crowd.wait_until(lambda: crowd.leader() is not leader, "another host is the leader")
+    successor = crowd.leader()
+    reporter.success(f"{successor.name} is the new leader; it waits until {leader.name} must have fenced itself")
+    crowd.wait_until(lambda: sum(host != leader.name for host in crowd.placement().values()) == HOSTS,
+                     "all VMs run on the other hosts")
+    reporter.success("all VMs run on the other hosts")
+    reporter.show(crowd.agentctl("status"))
+    return {"leader_before": leader.name, "leader_after": successor.name, "replaced": lost}
+
+
+def run_demo_without_vms(options, reporter):
+    """Runs the part of the demo that needs no privileges. Returns the exit status."""
+    result = {"served": False, "obstacles": options.obstacles.splitlines()}
+    try:
+        with (tempfile.TemporaryDirectory(prefix="cierzo-") as directory,
+              Crowd(HOSTS, voters=HOSTS, directory=pathlib.Path(directory)) as crowd):
+            result |= show_simulated_failover(crowd, reporter)
+    except KeyboardInterrupt:
+        return 130
+    except Exception as error:  # pylint: disable=broad-except  (every failure is reported)
+        reporter.failure(f"{error}")
+        result["error"] = str(error)
+        return 1
+    finally:
+        if options.output == "json":
+            print(json.dumps(result), flush=True)
+    reporter.heading("The election and the failover succeeded. NOT RUN: real VMs, the web site, disk "
+                     "replication and the web console, because:")
+    reporter.show(options.obstacles)
+    return 0
+
+
 def main():
     """Builds and enters the enclosure, or runs the demo if already inside. Returns the exit status."""
     parser = argparse.ArgumentParser(prog="agent/quickstart")
@@ -516,6 +568,7 @@ def main():
     parser.add_argument("--output", choices=["text", "json"], default="text")
     parser.add_argument("--inside", type=int, nargs=HOSTS, help=argparse.SUPPRESS)
     parser.add_argument("--probe", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--obstacles", default="", help=argparse.SUPPRESS)  # From tests/preflight.
     options = parser.parse_args()
     if options.probe:
         Cluster(hosts=1).close()  # The results of its probes stay in build/cache.
@@ -528,18 +581,16 @@ def main():
         reporter.info("standard input is not a terminal, so --once is implied")
     if options.inside:
         return run_demo(options, reporter)
-    if os.geteuid() != 0:
-        print("quickstart failed: run it as root, because it creates namespaces and VMs",
-              file=sys.stderr)
-        return 2
     try:
-        prepare(reporter)
+        prepare(reporter, for_vms=not options.obstacles)
     except subprocess.CalledProcessError as error:
         print(f"quickstart failed: {' '.join(error.cmd)} exited with status {error.returncode}",
               file=sys.stderr)
         return 2
     except KeyboardInterrupt:
         return 130
+    if options.obstacles:
+        return run_demo_without_vms(options, reporter)
     return enter_enclosure([enclosure.PYTHON, __file__, *sys.argv[1:]])
 
 

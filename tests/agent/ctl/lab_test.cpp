@@ -118,6 +118,8 @@ TEST_F(Ctl, CollectingDeliversTheReadableFilesAndNamesTheOthers) {
     std::vector<std::string> command = {"env", "PATH=" + path, "TMPDIR=" + top};
     if (geteuid() == 0) {
       command.insert(command.end(), {"setpriv", "--inh-caps=-all", "--bounding-set=-all"});
+    } else {
+      command.insert(command.end(), {"setpriv", "--inh-caps=-all", "--ambient-caps=-all"});
     }
     command.insert(command.end(), sent.command().begin(), sent.command().end());
     const ProgramResult result = run_program(command, std::chrono::seconds(30));

@@ -54,7 +54,7 @@ class CrowdHost:
         with open(self.directory / "log", "ab") as log:
             return subprocess.Popen([self.programs / program, option, self.directory / file],
                                     stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                    start_new_session=self._own_cpu_share)
+                                    start_new_session=self._own_cpu_share, preexec_fn=enclosure.die_with_parent)
 
     def freeze(self):
         """Silences the host. Like a power cut, and unlike a kill, this resets no connection."""
@@ -97,17 +97,19 @@ class CrowdHost:
 
 
 class Crowd:
-    """A cluster with the default timing, whose first hosts vote. It must run in an enclosure.
+    """A cluster with the default timing, whose first hosts vote.
+
+    Outside an enclosure, it needs an empty `directory` for its files, and serves no HTTP.
 
     A guard kills an agent that gets no CPU for a second. With `restarts_agents`, such an agent is
     restarted as systemd would do it, and counted in `killed_agents`. Otherwise the wait fails.
     """
 
-    def __init__(self, hosts, voters, programs=PROGRAMS, restarts_agents=False):
+    def __init__(self, hosts, voters, programs=PROGRAMS, restarts_agents=False, directory=None):
         self.restarts_agents, self.killed_agents = restarts_agents, 0
         # A tmpfs, because real hosts do not wait for each other's syncs.
-        assert enclosure.inside()
-        self.directory = pathlib.Path("/run/crowd")
+        assert directory or enclosure.inside()
+        self.directory = directory or pathlib.Path("/run/crowd")
         self.types = self.directory / "types"
         (self.types / "plain").mkdir(parents=True)
         (self.types / "plain" / "type.yaml").write_text(TYPE, encoding="utf-8")
@@ -117,7 +119,7 @@ class Crowd:
             {"id": host.number, "name": host.name, "voter": host in self.voters,
              "address": host.address, "key": host.key}) for host in self.hosts)
         for host in self.hosts:
-            http = "127.0.0.1" if host.number == 1 else "off"  # The hosts share their ports.
+            http = "127.0.0.1" if host.number == 1 and not directory else "off"  # The hosts share their ports.
             (host.directory / "agentd.yaml").write_text(f"""\
 host: {{id: {host.number}, name: {host.name}}}
 listen: {host.address}

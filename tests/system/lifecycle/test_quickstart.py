@@ -102,3 +102,14 @@ def test_the_links_of_the_prompt_work_outside_its_network(tmp_path):
             status, session = ask(url, "POST /v1/login", body={"code": code})
             assert (status, session["host"], session["role"]) == (200, host, "admin")
         prompt.communicate("exit\n")
+
+
+def test_without_privileges_real_agents_fail_simulated_vms_over():
+    before = processes()
+    done = subprocess.run(["setpriv", "--bounding-set=-sys_admin,-net_admin", "--inh-caps=-all", QUICKSTART, "--once",
+                           "--output", "json"], capture_output=True, text=True, timeout=1800, check=False)
+    assert done.returncode == 0 and "NOT RUN: real VMs" in done.stderr, done.stderr
+    result = json.loads(done.stdout)
+    assert result["replaced"] and result["leader_after"] != result["leader_before"]
+    assert not result["served"] and "CAP_SYS_ADMIN" in result["obstacles"][0]
+    assert processes() <= before, "the quickstart left processes behind"
