@@ -23,14 +23,14 @@ RESULTS = pathlib.Path("tests/results")
 # The modules that are not pytest files, and their arguments for tests/run.
 TIERS = {
     **{name: [name] for name in ("unit", "elections", "clusters", "sanitizers", "fuzz", "includes",
-                                 "tidy", "kvm", "debian13", "year")},
+                                 "tidy", "kvm", "debian13", "year", "plain", "hosted")},
     "asan-agents": ["agents", "asan"],
     "tsan-agents": ["agents", "tsan"],
     "bench": ["bench", "--short"],
 }
 
 # The modules that also run on Debian 13, as debian13/NAME. The module `debian13` has the main promises.
-ON_DEBIAN_13 = ("host/test_host.py", *(f"system/{name}.py" for name in (
+ON_DEBIAN_13 = ("plain", "host/test_host.py", *(f"system/{name}.py" for name in (
     "backup/test_backup_changes", "backup/test_incremental", "failover/test_standby", "fencing/test_guard",
     "guests/test_firmware_replicated", "guests/test_tuning", "migration/test_migration",
     "migration/test_migration_faults", "selftest/test_selftest", "storage/test_closed_disk",
@@ -52,13 +52,14 @@ def find_modules():
             modules[str(file.relative_to("tests"))] = [tier, str(file)]
     if "CIERZO_TORQUE_IMAGE" not in os.environ:  # Debian has no TORQUE; see CONTRIBUTING.md.
         modules.pop("types/test_torque.py", None)
+    modules |= TIERS
     modules |= {f"debian13/{name}": ["debian13", *modules[name]] for name in matching(modules, ON_DEBIAN_13)}
-    return modules | TIERS
+    return modules
 
 
 def is_ours(path):
     """False for the files that Python and editors leave behind."""
-    return not re.search(r"__pycache__|/[.#]|~$|^\.(?!ci/).*/|\.sw.$", str(path))
+    return not re.search(r"__pycache__|/[.#]|~$|^\.(?!ci/|devcontainer/|github/).*/|\.sw.$", str(path))
 
 
 def files_in(paths):
