@@ -63,6 +63,14 @@ std::size_t count_retained_disks(const ClusterState& cluster, const DesiredResou
   return static_cast<std::size_t>(count);
 }
 
+ApiResponse explain_only_copy(const InstanceName& name) {
+  return refused("a disk of " + name.value +
+                     " is missing, and its VM may have the only copy; nothing was changed",
+                 {},
+                 "to save the data, see: agentctl status. To lose it, run: agentctl stop " +
+                     name.value + " --ignore-missing-disk");
+}
+
 }  // namespace
 
 std::optional<ApiResponse> refuse_if_protected(const Resource& resource,
@@ -80,12 +88,7 @@ std::optional<ApiResponse> refuse_end_of_only_copy(const ClusterState& cluster,
                                                    const DesiredResource& desired,
                                                    const InstanceName& only) {
   for (const InstanceName& name : reconciler::find_vms_with_only_copy(cluster, desired)) {
-    if (!only.value.empty() && name != only) continue;
-    return refused("a disk of " + name.value +
-                       " is missing, and its VM may have the only copy; nothing was changed",
-                   {},
-                   "to save the data, see: agentctl status. To lose it, run: agentctl stop " +
-                       name.value + " --ignore-missing-disk");
+    if (only.value.empty() || name == only) return explain_only_copy(name);
   }
   return std::nullopt;
 }
@@ -153,8 +156,13 @@ std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
                                               const DesiredResource* after, const Identity& client,
                                               ChangeRow& row) const {
   const Resource& stored = *before.resource;
-  if (after && after->resource->ensure == Ensure::stopped && stored.ensure == Ensure::running) {
-    if (auto refusal = refuse_end_of_only_copy(cluster_, before)) return refusal;
+  if (after && stored.ensure == Ensure::running) {
+    for (const InstanceName& name : reconciler::find_vms_with_only_copy(cluster_, before)) {
+      const Instance* was = find_by(before.instances, &Instance::name, name);
+      const Instance* now = find_by(after->instances, &Instance::name, name);
+      if (after->resource->ensure == Ensure::stopped || !now || (was->stateful && !now->stateful))
+        return explain_only_copy(name);
+    }
   }
   const std::vector<DataLoss> losses = find_data_losses(before, after, cluster_);
   if (stored.ensure == Ensure::absent || (after && losses.empty())) return std::nullopt;

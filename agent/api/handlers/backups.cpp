@@ -377,6 +377,7 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
                    "choose another name, or delete it first: agentctl delete " + name);
   }
   if (auto refusal = refuse_if_protected(*target.resource); refusal && !is_new) return *refusal;
+  if (auto refusal = refuse_end_of_only_copy(input.cluster, target, {only})) return *refusal;
   const auto is_in_target = [&](const Instance& one) {
     const Instance* same = find_instance_or_surplus(target, one.name);
     return same && choose_address(interfaces_of(*same)) == choose_address(interfaces_of(one));

@@ -304,6 +304,8 @@ void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest&
     return call.answer(*refusal);
   // The snapshot of one instance gives no reason to stop the others.
   if (job->only_instance().empty()) job->set_only_instance(target->only_instance());
+  if (auto refusal = refuse_end_of_only_copy(leader.cluster(), desired, {job->only_instance()}))
+    return call.answer(*refusal);
   job->mutable_snapshot()->set_accepts_damage(request.force());
   if (!request.no_undo())
     job->mutable_snapshot()->mutable_taken()->set_description("before the rollback to " +

@@ -15,6 +15,7 @@
 #include "monitor/inventory/cluster_clock.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
+#include "resources/reconciler/steps/storage/lost_disk.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
@@ -515,12 +516,19 @@ void BackupCoordinator::switch_disks(JobRound& round, jobs::Job job) {
     return;
   }
   if (round.has_revision()) return;
+  const DesiredResource& desired = *find_declared(round.cluster(), job.resource());
+  const bool stops_all = job.parts_size() > 1 && desired.resource->ensure == Ensure::running;
+  if (stops_all && !reconciler::find_vms_with_only_copy(round.cluster(), desired).empty()) {
+    return finish_job(round, job,
+                      "a VM of " + job.resource() +
+                          " may have the only copy of a missing disk; see: agentctl status. No "
+                          "disk was replaced");
+  }
   for (const DiskRecord& record : switchover->records) {
     const election::CatalogChange change = store_disk_record(record);
     round.changes[change.key] = change.value;
   }
-  const Ensure ensure = find_declared(round.cluster(), job.resource())->resource->ensure;
-  if (job.parts_size() > 1 && ensure == Ensure::running) {
+  if (stops_all) {
     set_ensure(round, job, Ensure::stopped);
     job.mutable_backup()->set_start(true);
     job.mutable_backup()->set_was_running(true);
