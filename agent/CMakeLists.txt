@@ -85,7 +85,9 @@ foreach(program agentd agentctl cierzo-front cierzo-guard cierzo-recorder)
   # The programs run as root or listen on the network, so resolve all symbols at startup.
   target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now,-z,noexecstack)
   # Unused code and relocation records share resident pages with what is used.
-  target_link_options(${program} PRIVATE -Wl,--gc-sections,-z,pack-relative-relocs)
+  if(NOT CIERZO_QUICK)  # glibc rejects the packed records of Debian 12's mold.
+    target_link_options(${program} PRIVATE -Wl,--gc-sections,-z,pack-relative-relocs)
+  endif()
 endforeach()
 
 add_subdirectory(package)

@@ -16,6 +16,9 @@ cierzo_library(reconciler scheduler reconciler reconciler/steps reconciler/steps
   reconciler/steps/storage reconciler/cloud reconciler/instances reconciler/replication reconciler/snapshots
   reconciler/deletion reconciler/standby
   HOT DEPENDS desired)
+if(CIERZO_QUICK)  # The planner is edited most often. Smaller units shorten that wait, but not the first build.
+  set_target_properties(cierzo_reconciler PROPERTIES UNITY_BUILD_BATCH_SIZE 13)
+endif()
 
 if(CIERZO_PURE_ONLY)
   return()
