@@ -93,6 +93,12 @@ std::optional<ApiResponse> refuse_end_of_only_copy(const ClusterState& cluster,
   return std::nullopt;
 }
 
+std::optional<ApiResponse> refuse_deletion_without_undo(const ClusterState& cluster,
+                                                        const DesiredResource& desired) {
+  if (desired.resource->ensure != Ensure::running) return std::nullopt;
+  return refuse_end_of_only_copy(cluster, desired);
+}
+
 std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows) {
   std::vector<std::string> effects;
   for (const ChangeRow& row : rows) {

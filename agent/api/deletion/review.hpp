@@ -26,6 +26,10 @@ inline constexpr std::size_t retained_by_token_max = 3;
                                                                  const DesiredResource& desired,
                                                                  const InstanceName& only = {});
 
+// The same for a deletion without `purge`, which promises to retain the disks.
+[[nodiscard]] std::optional<ApiResponse> refuse_deletion_without_undo(
+    const ClusterState& cluster, const DesiredResource& desired);
+
 // Returns the response for a client that has no confirmation, if one of the rows gives up data.
 [[nodiscard]] std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows);
 

@@ -44,6 +44,7 @@ def test_the_hint_saves_a_deleted_disk(cluster, disk):
     assert found["critical"]
     if disk == "local":
         for words in (("restart", store.name), ("stop", disk), ("stop", store.name), ("stop", disk, "--force"),
+                      ("delete", disk, "--yes"),
                       ("set", disk, "ensure=stopped", "--yes"), ("set", disk, "vm.stateful=false", "--new-disks", "--yes")):
             assert "only copy" in samples.expect_failure(cluster, host, *words).errors
         cluster.agentctl(host, "set", disk, "vm_mem=96M", "--no-wait")
