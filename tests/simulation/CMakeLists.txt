@@ -13,7 +13,7 @@ cierzo_library(cluster_simulation cluster cluster/cloud cluster/storage DEPENDS 
 target_link_libraries(cierzo_cluster_simulation PRIVATE cierzo_source_path)
 if(CIERZO_QUICK)
   # The linker takes the first instance of a template. Optimized ones save a third of the run time.
-  foreach(hot model reconciler election inventory)
+  foreach(hot model election inventory)
     target_link_options(cierzo_cluster_simulation INTERFACE $<TARGET_FILE:cierzo_${hot}>)
   endforeach()
 endif()
