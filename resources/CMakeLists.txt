@@ -9,7 +9,7 @@ cierzo_library(model autoscale model model/cloud model/network model/storage sto
 cierzo_library(desired lab filter guest cloud domain_xml domain_xml/devices domain_xml/import
   domain_xml/templates desired desired/standby backup
   DEPENDS model LINKS nlohmann_json::nlohmann_json pugixml::pugixml)
-cierzo_library(schema schema schema/backup schema/checks schema/cloud schema/export schema/lab
+cierzo_library(schema schema schema/backup schema/checks schema/cloud schema/export schema/kinds schema/lab
   schema/legacy schema/network schema/new_vm schema/settings recipe
   DEPENDS desired)
 cierzo_library(reconciler scheduler reconciler reconciler/steps reconciler/steps/migration

@@ -37,8 +37,6 @@ struct Expansion {
   std::optional<QuarantineRecord> quarantine{};
 };
 
-// By digest. An unusable type is null.
-using StoredTypes = std::map<std::string, std::shared_ptr<const Type>>;
 [[nodiscard]] std::shared_ptr<const Type> read_stored_type(const std::string& bytes);
 
 // `failure` is the error of an earlier attempt, if any. The result is then a quarantined outline.

@@ -62,9 +62,13 @@ std::string json_object(const std::map<std::string, std::string>& values) {
   return "{" + manifests::join(values, ", ", member) + "}";
 }
 
-std::map<std::string, std::string> attributes_of(const Resource& resource) {
+std::map<std::string, std::string> attributes_of(const Resource& resource, const Type& type,
+                                                 const RoleName& role) {
   std::map<std::string, std::string> all = resource.attributes;
   all.merge(reveal(resource.secrets));
+  for (const auto& [name, attribute] : type.attributes) {
+    if (!attribute.used_by.empty() && !attribute.used_by.contains(role)) all.erase(name);
+  }
   return all;
 }
 
@@ -99,7 +103,8 @@ std::string json_text(const Resource& resource, const Type& type, const std::vec
   return fmt::format(layout, json_string(resource.name.value), json_string(type.name),
                      json_string(instance.name.value), json_string(role.value),
                      position_in_role(instance, role), json_string(instance.address),
-                     json_object(attributes_of(resource)), manifests::join(roles, ",\n    "));
+                     json_object(attributes_of(resource, type, role)),
+                     manifests::join(roles, ",\n    "));
 }
 
 }  // namespace
@@ -158,7 +163,7 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
       bytes += encode_length_prefixed(value_or(outputs, {member->name, read}));
     }
   }
-  return start + "." + part_of(encode_length_prefixed(attributes_of(resource))) + "." +
+  return start + "." + part_of(encode_length_prefixed(attributes_of(resource, type, role))) + "." +
          part_of(bytes);
 }
 
@@ -215,7 +220,7 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     for (const auto& [name, text] : autoscale_variables(resource, other.name))
       environment.emplace(name, text);
   }
-  for (const auto& [name, text] : attributes_of(resource)) {
+  for (const auto& [name, text] : attributes_of(resource, type, role)) {
     environment["CIERZO_ATTRIBUTE_" + variable(name)] = text;
   }
   input.json = json_text(resource, type, all, instance, role, outputs);

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -15,7 +16,8 @@
 
 namespace cierzo {
 
-enum class AttributeKind { string, integer, boolean, strings };
+// The last three kinds need more than one scalar; see schema/kinds/kinds.hpp.
+enum class AttributeKind { string, integer, boolean, strings, file, users, share };
 
 struct AttributeType {
   AttributeKind kind = AttributeKind::string;
@@ -29,6 +31,15 @@ struct AttributeType {
   // The secret is generated once per resource if the manifest omits it (secrets.hpp).
   bool generate = false;
   std::string summary{};
+  // A change reaches one instance at a time (rollout.hpp). A secret always changes everywhere.
+  bool rolling = true;
+  std::set<RoleName> used_by{};  // Only these roles' scripts get the value. Empty means all.
+  // The default of an integer is the size of a role's VMs: "compute.vm_ncpu", or "compute.vm_mem"
+  // in MiB.
+  std::string default_from{};
+  RoleName served_by{};  // The role that has the volume of a `share`.
+  // The warnings for a manifest that sets this attribute, by the attribute that it then lacks.
+  std::map<std::string, std::string> warn_without{};
 };
 
 // A script that runs on demand. `script` is a key of Type::scripts.
@@ -114,6 +125,8 @@ struct RoleType {
   bool warm_start = false;
   // These run before and after the instant at which a backup captures the disks.
   std::optional<Program> pre_backup{}, post_backup{};
+  // Without this, a repair only runs `start` again, and neither resets nor replaces the VM.
+  bool allow_reset = true;
 
   [[nodiscard]] bool has_host_check() const { return check && check->from_host; }
 };
@@ -135,7 +148,8 @@ struct Type {
   // Its resources are labs: every role exists once for each seat (docs/design/LABS.md).
   bool has_seats = false;
   std::map<std::string, AttributeType> attributes;
-  std::map<std::string, std::string> scripts;  // File name -> text.
+  std::map<std::string, std::string>
+      scripts;  // File name -> text, with the files that it includes.
   std::map<std::string, std::string>
       // All files of the directory, including `type.yaml`. They are what is stored and sent, and
       // read_type() parses them.
@@ -147,6 +161,9 @@ struct Type {
   [[nodiscard]] bool starts_after(std::vector<RoleName> later,
                                   const std::vector<RoleName>& earlier) const;
 };
+
+// The types of the catalog, by digest. An unusable type is null.
+using StoredTypes = std::map<std::string, std::shared_ptr<const Type>>;
 
 inline constexpr const char* roles_file = "roles.yaml";  // See Type::roles_in_manifest.
 // The health checks that a manifest gives to the roles of any other type. Its resource then has a

@@ -29,6 +29,12 @@ std::string describe_valid_values(const AttributeType& attribute) {
       return "true or false";
     case AttributeKind::strings:
       return "a list of strings";
+    case AttributeKind::file:
+      return "the absolute path of a text file";
+    case AttributeKind::users:
+      return "{NAME: SSH_KEYS} or {NAME: {ssh_keys: SSH_KEYS, uid: NUMBER}}";
+    case AttributeKind::share:
+      return "a size such as 20G, or an NFS export such as nas:/export/home";
   }
   return {};
 }

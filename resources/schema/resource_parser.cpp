@@ -27,6 +27,7 @@
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
+#include "resources/schema/kinds/kinds.hpp"
 #include "resources/schema/lab/lab_parser.hpp"
 #include "resources/schema/legacy/role_files.hpp"
 #include "resources/schema/network/interfaces.hpp"
@@ -53,12 +54,6 @@ bool holds_undef(const Value& value) {
     return std::ranges::any_of(*hash, [](const Entry& entry) { return holds_undef(entry.value); });
   }
   return value.is_null();
-}
-
-// True for a name that `useradd` accepts and that is safe as an argument of a shell or ssh.
-bool is_user_name(std::string_view text) {
-  return manifests::consists_of(text, "abcdefghijklmnopqrstuvwxyz_0123456789-") &&
-         text.size() <= 32 && !manifests::is_digit(text[0]) && text[0] != '-';
 }
 
 class ResourceReader {
@@ -88,7 +83,9 @@ class ResourceReader {
     resource_.default_disk = !disk || disk->is_null();
     const Value* scsi = manifests::find(declaration_.attributes, "scsi_disks");
     resource_.default_scsi = !scsi || scsi->is_null();
+    read_overrides();
     fill_defaults();
+    warn_of_missing_attributes();
     check_layout();
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};
     check_exclusive_roles(context);
@@ -97,7 +94,7 @@ class ResourceReader {
     check_cardinality();
     check_max_from_role();
     check_rules(context);
-    read_overrides();
+    add_share_volumes(context, resource_);
     check_maxima();
     for (const auto& [key, at] : setting_at_) places_.settings[key] = to_string(at);
     check_disk_settings(context);
@@ -196,6 +193,10 @@ class ResourceReader {
   }
 
   void read_attribute(const Entry& entry, const AttributeType& attribute) {
+    if (is_compound(attribute.kind)) {
+      return store(entry.key, attribute,
+                   read_compound(entry.value, attribute, read_file_, field(entry.key)));
+    }
     auto text = attribute_text(entry.value, attribute);
     if (!text) return error(entry.value.at, entry.key, invalid_value(entry.value, attribute));
     if (attribute.secret && *text != stored_secret) {
@@ -437,8 +438,8 @@ class ResourceReader {
 
   void fill_default(const std::string& name, const AttributeType& attribute, const Position& at) {
     if (resource_.attributes.count(name) + resource_.secrets.count(name) != 0) return;
-    if (attribute.fallback) {
-      store(name, attribute, *attribute.fallback);
+    if (const auto text = default_value(attribute, resource_)) {
+      store(name, attribute, *text);
     } else if (attribute.required &&
                // An invalid value is already reported.
                !manifests::find(declaration_.attributes, name)) {
@@ -453,6 +454,20 @@ class ResourceReader {
     for (const auto& [role, at] : role_at_) {
       for (const auto& [name, attribute] : type_.role(role)->attributes) {
         fill_default(role.value + "." + name, attribute, at);
+      }
+    }
+  }
+
+  void warn_of_missing_attributes() {
+    const auto is_set = [&](const std::string& name) {
+      const Value* value = manifests::find(declaration_.attributes, name);
+      return value && !value->is_null() && scalar_text(*value) != "";
+    };
+    for (const Entry& entry : declaration_.attributes) {
+      const AttributeType* attribute = find_value(type_.attributes, entry.key);
+      if (!attribute || !is_set(entry.key)) continue;
+      for (const auto& [other, text] : attribute->warn_without) {
+        if (!is_set(other)) field(entry.key).warn(entry.at, text);
       }
     }
   }

@@ -13,6 +13,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/checks/host_checks.hpp"
+#include "resources/schema/kinds/kinds.hpp"
 #include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
@@ -25,7 +26,8 @@ using Kind = YamlNode::Kind;
 // The kind `port` is an integer from 1 to 65535.
 void read_kind(const YamlNode& node, const std::string& where, AttributeType& attribute,
                TypeFields& fields) {
-  const std::vector<std::string> kinds{"string", "integer", "port", "boolean", "strings"};
+  const std::vector<std::string> kinds{"string",  "integer", "port",  "boolean",
+                                       "strings", "file",    "users", "share"};
   if (std::ranges::count(kinds, node.text) == 0) {
     FieldReport(where + ".kind", fields.diagnostics)
         .unknown(node.at, node.text, kinds, "unknown kind '" + node.text + "'");
@@ -33,6 +35,11 @@ void read_kind(const YamlNode& node, const std::string& where, AttributeType& at
   if (node.text == "integer" || node.text == "port") attribute.kind = AttributeKind::integer;
   if (node.text == "boolean") attribute.kind = AttributeKind::boolean;
   if (node.text == "strings") attribute.kind = AttributeKind::strings;
+  if (node.text == "file") attribute.kind = AttributeKind::file;
+  if (node.text == "users") attribute.kind = AttributeKind::users;
+  if (node.text == "share") attribute.kind = AttributeKind::share;
+  if (is_compound(attribute.kind) && !where.starts_with("attributes."))
+    fields.error(node.at, where + ".kind", "is only allowed for an attribute of the type");
   if (node.text == "port") {
     attribute.least = 1;
     attribute.most = 65535;
@@ -85,9 +92,13 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
     if (!manifests::is_attribute_name(entry.key) || is_reserved(entry.key)) {
       fields.error(entry.at, at, "invalid or reserved attribute name");
     }
-    fields.check_known_keys(entry.value, at,
-                            {"kind", "min", "max", "max_from_role", "choices", "default",
-                             "required", "secret", "generate", "summary"});
+    std::vector<std::string> keys{"kind",     "min",     "max",      "max_from_role",
+                                  "choices",  "default", "required", "secret",
+                                  "generate", "summary", "rolling"};
+    if (where == "attributes")
+      keys.insert(keys.end(), {"used_by", "default_from", "served_by", "warn_without"});
+    fields.check_known_keys(entry.value, at, keys);
+    if (entry.value.find("rolling")) attribute.rolling = fields.boolean(entry.value, at, "rolling");
     if (const YamlNode* kind = entry.value.find("kind")) {
       read_kind(*kind, at, attribute, fields);
     }
@@ -253,10 +264,10 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
     fields.error(entry.at, where, "invalid or reserved role name");
   }
   fields.check_known_keys(
-      node, where,
-      {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop", "drain",
-       "metrics", "health_check", "max_attempts", "member_of", "outputs", "stateful",
-       "allow_partial", "autoscale", "warm_start", "pre_backup", "post_backup"});
+      node, where, {"count",        "min_instances", "after",      "subscribe",   "attributes",
+                    "start",        "stop",          "drain",      "metrics",     "health_check",
+                    "max_attempts", "member_of",     "outputs",    "stateful",    "allow_partial",
+                    "autoscale",    "warm_start",    "pre_backup", "post_backup", "allow_reset"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // A role with exactly one address cannot be scaled to zero.
   if (role.least == 1 && role.most == 1) role.min_instances = 1;
@@ -294,6 +305,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   }
   role.stateful = fields.boolean(node, where, "stateful");
   role.allow_partial = fields.boolean(node, where, "allow_partial");
+  if (node.find("allow_reset")) role.allow_reset = fields.boolean(node, where, "allow_reset");
   role.warm_start = fields.boolean(node, where, "warm_start");
   if (role.warm_start && (!role.start || role.drain || !role.member_of.empty())) {
     fields.error(node.find("warm_start")->at, where + ".warm_start",
@@ -319,14 +331,60 @@ std::vector<std::set<RoleName>> read_role_sets(const YamlNode& root, const char*
   return sets;
 }
 
-// Reads the fields that relate roles to each other, and checks the roles of max_from_role.
+// Reads the fields of a type's attribute that name roles or other attributes.
+void read_attribute_relations(const YamlEntry& entry, Type& type, TypeFields& fields) {
+  AttributeType& attribute = type.attributes.at(entry.key);
+  const std::string where = "attributes." + entry.key;
+  if (const YamlNode* role = entry.value.find("max_from_role"))
+    fields.role(role->text, role->at, where + ".max_from_role");
+  for (const RoleName& role : fields.roles(entry.value, where, "used_by"))
+    attribute.used_by.insert(role);
+  const YamlNode* server = entry.value.find("served_by");
+  if (server) attribute.served_by = fields.role(server->text, server->at, where + ".served_by");
+  if ((server != nullptr) != (attribute.kind == AttributeKind::share))
+    fields.error(entry.at, where, "kind: share and served_by require each other");
+  if (const YamlNode* size = entry.value.find("default_from")) {
+    attribute.default_from = size->text;
+    const std::string role = size->text.substr(0, size->text.find('.'));
+    fields.role(role, size->at, where + ".default_from");
+    if ((size->text != role + ".vm_ncpu" && size->text != role + ".vm_mem") ||
+        attribute.kind != AttributeKind::integer || attribute.fallback) {
+      fields.error(size->at, where + ".default_from",
+                   "must be ROLE.vm_ncpu or ROLE.vm_mem, and requires an integer without default");
+    }
+  }
+  const YamlNode* warnings = entry.value.find("warn_without");
+  if (!warnings) return;
+  for (const YamlEntry& other : fields.entries(*warnings, where + ".warn_without")) {
+    if (!type.attributes.contains(other.key))
+      fields.error(other.at, where + ".warn_without", "unknown attribute '" + other.key + "'");
+    attribute.warn_without[other.key] = other.value.text;
+  }
+}
+
+// Replaces each line ". ./NAME" with the type's file NAME, because a guest gets only one text. Each
+// file is included at most once, which bounds the result.
+std::string with_included_files(std::string text, const std::map<std::string, std::string>& files) {
+  constexpr std::string_view command = "\n. ./";
+  std::set<std::string> included;
+  for (std::size_t at = 0; (at = text.find(command, at)) != text.npos;) {
+    const std::size_t name_at = at + command.size();
+    const std::size_t end = std::min(text.find('\n', name_at), text.size());
+    const auto file = files.find(text.substr(name_at, end - name_at));
+    ++at;
+    if (file == files.end()) continue;
+    text.replace(at, end - at, included.insert(file->first).second ? file->second : "");
+  }
+  return text;
+}
+
+// Reads the fields that relate roles and attributes to each other.
 void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   type.layouts = read_role_sets(root, "layouts", fields);
   type.exclusive_roles = read_role_sets(root, "exclusive_roles", fields);
-  for (const auto& [name, attribute] : type.attributes) {
-    if (!attribute.max_from_role) continue;
-    const YamlNode* node = root.find("attributes")->find(name)->find("max_from_role");
-    fields.role(attribute.max_from_role->value, node->at, "attributes." + name + ".max_from_role");
+  if (const YamlNode* attributes = root.find("attributes")) {
+    for (const YamlEntry& entry : attributes->entries)
+      read_attribute_relations(entry, type, fields);
   }
   if (const YamlNode* composites = root.find("composites")) {
     for (const YamlEntry& entry : fields.entries(*composites, "composites")) {
@@ -419,6 +477,9 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.has_seats = fields.boolean(root, "", "has_seats");
   if (type.has_seats && (!type.roles_in_manifest || !files.contains("login"))) {
     fields.error(root.at, "has_seats", "requires roles_in_manifest and a script named login");
+  }
+  if (!type.roles_in_manifest) {
+    for (auto& [name, script] : type.scripts) script = with_included_files(script, files);
   }
   const YamlNode* roles = root.find("roles");
   manifests::YamlTree own_roles;  // The roles that came from a manifest.

@@ -63,19 +63,20 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
                               (detail.empty() ? "" : ": " + detail);
   if (const Decision decision = await_network(ctx, s, failing, role.has_host_check()))
     return decision;
-  if (role.has_host_check() && !s.copies.launch && !(role.start && vm.takes_commands()))
+  if (role.allow_reset && role.has_host_check() && !s.copies.launch &&
+      !(role.start && vm.takes_commands()))
     return reset_until_healthy(ctx, s, i, failing);
   const std::string restarted = failing + "; restarted " + counted(seen.restarts, "time");
   const char* const on_new_disk = vm.new_disk ? ", also on a new disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;
   // A cloud instance is replaced without a reset, which would take about as long.
-  if (!restarts_left && vm.resets < resets_max && !s.copies.launch) {
+  if (role.allow_reset && !restarts_left && vm.resets < resets_max && !s.copies.launch) {
     return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation},
                     role.start ? restarted + " without success" : failing);
   }
   // A VM is replaced only once, or it would lose one disk after another. The old disk stays for
   // now, which shows the next plan the host to avoid.
-  if (!restarts_left && may_restart_on_empty_disk(s.instance) && !vm.new_disk) {
+  if (role.allow_reset && !restarts_left && may_restart_on_empty_disk(s.instance) && !vm.new_disk) {
     return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
                     failing + "; the restart policy is exhausted, so the VM is replaced");
   }

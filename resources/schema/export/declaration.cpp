@@ -13,6 +13,7 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/model/attribute_table.hpp"
+#include "resources/schema/kinds/kinds.hpp"
 #include "resources/schema/lab/lab_parser.hpp"
 #include "resources/schema/network/interfaces.hpp"
 #include "resources/schema/volumes.hpp"
@@ -61,10 +62,14 @@ void put_attributes(Hash& to, const std::map<std::string, AttributeType>& attrib
   for (const auto& [name, attribute] : attributes) {
     const auto& stored = attribute.secret ? placeholders : resource.attributes;
     const auto found = stored.find(prefix + name);
-    if (attribute.generate || found == stored.end() || found->second == attribute.fallback)
+    if (attribute.generate || found == stored.end() ||
+        found->second == default_value(attribute, resource))
       continue;
     const std::string& text = found->second;
-    if (attribute.secret || attribute.kind == AttributeKind::string) {
+    if (attribute.kind == AttributeKind::users && !attribute.secret) {
+      put(to, name, users_value(text));
+    } else if (attribute.secret || attribute.kind == AttributeKind::string ||
+               is_compound(attribute.kind)) {
       put(to, name, {text});
     } else {
       put(to, name,
@@ -201,7 +206,8 @@ Value delay_value(Duration delay) {
 }
 
 // A key that is left out would get the type's default, so the policy is written in full.
-Value autoscale_value(const AutoscalePolicy& policy, const RoleType& role) {
+Value autoscale_value(const AutoscalePolicy& policy, const RoleType& role,
+                      const Resource& resource) {
   Hash to;
   put(to, "min", integer(policy.min));
   put(to, "max", integer(policy.max));
@@ -209,7 +215,13 @@ Value autoscale_value(const AutoscalePolicy& policy, const RoleType& role) {
     put(to, "program", {policy.program});
   } else {
     put(to, policy.kind == PolicyKind::queue ? "queue" : "metric", {to_string(policy.metric)});
-    put(to, "target", real(policy.target));
+    // A target that has the value of the type's attribute keeps following that attribute.
+    const Value* usual = manifests::find(role.autoscale, "target");
+    const std::string attribute = usual ? scalar_text(*usual).value_or("") : "";
+    const Value target = real(policy.target);
+    put(to, "target",
+        scalar_text(target) == value_or(resource.attributes, attribute) ? Value{attribute}
+                                                                        : target);
   }
   if (policy.kind == PolicyKind::target) {
     put(to, "headroom",
@@ -292,7 +304,7 @@ void put_role_settings(Hash& to, const RoleType& role, const Resource& resource)
   }
   put_attributes(to, role.attributes, name.value + ".", resource);
   put_rules(to, spec.rules, name);
-  if (spec.autoscale) put(to, "autoscale", autoscale_value(*spec.autoscale, role));
+  if (spec.autoscale) put(to, "autoscale", autoscale_value(*spec.autoscale, role, resource));
   Array clouds;
   for (const Overflow& overflow : spec.overflow) clouds.push_back(overflow_value(overflow));
   if (!clouds.empty()) put(to, "overflow", clouds.size() == 1 ? clouds.front() : Value{clouds});
@@ -384,7 +396,7 @@ Hash attributes_by_slot(const Resource& resource, const Type& type) {
 
 manifests::Declaration export_declaration(const Resource& resource, const Type& type) {
   return {resource.type, resource.name.value,
-          exported::declared_attributes(hide_secrets(resource), type)};
+          exported::declared_attributes(without_share_volumes(hide_secrets(resource), type), type)};
 }
 
 manifests::Value export_backup(const BackupPolicy& policy) {
@@ -392,7 +404,8 @@ manifests::Value export_backup(const BackupPolicy& policy) {
 }
 
 manifests::Declaration export_by_slot(const Resource& resource, const Type& type) {
-  return {resource.type, resource.name.value, exported::attributes_by_slot(resource, type)};
+  return {resource.type, resource.name.value,
+          exported::attributes_by_slot(without_share_volumes(resource, type), type)};
 }
 
 }  // namespace cierzo

@@ -80,6 +80,8 @@ Value attribute_schema(const AttributeType& attribute) {
   Value schema = scalar();  // A secret of any kind can also be `stored_secret`.
   if (attribute.kind == AttributeKind::strings) {
     schema = scalar_or_list();
+  } else if (attribute.kind == AttributeKind::users) {
+    schema = json_object({{"type", json_array({"object", "string", "null"})}});
   } else if (attribute.kind == AttributeKind::boolean && !attribute.secret) {
     schema = one_of({"true", "false"});
   } else if (attribute.kind == AttributeKind::integer && !attribute.secret) {
