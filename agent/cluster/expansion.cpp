@@ -61,7 +61,7 @@ Expansion expand_stored(ExpansionInput input, const StoredTypes& types,
     made.desired = make_quarantine_outline(resource, type, made.input.outputs, records);
   } else {
     const WorkScope scope(WorkKind::expansion, resource->name.value);
-    made.desired = make_desired(resource, type, made.input.outputs);
+    made.desired = make_desired(resource, type, made.input.outputs, types);
   }
   return made;
 }

@@ -74,6 +74,7 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
     changes.push_back({resource_key(name), encode_record(one.resource)});
     if (one.resource.temporary) continue;
     copy_secrets(Resource{}, one.resource);  // A revision keeps no secrets.
+    one.resource.rollout = {};
     changes.push_back({key_of(name, one.number), encode_record(one)});
     const std::size_t bytes = changes.back().key.size() + changes.back().value->size();
     all.push_back(

@@ -196,6 +196,19 @@ void describe(Table<BackupPolicy>& table) {
   table.add("time_zone", &BackupPolicy::time_zone);
 }
 
+void describe(Table<PreviousSettings>& table) {
+  table.add("type_digest", &PreviousSettings::type_digest);
+  table.add("attributes", &PreviousSettings::attributes);
+  table.add("instances", &PreviousSettings::instances);
+}
+
+void describe(Table<Rollout>& table) {
+  table.add("previous", &Rollout::previous);
+  table.add("current", &Rollout::current);
+  table.add("has_failed", &Rollout::has_failed);
+  table.add("has_begun", &Rollout::has_begun);
+}
+
 void describe(Table<Resource>& table) {
   table.add("name", &Resource::name, required);
   table.add("type", &Resource::type, required);
@@ -211,6 +224,7 @@ void describe(Table<Resource>& table) {
   table.add("purge", &Resource::purge);
   table.add("is_protected", &Resource::is_protected);
   table.add("inherited_disks", &Resource::inherited_disks);
+  table.add("rollout", &Resource::rollout);
   table.add("revision", &Resource::revision);
   table.add("attributes", &Resource::attributes);
   table.add("secrets", &Resource::secrets);

@@ -46,6 +46,11 @@ void Checks::set_checks(const SetHealthChecks& action, Time now) {
     if (before != nullptr && before->check.from_host == check.from_host) {
       monitored = *before;
       monitored.in_progress = false;
+      // A rollout must not take the passes of the old check for those of the new one.
+      if (before->check.text != check.text && monitored.health == Health::passing) {
+        monitored.health = Health::unknown;
+        monitored.passing_since.reset();
+      }
       if (monitored.grace_until != Time{})
         monitored.grace_until += grace_of(check) - grace_of(before->check);
     } else if (check.without_start) {

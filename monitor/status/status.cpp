@@ -289,6 +289,9 @@ class Reporter {
       if (std::ranges::any_of(copies.tried, &Observed::forced_off))
         append(status.reason, {ReasonCode::forced_off, std::string(forced_off_text)});
     }
+    const Rollout& rollout = desired.resource->rollout;
+    if (rollout.current == instance.name || rollout.is_pending(instance.name))
+      outdated_.insert(instance.name.value);
     if (copy && is_being_resized(desired, which, *copy)) outdated_.insert(instance.name.value);
     if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
       outdated_.insert(instance.name.value);

@@ -9,6 +9,7 @@
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/rollout.hpp"
 #include "resources/desired/script_input.hpp"
 #include "resources/lab/seats.hpp"
 
@@ -174,19 +175,20 @@ std::string checks_digest(const Resource& resource, const Type& type, const Scri
   return bytes.empty() ? "" : sha256(bytes);
 }
 
-// The digests of what the guests of a resource, or of one seat, have in common.
+// The digests of what the guests with the same settings, or those of one seat, have in common.
 struct SharedDigests {
   std::string hosts;
   std::map<RoleName, std::string> roles{};
 };
 
-SharedDigests shared_digests(const DesiredResource& desired, const ScriptDigests& scripts,
-                             const Resource& resource, const std::vector<Instance>& instances,
-                             const std::string& hosts) {
+SharedDigests shared_digests(const DesiredResource& desired, const Type& type,
+                             const ScriptDigests& scripts, const Resource& resource,
+                             const std::vector<Instance>& instances, const std::string& hosts) {
   SharedDigests digests{sha256(hosts)};
-  for (const RoleType& role : desired.type->roles) {
-    digests.roles[role.name] =
-        role_inputs_digest(resource, *desired.type, instances, role.name, desired.outputs, scripts);
+  for (const RoleType& role : type.roles) {
+    const auto serving = instances_in_service(desired, role.name);
+    digests.roles[role.name] = role_inputs_digest(resource, type, serving ? *serving : instances,
+                                                  role.name, desired.outputs, scripts);
   }
   return digests;
 }
@@ -228,7 +230,10 @@ bool needs_cpu_metric(const Resource& resource, const RoleName& role) {
 ScriptInput script_input(const DesiredResource& desired, const Instance& instance,
                          const RoleName& role) {
   if (instance.seat.empty()) {
-    return script_input(*desired.resource, *desired.type, desired.instances, instance, role,
+    const ScriptSource source = desired.script_source(instance.name);
+    const std::vector<Instance>& all = desired.instances;
+    const auto serving = instances_in_service(desired, role);
+    return script_input(*source.resource, *source.type, serving ? *serving : all, instance, role,
                         desired.outputs);
   }
   const SeatScope scope = scope_of(desired, instance);
@@ -237,7 +242,8 @@ ScriptInput script_input(const DesiredResource& desired, const Instance& instanc
 }
 
 DesiredResource make_desired(std::shared_ptr<const Resource> resource,
-                             std::shared_ptr<const Type> type, std::map<RoleKey, Outputs> outputs) {
+                             std::shared_ptr<const Type> type, std::map<RoleKey, Outputs> outputs,
+                             const StoredTypes& previous_types) {
   DesiredResource desired;
   desired.resource = resource;
   desired.outputs = std::move(outputs);
@@ -246,28 +252,35 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   desired.type = type;
   desired.surplus = surplus_instances(*resource, *type, desired.instances);
   if (resource->ensure == Ensure::running) desired.warm = warm_instances(*resource);
-  const ScriptDigests scripts = script_digests(*type);
-  std::map<std::string, SharedDigests> by_seat;  // Outside a lab, the seat is empty.
+  if (resource->rollout.is_active())
+    desired.previous = previous_script_sources(desired, previous_types);
+  std::map<const Type*, ScriptDigests> scripts{{type.get(), script_digests(*type)}};
+  // By the source of the scripts and the seat. Outside a lab, the seat is empty.
+  std::map<std::pair<const Type*, std::string>, SharedDigests> groups;
   for (const Seat& seat : seats_of(*resource)) {
     const SeatScope scope = scope_of(desired, seat);
-    by_seat[seat.user] =
-        shared_digests(desired, scripts, scope.resource, scope.instances, scope.hosts());
+    groups[{type.get(), seat.user}] = shared_digests(
+        desired, *type, scripts[type.get()], scope.resource, scope.instances, scope.hosts());
   }
-  if (by_seat.empty()) {
-    desired.hosts_file = hosts_file_of(desired);
-    by_seat[""] =
-        shared_digests(desired, scripts, *resource, desired.instances, desired.hosts_file);
-  }
+  if (groups.empty()) desired.hosts_file = hosts_file_of(desired);
   std::vector<DesiredDigests>& digests = desired.wanted.edit();
   for (const Instance& instance : desired.instances) {
-    SharedDigests& shared = by_seat[instance.seat];
+    const ScriptSource source = desired.script_source(instance.name);
+    ScriptDigests& own_scripts = scripts[source.type.get()];
+    if (own_scripts.empty()) own_scripts = script_digests(*source.type);
+    SharedDigests& shared = groups[{source.type.get(), instance.seat}];
+    if (shared.hosts.empty() && instance.seat.empty()) {
+      shared = shared_digests(desired, *source.type, own_scripts, *source.resource,
+                              desired.instances, desired.hosts_file);
+    }
     DesiredDigests wanted;
     wanted.network_digest = configure_digest(*desired.type, instance, shared.hosts);
     for (const RoleName& role : instance.roles) {
       wanted.start_digests.push_back(input_digest(shared.roles[role], instance, role));
     }
-    wanted.checks_digest = checks_digest(*resource, *type, scripts, instance, wanted.start_digests);
-    wanted.join_digests = join_digests(*type, scripts, instance);
+    wanted.checks_digest =
+        checks_digest(*resource, *source.type, own_scripts, instance, wanted.start_digests);
+    wanted.join_digests = join_digests(*type, scripts[type.get()], instance);
     digests.push_back(std::move(wanted));
   }
   return desired;
@@ -292,12 +305,13 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
                                        const Incarnation& incarnation) {
   const Instance& instance = desired.instances[which];
   SetHealthChecks action{incarnation, {}, desired.wanted[which].checks_digest, {}};
+  const ScriptSource source = desired.script_source(instance.name);
   for (const RoleName& name : instance.roles) {
-    const RoleType* role = desired.type->role(name);
+    const RoleType* role = source.type->role(name);
     const bool cpu = needs_cpu_metric(*desired.resource, name);
     if (!role || (!role->check && !role->metrics && !cpu)) continue;
     const ScriptInput input = script_input(desired, instance, name);
-    const auto& scripts = desired.type->scripts;
+    const auto& scripts = source.type->scripts;
     if (const auto& check = role->check) {
       RoleCheck& made = action.checks.emplace_back(
           RoleCheck{name, {}, input, check->every, check->timeout, check->failures, !role->start});
@@ -319,18 +333,19 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
 
 RunScript make_run_script(const DesiredResource& desired, const Instance& instance,
                           const RoleName& role, ScriptKind kind, const Incarnation& incarnation) {
-  const RoleType& type = *desired.type->role(role);
+  const ScriptSource source = desired.script_source(instance.name);
+  const RoleType& type = *source.type->role(role);
   RunScript run;
   run.incarnation = incarnation;
   run.role = role;
   run.kind = kind;
   run.input = script_input(desired, instance, role);
   if (kind == ScriptKind::drain) {
-    run.text = desired.type->scripts.at(type.drain.value().script);
+    run.text = source.type->scripts.at(type.drain.value().script);
     run.timeout = type.drain->timeout;
   } else {
     const Program& program = kind == ScriptKind::start ? type.start.value() : type.stop.value();
-    run.text = desired.type->scripts.at(program.script);
+    run.text = source.type->scripts.at(program.script);
     run.timeout = program.timeout;
   }
   return run;

@@ -10,10 +10,12 @@
 namespace cierzo {
 
 // Expands the resource, and precomputes the digests that plan() compares with the hosts' reports.
+// Without the `previous_types` that its rollout names, all instances get the declared settings.
 // Precondition: the resource came from read_resource with this type.
 [[nodiscard]] DesiredResource make_desired(std::shared_ptr<const Resource> resource,
                                            std::shared_ptr<const Type> type,
-                                           std::map<RoleKey, Outputs> outputs = {});
+                                           std::map<RoleKey, Outputs> outputs = {},
+                                           const StoredTypes& previous_types = {});
 
 // These build the actions for one VM, which the incarnation identifies. `which` is an index into
 // `desired.instances`.

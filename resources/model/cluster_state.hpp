@@ -53,6 +53,12 @@ struct DesiredDigests {
   std::map<std::pair<RoleName, RoleName>, std::string> join_digests;
 };
 
+// A resource and a type from which an instance gets its scripts and their attributes.
+struct ScriptSource {
+  std::shared_ptr<const Resource> resource;
+  std::shared_ptr<const Type> type;
+};
+
 // A resource with its derived instances and digests. Only make_desired() makes one, so its members
 // agree.
 struct DesiredResource {
@@ -71,6 +77,12 @@ struct DesiredResource {
   std::vector<InstanceName> warm{};
   bool is_outline =
       false;  // It comes from make_quarantine_outline(), and so no VM can start from it.
+  SharedMap<InstanceName, ScriptSource> previous{};  // For the pending instances of a rollout.
+
+  [[nodiscard]] ScriptSource script_source(const InstanceName& name) const {
+    const auto found = previous.find(name);
+    return found == previous.end() ? ScriptSource{resource, type} : found->second;
+  }
 
   [[nodiscard]] std::vector<const Instance*> instances_and_surplus() const {
     std::vector<const Instance*> all;

@@ -16,6 +16,7 @@
 #include "resources/common/secret.hpp"
 #include "resources/model/cloud/overflow.hpp"
 #include "resources/model/network/interface.hpp"
+#include "resources/model/rollout.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/model/storage/backup_policy.hpp"
 #include "resources/model/storage/replication.hpp"
@@ -274,6 +275,7 @@ struct Resource : VmSettings {
   // The IDs of the retained disks that the resource had when it was last undeleted. They are older
   // than Slot::since, but still its own. Only the leader writes them.
   std::set<std::string> inherited_disks{};
+  Rollout rollout{};  // Only the leader writes it.
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

@@ -337,6 +337,19 @@ void add_identity_effects(const DesiredResource& before, const DesiredResource& 
   add("Removed VMs to bring back, with their disks if those are still retained", returning);
 }
 
+void add_rollout_effects(const DesiredResource& before, const DesiredResource& after,
+                         Difference& to) {
+  const Resource &old = *before.resource, &now = *after.resource;
+  if (now.rollout == old.rollout ||
+      (old.type_digest == now.type_digest && old.attributes == now.attributes))
+    return;
+  std::vector<std::string> names;
+  for (const Instance& instance : after.instances) {
+    if (now.rollout.is_pending(instance.name)) names.push_back(instance.name.value);
+  }
+  if (!names.empty()) to.effects.push_back("Services to update, one at a time: " + listed(names));
+}
+
 // True when the change turns rolling updates on, which restarts VMs that are already outdated.
 bool enables_rolling_update(const DesiredResource& before, const DesiredResource& after) {
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
@@ -542,6 +555,7 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   Difference made{before ? details_of(*before, after) : details_of_new(*after.resource), {}};
   if (before) add_effects(*before, after, cluster, made);
   if (before) add_identity_effects(*before, after, made);
+  if (before) add_rollout_effects(*before, after, made);
   add_standby_effects(before, after, made);
   const std::size_t effects_on_hosts = made.effects.size();
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);

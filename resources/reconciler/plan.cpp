@@ -36,6 +36,7 @@
 #include "resources/reconciler/steps/remediation.hpp"
 #include "resources/reconciler/steps/resume.hpp"
 #include "resources/reconciler/steps/rolling_update.hpp"
+#include "resources/reconciler/steps/rollout.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
@@ -63,6 +64,7 @@ struct Steps {
   Dependencies dependencies{ctx};
   Shutdown shutdown{ctx, dependencies};
   RollingUpdate update{ctx, images};
+  RolloutSteps rollout{ctx, dependencies};
   Evacuation evacuation{ctx, images, migrations, update, evacuating};
 };
 
@@ -203,6 +205,7 @@ constexpr Step step_table[] = {
     {When::answering, stateless<forget_failures>},
     {When::running_on_host, stateless<await_address>},
     {When::answering, stateless<run_leave>},
+    {When::answering, [](Steps& x, auto& s) { return x.rollout.withdraw(s); }},
     {When::answering, [](Steps& x, auto& s) { return start_roles(x.ctx, x.dependencies, s); }},
     {When::answering, [](Steps& x, auto& s) { return repair_roles(x.ctx, x.dependencies, s); }},
     {When::answering, stateless<run_join>},
@@ -221,6 +224,7 @@ constexpr Step step_table[] = {
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},
     {When::running_on_host, stateless<report_growth>},
+    {When::running, [](Steps& x, auto& s) { return x.rollout.report_pending(s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.report_pending_restart(s); }},
     {When::running, stateless<report_pending_join>},
     {When::running, [](Steps& x, auto& s) { return x.redundancy.report_pending_sync(s); }},
@@ -260,6 +264,7 @@ constexpr Step lost_disk_table[] = {
     {When::paused, stateless<resume_vm>},
     {When::answering, stateless<configure_network>},
     {When::answering, stateless<set_health_checks>},
+    {When::answering, [](Steps& x, auto& s) { return x.rollout.withdraw(s); }},
     {When::answering, [](Steps& x, auto& s) { return start_roles(x.ctx, x.dependencies, s); }},
     {When::always, stateless<report_vm_kept_for_its_disk>},
 };
@@ -300,6 +305,7 @@ void plan_resource(Steps& steps, std::size_t resource) {
     std::abort();
   }
   record_outputs(steps.ctx, resource);
+  steps.rollout.advance(resource);
   steps.ctx.reservations.begin_resource();
   std::vector<std::size_t> order = steps.dependencies.placement_order(desired);
   place_overflow_last(steps.ctx, resource, order);

@@ -126,6 +126,7 @@ struct Plan {
   CloudPlan cloud;
   std::map<InstanceName, RequestOutcome> requests;  // Those of ClusterState::requests that ended.
   std::map<ResourceName, Leases> new_leases{};  // Each replaces Resource::leases in the catalog.
+  std::map<ResourceName, Rollout> rollouts{};   // Each replaces Resource::rollout in the catalog.
   std::map<InstanceName, StandbyStatus> standbys{};  // Of the instances that are to have one.
   // Release records to store or delete. They precede actions as `disk_records` do.
   // (rule 35: release from self-fencing)

@@ -16,6 +16,7 @@
 #include "resources/desired/expand.hpp"
 #include "resources/desired/host_access.hpp"
 #include "resources/desired/interfaces.hpp"
+#include "resources/desired/rollout.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/desired/stateful_defaults.hpp"
@@ -416,6 +417,20 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
   }
 }
 
+// Expands the resource with the rollout of its change. `before` is the stored resource, or null.
+DesiredResource expand_with_rollout(Resource resource, const std::shared_ptr<const Type>& type,
+                                    const DesiredResource* before, const Desired& stored) {
+  DesiredResource after = make_desired(std::make_shared<const Resource>(resource), type,
+                                       before ? before->outputs : std::map<RoleKey, Outputs>{});
+  if (!before) return after;
+  StoredTypes types{{before->resource->type_digest, before->type}};
+  for (const PreviousSettings& settings : before->resource->rollout.previous)
+    types.emplace(settings.type_digest, stored.type(settings.type_digest));
+  resource.rollout = begin_rollout(*before, after, types);
+  if (!resource.rollout.is_active()) return after;
+  return make_desired(std::make_shared<const Resource>(resource), type, before->outputs, types);
+}
+
 // Describes the change to one resource. `before` is the stored resource, or null.
 api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after,
                          const ClusterState& cluster) {
@@ -619,6 +634,7 @@ Declared declared(const Declarations& request, const Desired& desired,
       continue;
     }
     merged.purge = false;
+    merged.rollout = {};
     if (!request.undeletes) merged.inherited_disks.clear();
     if (stored && stored->ensure != Ensure::absent)
       merged.inherited_disks = stored->inherited_disks;
@@ -650,8 +666,7 @@ Declared declared(const Declarations& request, const Desired& desired,
       }
     }
     const std::vector<RoleDisk> disks = choose_disks(merged, *type, was, cluster);
-    made.resources.push_back(make_desired(std::make_shared<const Resource>(merged), type,
-                                          was ? was->outputs : std::map<RoleKey, Outputs>{}));
+    made.resources.push_back(expand_with_rollout(merged, type, was, desired));
     made.changes.push_back(change_of(was, made.resources.back(), cluster));
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), stored, made.errors);

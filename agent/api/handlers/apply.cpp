@@ -729,6 +729,7 @@ ApiResponse complete_export(CatalogExport view, const Desired& stored,
     Resource resource = *desired.resource;
     resource.leaving.clear();
     resource.removed.clear();
+    resource.rollout = {};
     all.types[resource.type_digest] = desired.type->files;
     all.resources.push_back(std::move(resource));
     if (const auto* text = find_value(catalog.entries, manifest_key(name)))

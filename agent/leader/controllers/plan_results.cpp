@@ -114,6 +114,7 @@ class PlanResultsController final : public Controller {
     if (!catalog_.is_writing()) write(breaker_changes(plan));
     if (!catalog_.is_writing()) write(output_changes(plan));
     if (!catalog_.is_writing()) write(lease_changes(cluster, plan));
+    if (!catalog_.is_writing()) write(rollout_changes(cluster, plan));
     if (!catalog_.is_writing() && plan.move_over) write({{move_key, std::nullopt}});
   }
 
@@ -140,6 +141,8 @@ class PlanResultsController final : public Controller {
     std::set<std::string> used = desired_.types_of_history();
     for (const DesiredResource& desired : cluster.desired) {
       used.insert(desired.resource->type_digest);
+      for (const PreviousSettings& settings : desired.resource->rollout.previous)
+        used.insert(settings.type_digest);
     }
     for (const std::string& digest : stored_types_) {
       if (!used.contains(digest)) changes.push_back({type_key(digest), std::nullopt});
@@ -163,6 +166,18 @@ class PlanResultsController final : public Controller {
     for (const auto& [name, leases] : plan.new_leases) {
       Resource resource = *cluster.find_desired(name)->resource;
       resource.leases = leases;
+      changes.push_back({resource_key(name), encode_record(resource)});
+    }
+    return changes;
+  }
+
+  [[nodiscard]] Changes rollout_changes(const ClusterState& cluster, const Plan& plan) const {
+    Changes changes;
+    for (const auto& [name, rollout] : plan.rollouts) {
+      Resource resource = *cluster.find_desired(name)->resource;
+      const DesiredResource* stored = desired_.find(name);
+      if (!stored || *stored->resource != resource) continue;  // It has changed since the plan.
+      resource.rollout = rollout;
       changes.push_back({resource_key(name), encode_record(resource)});
     }
     return changes;

@@ -106,8 +106,8 @@ Decision Dependencies::await_boot_dependencies(const Subject& s) {
   return Decision::pass();
 }
 
-// A stopped instance, one that drains to return from a cloud, and a stalled one of an
-// `allow_partial` role, are not awaited as long as another one is ready.
+// A stopped instance, one that drains to return from a cloud, one that has the turn in a rollout,
+// and a stalled one of an `allow_partial` role, are not awaited as long as another one is ready.
 std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, const RoleName& role,
                                                          const std::string& seat, bool is_urgent) {
   const auto [found, added] = not_ready_.try_emplace({role, seat, is_urgent});
@@ -123,6 +123,7 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, c
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;
     } else if (s.ensure == Ensure::running && !ctx_.cluster.cloud.returning.contains(s.name) &&
+               desired.resource->rollout.current != s.name &&
                (!desired.type->role(role)->allow_partial ||
                 (!is_urgent && !is_stalled(ctx_, s, role)))) {
       return first = which;

@@ -14,20 +14,6 @@
 namespace cierzo::reconciler {
 namespace {
 
-constexpr const char* rollback_advice = ". If it does not recover, run: agentctl rollback ";
-
-std::string update_reason(const Context& ctx, const Subject& s) {
-  if (ctx.cluster.cloud.returning.contains(s.name)) return {};  // Its return is canceled first.
-  return restart_reason(ctx.cluster, s.desired, s.instance, *s.vm);
-}
-
-// True when the VM certainly does not serve.
-bool is_broken(const Observed& vm) {
-  return std::ranges::any_of(vm.roles, [](const auto& role) {
-    return role.second.health == Health::failing || role.second.start.count > 0;
-  });
-}
-
 // True when the other members already know the VM by an address that it gets with its restart.
 bool changes_network(const Context& ctx, const Subject& s) {
   const HostView* host = ctx.index.host(s.vm->host);
@@ -97,8 +83,26 @@ bool is_seat_of_lost_host(const Subject& s) {
          s.copies.tried.empty();
 }
 
-// Returns why the update waits for this instance; empty when it does not. It requeues for the time
-// at which the instance has been healthy for long enough.
+}  // namespace
+
+std::string update_reason(const Context& ctx, const Subject& s) {
+  if (ctx.cluster.cloud.returning.contains(s.name)) return {};  // Its return is canceled first.
+  return restart_reason(ctx.cluster, s.desired, s.instance, *s.vm);
+}
+
+bool is_broken(const Observed& vm) {
+  return std::ranges::any_of(vm.roles, [](const auto& role) {
+    return role.second.health == Health::failing || role.second.start.count > 0;
+  });
+}
+
+std::string describe_awaited(const Subject& s, const std::string& why) {
+  const std::string text = s.name.value + " (" + why + ")";
+  if (!s.vm || !is_broken(*s.vm)) return text;
+  return text + ". If it does not recover, run: agentctl rollback " +
+         s.desired.resource->name.value;
+}
+
 std::string await_health(Context& ctx, const Subject& s) {
   const InFlight* command = ctx.index.in_flight(s.name);
   if (!s.vm) {
@@ -142,8 +146,6 @@ std::string await_health(Context& ctx, const Subject& s) {
   return "healthy for less than " + format_duration(healthy_before_next);
 }
 
-}  // namespace
-
 // The other instances do not wait for such a VM.
 std::string restart_obstacle(Context& ctx, const Subject& s) {
   if (s.copies.launch || needs_cloud(*s.desired.resource, s.instance)) return {};
@@ -157,7 +159,8 @@ std::string restart_obstacle(Context& ctx, const Subject& s) {
 const RollingUpdate::Turn& RollingUpdate::choose_next_restart(std::size_t resource) {
   if (turn_) return *turn_;
   Turn& turn = turn_.emplace(Turn{});
-  std::optional<std::size_t> first, broken, readdressed;
+  std::optional<std::size_t> first, broken, readdressed, rolled;
+  const Rollout& rollout = ctx_.cluster.desired[resource].resource->rollout;
   bool one_is_down = false;
   for (std::size_t which = 0; which < ctx_.cluster.desired[resource].instances.size(); ++which) {
     const Subject s = ctx_.subject(resource, which);
@@ -167,10 +170,7 @@ const RollingUpdate::Turn& RollingUpdate::choose_next_restart(std::size_t resour
       const std::string why = turn.waits_for.empty() || is_down ? await_health(ctx_, s) : "";
       if (why.empty()) continue;
       one_is_down |= is_down;
-      if (!turn.waits_for.empty()) continue;
-      turn.waits_for = s.name.value + " (" + why + ")";
-      if (s.vm && is_broken(*s.vm))
-        turn.waits_for += rollback_advice + s.desired.resource->name.value;
+      if (turn.waits_for.empty()) turn.waits_for = describe_awaited(s, why);
       continue;
     }
     if (is_taken_down(*s.vm) || ctx_.index.in_flight<StopVm>(s.name)) {
@@ -187,14 +187,18 @@ const RollingUpdate::Turn& RollingUpdate::choose_next_restart(std::size_t resour
       if (turn.waits_for.empty())
         turn.waits_for = "the removal of the older disk of " + s.name.value;
     } else if (restart_obstacle(ctx_, s).empty()) {
+      if (!readdressed && changes_network(ctx_, s)) readdressed = which;
+      if (rollout.is_pending(s.name)) continue;
+      if (rollout.current == s.name) rolled = which;
       if (!first) first = which;
       if (!broken && is_broken(*s.vm)) broken = which;
-      if (!readdressed && changes_network(ctx_, s)) readdressed = which;
     }
   }
   if (turn.waits_for.empty() && ctx_.mass_failure.on)
     turn.waits_for = "the end of mass-failure protection";
   if (turn.waits_for.empty()) turn.whose = broken ? broken : first;
+  // The rollout has awaited the others' health. Since then, they may be waiting for this VM.
+  if (rolled && !one_is_down && !ctx_.mass_failure.on) turn.whose = rolled;
   // The roles that depend on such a VM cannot become healthy before its restart.
   if (readdressed && !one_is_down && !ctx_.mass_failure.on && !turn.whose) turn.whose = readdressed;
   return turn;

@@ -2,8 +2,8 @@
 // all others have been healthy for a while, so a VM that stays unhealthy stops the update and the
 // rest keep serving. No state is stored: a VM that is drained or whose roles are stopped has begun.
 //
-// Each VM is taken down (stop.hpp), keeps its disk, and is started like any other (start.hpp). The
-// roles that read its address are not restarted, because it returns with the same address.
+// Each VM is taken down (stop.hpp), keeps its disk, and is started like any other (start.hpp). If
+// the resource has a rollout (rollout.hpp), a VM also waits for its turn in that.
 #pragma once
 #include <optional>
 #include <string>
@@ -12,6 +12,18 @@
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 namespace cierzo::reconciler {
+
+// Returns why the instance's VM is to be restarted; empty when it is not. The VM must exist.
+[[nodiscard]] std::string update_reason(const Context& ctx, const Subject& s);
+
+// True when the VM certainly does not serve.
+[[nodiscard]] bool is_broken(const Observed& vm);
+
+// Returns why an update waits for this instance; empty when it does not. It requeues for the time
+// at which the instance has been healthy for long enough.
+[[nodiscard]] std::string await_health(Context& ctx, const Subject& s);
+// Returns "NAME (WHY)", with the advice to roll back if the instance's VM is broken.
+[[nodiscard]] std::string describe_awaited(const Subject& s, const std::string& why);
 
 // Returns why the host of the instance's VM could not start it again; empty when it could.
 [[nodiscard]] std::string restart_obstacle(Context& ctx, const Subject& s);
