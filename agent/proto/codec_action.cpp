@@ -233,6 +233,8 @@ void describe(Table<RunScript>& table) {
   table.add("input", &RunScript::input, required);
   table.add("timeout", &RunScript::timeout, duration);
   table.add("member", &RunScript::member);
+  table.add("replaces_service", &RunScript::replaces_service);
+  table.add("stop_text", &RunScript::stop_text, payload);
   table.require("a member is missing or unexpected", [](const RunScript& it) {
     return (it.member != Member{}) == (it.kind == ScriptKind::join || it.kind == ScriptKind::leave);
   });

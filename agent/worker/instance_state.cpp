@@ -47,6 +47,8 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
   const auto note = [&](Failure& failure) {
     failure = outcome.ok() ? Failure{} : Failure{failure.count + 1, now, outcome.text};
   };
+  // The checks change with the inputs of `start`. A correction must not wait for the old backoff.
+  if (std::holds_alternative<SetHealthChecks>(action.work)) scripts.clear();
   if (const auto* start_vm = std::get_if<StartVm>(&action.work)) {
     // An unreachable hypervisor does not count against the instance or its disk.
     if (outcome.kind == FailureKind::unreachable) return;

@@ -473,7 +473,7 @@ void GuestMonitor::note_guest_configured(const std::string& network_digest) {
 void GuestMonitor::note_role_started(const RoleName& role, const std::string& digest, bool ok) {
   checks_.note_service_start(role, is_role_failing(role), executor_.now());
   knowledge_.drained.erase(role);
-  if (!ok) return;
+  if (!ok) return refresh_outputs();  // The probe also shows whether the former start still counts.
   knowledge_.stopped.erase(role);
   knowledge_.configured[role] = digest;
   send_host_checks();

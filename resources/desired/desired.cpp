@@ -348,6 +348,9 @@ RunScript make_run_script(const DesiredResource& desired, const Instance& instan
     run.text = source.type->scripts.at(program.script);
     run.timeout = program.timeout;
   }
+  run.replaces_service =
+      kind == ScriptKind::start && desired.type->roles_in_manifest && !desired.type->has_seats;
+  if (run.replaces_service && type.stop) run.stop_text = source.type->scripts.at(type.stop->script);
   return run;
 }
 
@@ -366,7 +369,10 @@ RunScript make_member_hook(const DesiredResource& desired, const Instance& targe
   for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {
     const auto& program = kind == ScriptKind::join ? edge.join : edge.leave;
     if (edge.on != on || !program) continue;
-    run.text = desired.type->scripts.at(program->script);
+    // A changed `join` runs only once, so it cannot wait for the turn of `target` in a rollout.
+    const auto type =
+        kind == ScriptKind::join ? desired.type : desired.script_source(target.name).type;
+    run.text = type->scripts.at(program->script);
     run.timeout = program->timeout;
   }
   return run;

@@ -11,17 +11,18 @@ namespace {
 constexpr const char* no_script = "/none";  // No file of a type has this name.
 
 // The planner goes by the roles of the declared type, so the result has the same kinds of scripts.
-// A `start` or a health check that is new does nothing yet.
-Type with_previous_scripts(Type type, const Type& previous) {
+// A `start` or a health check that is new does nothing yet, unless the guest may have no shell.
+Type with_previous_scripts(Type type, const Type& previous, const Resource& resource) {
   type.attributes = previous.attributes;
   for (const auto& [name, text] : previous.scripts) type.scripts[name] = text;
   type.scripts[no_script] = "true\n";
   for (RoleType& role : type.roles) {
     const RoleType* was = previous.role(role.name);
+    if (!was) was = previous.role(resource.role(role.name).renamed_from);
     if (!was) continue;
     if (role.start) role.start = was->start.value_or(Program{no_script});
     if (role.stop && was->stop) role.stop = was->stop;
-    if (role.check && (was->check || !role.has_host_check()))
+    if (role.check && (was->check || role.start || !role.has_host_check()))
       role.check = was->check.value_or(Check{no_script});
   }
   return type;
@@ -45,7 +46,8 @@ ScriptSource make_script_source(const DesiredResource& desired, const PreviousSe
       resource.attributes[name] = text;
   }
   return {std::make_shared<const Resource>(std::move(resource)),
-          std::make_shared<const Type>(with_previous_scripts(*desired.type, previous))};
+          std::make_shared<const Type>(
+              with_previous_scripts(*desired.type, previous, *desired.resource))};
 }
 
 // Returns the roles whose `start` or health check would run differently with `source`.
@@ -57,6 +59,7 @@ std::set<RoleName> find_changed_roles(const DesiredResource& desired, const Scri
     if (!role.start && !role.check) continue;
     const auto& old_check = source.type->role(role.name)->check;
     const bool has_other_check = role.check && (role.check->from_host != old_check->from_host ||
+                                                role.check->timeout != old_check->timeout ||
                                                 value_or(new_scripts, role.check->script) !=
                                                     value_or(old_scripts, old_check->script));
     if (has_other_check ||
@@ -129,14 +132,14 @@ Rollout continue_rollout(const DesiredResource& before, const DesiredResource& a
 Rollout begin_rollout(const DesiredResource& before, const DesiredResource& after,
                       const StoredTypes& types) {
   // The seats of a lab serve different users, so no seat can stand in for another one.
-  if (before.resource->ensure != Ensure::running || after.resource->ensure != Ensure::running ||
-      after.type->has_seats)
-    return {};
+  if (after.type->has_seats || before.resource->ensure == Ensure::absent) return {};
   const std::set<InstanceName> restarted = find_restarted(before, after);
   const std::vector<PreviousSettings> in_use = settings_in_use(before);
   if (restarted.empty() &&
       find_changed_roles(after, make_script_source(after, in_use.back(), *before.type)).empty())
     return continue_rollout(before, after);
+  if (before.resource->ensure != Ensure::running || after.resource->ensure != Ensure::running)
+    return {};
   Rollout rollout{.current = before.resource->rollout.current};
   // Restarts alone need no stored state (rolling_update.hpp), unless a balancer must know of them.
   bool is_needed = rollout.is_active();

@@ -147,10 +147,10 @@ struct Around {
 
 // Moves a start script, with its parent `timeout`, into a systemd scope of its own. Otherwise its
 // daemons would die whenever the guest agent restarts, for example in a package upgrade. If no
-// scope can be created, the script still runs.
+// scope can be created, the script still runs. No role's name has a dot, so a dot ends that name.
 constexpr std::string_view scope_part = R"sh(if [ -d /run/systemd/system ]; then
   read -r up rest </proc/uptime
-  scope=cierzo-${fact##*/}-$$-${up%.*}.scope
+  scope=cierzo-${fact##*/}.$$-${up%.*}.scope
   tries=0
   is_in_scope() {
     while read -r line; do [ "${line##*/}" != "$scope" ] || return 0; done </proc/$$/cgroup
@@ -166,10 +166,53 @@ constexpr std::string_view scope_part = R"sh(if [ -d /run/systemd/system ]; then
 fi
 )sh";
 
-// A start clears the stopped or drained state, even if it fails. Its outputs count only after
-// success. Only root can read them, because they may be secrets.
+// Ends the service of a `start` with another text: first with the `stop` that came with that text,
+// then by signaling the processes that are left in its control groups. Those get 60 s to save their
+// data. The first part of $inputs is the digest of the text.
+constexpr std::string_view replace_part = R"sh(service=${lock%.lock}.service
+group=/run/cierzo/cgroup/cierzo-${fact##*/}
+find_leftovers() {
+  pids=$(cat "$group/cgroup.procs" \
+    /sys/fs/cgroup/system.slice/"${group##*/}".*.scope/cgroup.procs \
+    /sys/fs/cgroup/systemd/system.slice/"${group##*/}".*.scope/cgroup.procs 2>/dev/null)
+  [ -n "$pids" ]
+}
+if [ -f "$service" ] && read -r when digest tries <"$service" && [ "$when" = "$cierzo_boot" ] &&
+  [ "$digest" != "${inputs%%.*}" ]; then
+  echo "stopping the service of the previous start script"
+  : >"$fact"
+  previous_stop=$(cat "$service.stop")
+  echo : >"$service.stop"  # If it hangs until the timeout, the next attempt does without it.
+  (eval "${previous_stop:-$stop_text}")
+  tries=${tries:-0}  # The count outlasts a timeout of this script.
+  while find_leftovers; do
+    [ $tries != 0 ] || kill $pids 2>/dev/null
+    [ $tries -lt 120 ] || kill -KILL $pids 2>/dev/null
+    tries=$((tries + 1))
+    echo "$when $digest $tries" >"$service"
+    sleep 0.5
+  done
+fi
+umask 077
+printf %s "$stop_text" >"$service.stop" && echo "$cierzo_boot ${inputs%%.*}" >"$service" || exit 1
+umask 022
+[ -d /run/systemd/system ] || {
+  [ -e "${group%/*}/cgroup.procs" ] || { mkdir -p "${group%/*}" && mount -t cgroup2 none "${group%/*}"; }
+  [ -e "${group%/*}/cgroup.procs" ] && mkdir -p "$group" && echo $$ >"$group/cgroup.procs"
+} 2>/dev/null
+)sh";
+
+// A start clears the stopped or drained state, even if it fails. A failed start with other inputs
+// may have done a part of its work, so the former inputs no longer count as applied. Its outputs
+// count only after success. Only root can read them, because they may be secrets.
 constexpr Around around_start{
-    R"sh([ -f "$fact" ] && read -r kind rest <"$fact" && [ "$kind" != start ] && : >"$fact"
+    R"sh(if [ -f "$fact" ] && read -r kind when digest <"$fact"; then
+  if [ "$kind" != start ]; then
+    : >"$fact"
+  elif [ "$digest" != "$inputs" ]; then
+    echo "start $when unfinished" >"$fact"
+  fi
+fi
 [ -d /run/cierzo/outputs ] || mkdir -p -m 700 /run/cierzo/outputs || exit 1
 (umask 077; : >"$outputs_file.new") || exit 1
 export CIERZO_OUTPUTS="$outputs_file.new"
@@ -379,6 +422,11 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
     const std::string record = run.member.name.value + "." + run.member.role.value;
     text += "role=" + shell_quote(run.role.value) + " name=" + shell_quote(record) +
             " member=" + shell_quote(format_member(run.member)) + "\n";
+  }
+  if (run.replaces_service) {
+    const std::string file = shell_quote("/run/cierzo/" + run.role.value + ".stop");
+    text += "stop_text=" + shell_quote(run.stop_text.empty() ? "" : run_text(run.stop_text, file));
+    text.append("\n").append(replace_part);
   }
   if (run.kind == ScriptKind::start) text.append(scope_part).append(allow_held_services_snippet());
   text += around(run.kind).before;

@@ -146,6 +146,10 @@ struct RunScript {
   Duration timeout{};
   Member member{};       // The instance that joins or leaves.
   bool repairs = false;  // It restarts an unhealthy role. It is not sent to the host.
+  // Set for a `start` that cannot be expected to reconfigure a running service. When the text of
+  // such a `start` changes, the guest first ends the service that the previous text has started.
+  bool replaces_service = false;
+  std::string stop_text{};  // With `replaces_service`: the role's `stop`, or empty.
 };
 
 // A health check or metrics script that the host runs periodically. SetHealthChecks replaces all of

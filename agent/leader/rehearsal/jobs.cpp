@@ -138,7 +138,10 @@ class Rehearsals final : public JobKind {
       (*task.mutable_partners())[static_cast<std::uint32_t>(i)] = job.parts(i);
     if (part == 0) *task.mutable_rehearsal() = job.rehearsal();
     const DesiredResource* stored = find_declared(round.cluster(), job.resource());
-    if (stored && !task.part().source().empty()) *task.mutable_source() = to_declaration(*stored);
+    // The first task starts the running services before it changes them.
+    if (stored &&
+        (part == 0 ? stored->resource->ensure == Ensure::running : !task.part().source().empty()))
+      *task.mutable_source() = to_declaration(*stored);
     return task;
   }
 

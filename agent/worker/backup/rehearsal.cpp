@@ -147,6 +147,8 @@ void boot_rehearsed_vms(RunningTask& running, const HostDrivers& drivers, std::s
     booted.insert(vm.name);
   }
   const FinalCheck last{task.rehearsal().check(), {task.rehearsal().check_instance()}};
+  if (task.has_source())
+    start_previous_services(read_desired(task.source()), desired, *sandbox, running.control);
   if (run_test_vms(desired, booted, *sandbox, running.control, output, last) == 0)
     running.control.warn(
         "no role has a health check, so only the boot and the start were rehearsed");

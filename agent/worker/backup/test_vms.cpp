@@ -256,4 +256,27 @@ int run_test_vms(const DesiredResource& desired, const std::set<InstanceName>& b
   return Verifier(desired, booted, sandbox, control, output).run(last);
 }
 
+void start_previous_services(const DesiredResource& previous, const DesiredResource& changed,
+                             Sandbox& sandbox, TaskControl& control) {
+  std::set<InstanceName> alike;
+  bool has_transition = false;
+  for (std::size_t which = 0; which < previous.instances.size(); ++which) {
+    const Instance& was = previous.instances[which];
+    const auto now = std::ranges::find(changed.instances, was.name, &Instance::name);
+    // A VM that is restarted never runs both versions.
+    if (now == changed.instances.end() || needs_restart(was.spec, now->spec) ||
+        was.address != now->address)
+      continue;
+    alike.insert(was.name);
+    const DesiredDigests& wanted =
+        changed.wanted[static_cast<std::size_t>(now - changed.instances.begin())];
+    has_transition = has_transition || previous.wanted[which].start_digests != wanted.start_digests;
+  }
+  if (!has_transition) return;
+  std::string output;
+  const Outcome outcome = guarded([&] { run_test_vms(previous, alike, sandbox, control, output); });
+  control.check();
+  if (!outcome.ok()) control.warn("with the settings from before the change, " + outcome.text);
+}
+
 }  // namespace cierzo

@@ -22,4 +22,10 @@ int run_test_vms(const DesiredResource& desired, const std::set<InstanceName>& b
                  Sandbox& sandbox, TaskControl& control, std::string& output,
                  const FinalCheck& last = {});
 
+// Starts the services of `previous` in the test VMs of `changed`, if production would run a changed
+// script beside them. run_test_vms() then makes the same transition. A failure is only a warning,
+// because the change may be its repair.
+void start_previous_services(const DesiredResource& previous, const DesiredResource& changed,
+                             Sandbox& sandbox, TaskControl& control);
+
 }  // namespace cierzo

@@ -74,12 +74,17 @@ bool has_starting_instance(const Context& ctx, std::size_t resource) {
 Decision Dependencies::await_dependencies(const Subject& s, const RoleType& role) {
   // A VM that has failed over must not wait for the boot of one that was lost with the same host.
   const auto is_lost = [](const HostView& host) { return host.state == HostState::lost; };
-  const bool is_urgent = s.vm && role_of(*s.vm, role.name).configured_digest.empty() &&
-                         (s.instance.standby || ctx_.cluster.find_drill(s.name) ||
-                          std::ranges::any_of(ctx_.cluster.hosts, is_lost));
+  const bool has_booted = s.vm && role_of(*s.vm, role.name).configured_digest.empty();
+  const bool is_urgent = has_booted && (s.instance.standby || ctx_.cluster.find_drill(s.name) ||
+                                        std::ranges::any_of(ctx_.cluster.hosts, is_lost));
   for (const RoleName& before : role.after) {
     const auto which = first_not_ready(s.resource, before, s.instance.seat, is_urgent);
     if (!which) continue;
+    // A dependency that has refused a change but still serves must not keep a repaired VM down.
+    if (const Observed* vm = ctx_.subject(s.resource, *which).vm; vm && has_booted) {
+      const RoleObserved& seen = role_of(*vm, before);
+      if (seen.start.count >= failures_before_failed && seen.health == Health::passing) continue;
+    }
     return ctx_.wait(
         s.name, ReasonCode::waiting_for_dependency,
         "waiting for " + before.value + " (" + s.desired.instances[*which].name.value + ")");

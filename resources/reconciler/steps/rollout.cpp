@@ -18,11 +18,18 @@ bool awaits_restart(const Context& ctx, const Subject& s) {
   return s.vm && !update_reason(ctx, s).empty();
 }
 
+// A `start` that has failed may have left the old service running.
+bool is_out_of_service(const Observed& vm) {
+  return is_broken(vm) && std::ranges::none_of(vm.roles, [](const auto& role) {
+           return role.second.health == Health::passing;
+         });
+}
+
 // True when the previous settings are of no use to anybody. A silent guest may well serve.
 // (rule 18: unknown is not down)
 bool has_nothing_to_lose(const Context& ctx, const Subject& s) {
   if (!s.vm) return s.copies.unknown.empty();
-  if (is_broken(*s.vm)) return true;
+  if (is_out_of_service(*s.vm)) return true;
   if (!s.vm->takes_commands())
     return awaits_restart(ctx, s) && needs_guest_commands(s.desired, s.instance);
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
@@ -36,6 +43,12 @@ std::string await_proof(Context& ctx, const Subject& s) {
   if (!is_pending(s) && awaits_restart(ctx, s)) return "not restarted yet";
   if (s.vm && s.vm->is_up() && s.vm->checks_digest != s.wanted.checks_digest) return "configuring";
   return await_health(ctx, s);
+}
+
+bool has_failed(const Context& ctx, const Subject& s) {
+  if (s.vm) return is_broken(*s.vm) || is_stalled(ctx, s, s.instance.roles.front());
+  return std::ranges::any_of(s.copies.tried,
+                             [](const Observed* seen) { return seen->start.count > 0; });
 }
 
 bool depends_on(const Subject& dependent, const Subject& dependency) {
@@ -100,7 +113,7 @@ Rollout RolloutSteps::next_state(Rollout rollout, const std::vector<Subject>& ru
   waits_for_ = current ? current->name.value : "its turn";
   if (!std::exchange(rollout.has_begun, true)) return rollout;
   if (current && is_pending(*current)) {  // Otherwise withdraw() does this.
-    if (!current->vm || !current->vm->takes_commands() || is_broken(*current->vm) ||
+    if (!current->vm || !current->vm->takes_commands() || is_out_of_service(*current->vm) ||
         current->vm->configure.count > 0)
       rollout.update(current->name);
     return rollout;
@@ -114,10 +127,11 @@ Rollout RolloutSteps::next_state(Rollout rollout, const std::vector<Subject>& ru
     if (!why.empty() && !ends_early &&
         !(next && rollout.has_failed && depends_on(*current, *next))) {
       waits_for_ = describe_awaited(*current, why);
-      rollout.has_failed = rollout.has_failed || (current->vm && is_broken(*current->vm));
+      rollout.has_failed = rollout.has_failed || has_failed(ctx_, *current);
       return rollout;
     }
-  } else if (rollout.has_failed && !running.empty()) {
+  } else if (rollout.has_failed) {
+    if (running.empty()) return rollout;  // A stop and a start must not spread the change either.
     waits_for_ = rollout.current.value +
                  ", which had failed and no longer runs. Run: agentctl rollback " +
                  running.front().desired.resource->name.value;
@@ -166,8 +180,10 @@ Decision RolloutSteps::withdraw(const Subject& s) {
 }
 
 Decision RolloutSteps::report_pending(const Subject& s) {
+  const bool has_turn = s.desired.resource->rollout.current == s.name && !awaits_restart(ctx_, s);
   // RollingUpdate::report_pending_restart() explains an obstacle.
-  if (!is_pending(s) || (awaits_restart(ctx_, s) && !restart_obstacle(ctx_, s).empty()))
+  if (!(is_pending(s) || has_turn) ||
+      (awaits_restart(ctx_, s) && !restart_obstacle(ctx_, s).empty()))
     return Decision::pass();
   return ctx_.wait(s.name, ReasonCode::rolling_update,
                    "rolling update is waiting for " + waits_for_);

@@ -23,7 +23,7 @@ class RolloutSteps {
   void advance(std::size_t resource);
   // Takes the instance whose turn it is out of service, and then gives it the new settings.
   Decision withdraw(const Subject& s);
-  // Reports what an instance with the previous settings waits for.
+  // Reports what the rollout waits for, at each instance that it has not finished.
   Decision report_pending(const Subject& s);
 
  private:

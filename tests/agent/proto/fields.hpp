@@ -49,8 +49,9 @@ auto all(T& x) {
     return std::tie(x.instance, x.incarnation, x.new_disk, x.existing_disk, x.replica,
                     x.unsaved_variables, x.standby, x.last_rewind);
   } else if constexpr (std::is_same_v<Plain, RunScript>) {  // `repairs` is not sent.
-    static_assert(n == 8);
-    return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
+    static_assert(n == 10);
+    return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member,
+                    x.replaces_service, x.stop_text);
   } else if constexpr (std::is_same_v<Plain, JobMessage>) {  // Its flags are not sent.
     static_assert(n == 3);
     return std::tie(x.bytes);

@@ -143,9 +143,12 @@ TEST_P(Sandbox, a_failed_start_is_not_recorded) {
   EXPECT_EQ(run(role_script(start("true", "d1"))), 0);
   EXPECT_EQ(run(role_script(start("set -e; false; echo 'went on'", "d2"))), 1);
   EXPECT_EQ(printed_, "") << "set -e must work";
-  EXPECT_EQ(probe().configured[{"server"}], "d1") << "the last successful start";
+  EXPECT_EQ(probe().configured[{"server"}], "unfinished") << "a rollback must run d1 again";
   EXPECT_NE(run(role_script(start("if; then", "d3"))), 0) << "a syntax error";
-  EXPECT_EQ(probe().configured[{"server"}], "d1");
+  EXPECT_EQ(probe().configured[{"server"}], "unfinished");
+  EXPECT_EQ(run(role_script(start("true", "d1"))), 0);
+  EXPECT_EQ(run(role_script(start("false", "d1"))), 1);
+  EXPECT_EQ(probe().configured[{"server"}], "d1") << "a failed repair changes no inputs";
 }
 
 TEST_P(Sandbox, a_drain_keeps_its_first_start_time_and_a_start_ends_it) {
