@@ -1,8 +1,10 @@
 # A Slurm cluster that borrows up to 8 OpenStack servers when the hosts are full. See docs/guides/openstack.md, and first run:
 #   agentctl cloud add uni --provider openstack --credentials clouds.yaml --network lab
+# You must supply the cloud's image, with slurmd, slurm-client, munge and nfs-common.
 slurm:
   batch:
     ensure: running
+    home: 20G
     head: {ip: 10.77.3.10, image: slurm.qcow2}
     compute:
       ips: 10.77.3.11-10.77.3.30

@@ -28,7 +28,7 @@ SLURM = f"""\
 slurm:
   queue:
     ensure: running
-    vm_mem: 192 MiB
+    vm_mem: 256 MiB
     head: {{ip: 10.77.3.10, image: slurm.qcow2, disk: local}}
     compute:
       ips: 10.77.3.11-10.77.3.12
@@ -40,7 +40,7 @@ slurm:
 @pytest.fixture(scope="module", name="cluster")
 def small_host():
     """One host with the memory for two Slurm VMs."""
-    with Cluster(hosts=1, memory="512 MiB") as created:
+    with Cluster(hosts=1, memory="576 MiB") as created:
         yield created
 
 

@@ -31,8 +31,10 @@ SGE = """\
 sge:
   queue:
     ensure: running
-    vm_mem: 192 MiB
+    vm_mem: 256 MiB
     pool: [node3]
+    home: 64M
+    users: {alice: []}
     head: {ip: 10.77.3.10, image: sge.qcow2, disk: local}
     compute:
       ips: 10.77.3.11-10.77.3.12
@@ -56,7 +58,7 @@ CLOUD_SERVER = "10.77.1.12"
 @pytest.fixture(scope="module", name="cluster")
 def small_hosts():
     """Three hosts with the memory for three web VMs or two Grid Engine VMs each."""
-    with Cluster(memory="512 MiB") as created:
+    with Cluster(memory="576 MiB") as created:
         yield created
 
 
@@ -228,13 +230,13 @@ def test_grid_engine_runs_a_job_on_a_local_and_on_a_cloud_node(cluster, ec2, mea
     rows = samples.instances(cluster, "queue")
     assert [rows[f"queue-compute-{number}"]["host"] for number in (1, 2)] == ["node3", "cloud:aws"]
     client = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/lib/gridengine:$PATH"
-    shell(cluster, "queue-head-1", "printf '#!/bin/sh\\nhostname >/tmp/done\\n' >/tmp/job; chmod 755 /tmp/job")
+    shell(cluster, "queue-head-1", "printf '#!/bin/sh\\nhostname\\n' >/tmp/job; chmod 755 /tmp/job")
     for node in ("queue-compute-1", "queue-compute-2"):
         shell(cluster, "queue-head-1",
-              f"su worker -c 'cd /tmp; {client}; qsub -q batch@{node} -o /dev/null -j y /tmp/job'")
+              f"su alice -c 'cd; {client}; qsub -q batch@{node} -o {node}.out -j y /tmp/job'")
     for node in ("queue-compute-1", "queue-compute-2"):
-        cluster.wait_until(lambda: shell(cluster, node, "cat /tmp/done") == node, 120,
-                           f"the job has run on {node}", poll=1)
+        cluster.wait_until(lambda: shell(cluster, "queue-head-1", f"cat /home/alice/{node}.out") == node, 120,
+                           f"the output of {node} is on the head", poll=1)
     ready = seconds_between(cluster, "queue-compute-2", "the guest has booted", ": running")
     measured.append(f"from SSH answering to a joined Grid Engine node: {ready:.1f} s")
     cluster.agentctl(cluster.leader(), "delete", "queue", "--yes", seconds=180)

@@ -4,14 +4,14 @@ For the scripts of a type this is equivalent to a VM, and it boots in seconds.
 """
 
 import os
-import pathlib
 import subprocess
 
 import yaml
 
 from harness import enclosure
 from harness.host import children_of
-from harness.cluster import BUILD, REPOSITORY
+from harness.cluster import BUILD
+from harness.type_scripts import default_variables, script_text
 from harness.waiting import wait_until
 
 ROOT = BUILD / "debian-services" / "root"  # Created by tests/types/debian.
@@ -100,19 +100,17 @@ class Role:
     """One role of a resource `q`, all of whose roles run on the same system."""
 
     def __init__(self, guest, kind, name, **attributes):
-        self.guest, self._directory = guest, REPOSITORY / "resources" / "types" / kind
-        declared = yaml.safe_load((self._directory / "type.yaml").read_text(encoding="utf-8"))
-        defaults = {key: attribute.get("default", "a secret of 32 characters, and 1")
-                    for key, attribute in declared.get("attributes", {}).items()}
+        self.guest, self._kind = guest, kind
+        declared = yaml.safe_load(script_text(kind, "type.yaml"))
         self._variables = {
             "CIERZO_TYPE": kind, "CIERZO_ROLE": name, "CIERZO_RESOURCE": "q",
             "CIERZO_NAME": guest.name, "CIERZO_ADDRESS": ADDRESS,
             **{f"CIERZO_ADDRESSES_{role.upper()}": ADDRESS for role in declared["roles"]},
             **{f"CIERZO_NAMES_{role.upper()}": guest.name for role in declared["roles"]},
-            **{f"CIERZO_ATTRIBUTE_{key.upper()}": str(value)
-               for key, value in {**defaults, **attributes}.items()}}
+            **default_variables(kind),
+            **{f"CIERZO_ATTRIBUTE_{key.upper()}": str(value) for key, value in attributes.items()}}
 
     def run(self, script, **variables):
         """Runs a script of the type. Returns (exit status, output)."""
-        text = pathlib.Path(self._directory, script).read_text(encoding="utf-8")
+        text = script_text(self._kind, script)
         return self.guest.shell(text, **{**self._variables, **variables})

@@ -3,7 +3,7 @@
 import shlex
 
 from harness.guest import Vm
-from harness.cluster import REPOSITORY
+from harness.type_scripts import default_variables, script_text
 
 SECONDS = 600  # After a reset, an emulated guest can take four minutes to boot on busy cores.
 
@@ -18,7 +18,7 @@ class Deployment:
         """Applies the text of a manifest, and waits until it has converged."""
         file = self.directory / f"{self.name}.yaml"
         file.write_text(manifest, encoding="utf-8")
-        self.cluster.agentctl(self.cluster.leader(), "apply", file, seconds=SECONDS)
+        self.cluster.agentctl(self.cluster.leader(), "apply", "--yes", file, seconds=SECONDS)
 
     def vm(self, role, number=1):
         """Returns the VM of an instance."""
@@ -39,9 +39,9 @@ class Deployment:
 
     def script(self, vm, kind, name, **variables):
         """Runs a script of a type in a VM, as an agent would. Returns (exit status, output)."""
-        text = (REPOSITORY / "resources" / "types" / kind / name).read_text(encoding="utf-8")
+        text = script_text(kind, name)
         exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in
-                           {"CIERZO_NAME": vm.name, **variables}.items())
+                           {**default_variables(kind), "CIERZO_NAME": vm.name, **variables}.items())
         return vm.shell(f"export {exports}; sh -c {shlex.quote(text)}", seconds=SECONDS)
 
     def show(self, config, title):

@@ -13,7 +13,7 @@ slurm:
     ensure: running
     head: {{ip: 10.77.3.10, image: slurm.qcow2}}
     compute: {{ips: {compute}, image: slurm.qcow2}}
-    vm_mem: 192 MiB
+    vm_mem: 256 MiB
 """
 
 

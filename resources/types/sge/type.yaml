@@ -4,7 +4,15 @@
 type: sge
 summary: "Grid Engine batch cluster: a head and compute nodes"
 attributes:
-  node_slots: {kind: integer, min: 1, max: 1024, default: 1, summary: "concurrent jobs per compute node"}
+  users:
+    kind: users
+    default: ""
+    rolling: false
+    summary: "user names with their SSH keys"
+    warn_without: {home: "without `home`, the output of a job stays on its node; add for example `home: 20G`"}
+  home: {kind: share, served_by: head, default: "", summary: "shared /home: the size of a volume of the head, or SERVER:/PATH"}
+  scheduler_settings: {kind: strings, default: "", rolling: false, used_by: [head], summary: "settings of the queue, as NAME VALUE"}
+  node_slots: {kind: integer, min: 1, max: 1024, default_from: compute.vm_ncpu, rolling: false, summary: "concurrent jobs per compute node"}
 roles:
   head:
     count: 1

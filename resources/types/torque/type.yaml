@@ -1,9 +1,17 @@
 type: torque
 summary: "TORQUE batch cluster: a head and compute nodes"
 attributes:
-  torque_home: {kind: string, default: /var/spool/torque, summary: "state directory of TORQUE"}
+  users:
+    kind: users
+    default: ""
+    rolling: false
+    summary: "user names with their SSH keys"
+    warn_without: {home: "without `home`, the output of a job stays on its node; add for example `home: 20G`"}
+  home: {kind: share, served_by: head, default: "", summary: "shared /home: the size of a volume of the head, or SERVER:/PATH"}
+  scheduler_settings: {kind: strings, default: "", rolling: false, used_by: [head], summary: "commands for qmgr"}
+  torque_home: {kind: string, default: /var/spool/torque, summary: "state directory that TORQUE was built with"}
   scheduler: {kind: string, choices: [pbs_sched, maui], default: pbs_sched}
-  node_slots: {kind: integer, min: 1, max: 1024, default: 1, summary: "concurrent jobs per compute node"}
+  node_slots: {kind: integer, min: 1, max: 1024, default_from: compute.vm_ncpu, rolling: false, summary: "concurrent jobs per compute node"}
 roles:
   head:
     count: 1
@@ -17,7 +25,7 @@ roles:
     count: 1..
     after: [head]
     subscribe: [head]
-    start: compute-start
+    start: {run: compute-start, timeout: 180s}
     health_check: {run: compute-check, interval: 5s, timeout: 10s, failure_threshold: 3}
     stop: {run: compute-stop, timeout: 60s}
     drain: {run: compute-drain, interval: 10s, timeout: 60s, deadline: 1440m}

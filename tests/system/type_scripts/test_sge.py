@@ -8,9 +8,8 @@ import subprocess
 
 import pytest
 
-from harness.cluster import REPOSITORY
+from harness.type_scripts import default_variables, script_text
 
-SCRIPTS = REPOSITORY / "resources" / "types" / "sge"
 QUEUE = """\
 queuename                      qtype resv/used/tot. np_load  arch          states
 batch@q-compute-1              BIP   0/0/1          0.01     lx-amd64      {states}
@@ -58,8 +57,9 @@ def fixture_run(tmp_path):
         calls.write_text("", encoding="utf-8")
         # The script prepends its own PATH, where the test machine has no Grid Engine.
         done = subprocess.run(
-            ["/bin/sh", SCRIPTS / script], cwd="/", timeout=60, text=True, check=False,
+            ["/bin/sh", "-c", script_text("sge", script)], cwd="/", timeout=60, text=True, check=False,
             stdout=subprocess.PIPE, env={
+                **default_variables("sge"), "CIERZO_ROLE": "head",
                 "PATH": f"{tmp_path}:{os.environ['PATH']}", "CIERZO_NAME": "q-compute-1",
                 "CIERZO_MEMBER_NAME": "q-compute-1", "DIRECTORY": str(tmp_path)})
         return done.returncode, done.stdout, calls.read_text(encoding="utf-8").splitlines()

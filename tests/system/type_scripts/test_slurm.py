@@ -12,9 +12,8 @@ import subprocess
 
 import pytest
 
-from harness.cluster import REPOSITORY
+from harness.type_scripts import default_variables, script_text
 
-SCRIPTS = REPOSITORY / "resources" / "types" / "slurm"
 CONF = pathlib.Path("/etc/slurm/slurm.conf")
 DRAIN_MARKER = pathlib.Path("/var/lib/slurm/cierzo.drained")
 BOOT_MARKER = pathlib.Path("/run/cierzo.slurmd")
@@ -56,9 +55,10 @@ class Node:
         calls = self.directory / "calls"
         calls.write_text("", encoding="utf-8")
         done = subprocess.run(
-            ["/bin/sh", SCRIPTS / script], cwd="/", timeout=120, text=True, check=False,
+            ["/bin/sh", "-c", script_text("slurm", script)], cwd="/", timeout=120, text=True, check=False,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            env={"PATH": f"{self.directory}:{os.environ['PATH']}", "DIRECTORY": str(self.directory),
+            env={**default_variables("slurm"),
+                 "PATH": f"{self.directory}:{os.environ['PATH']}", "DIRECTORY": str(self.directory),
                  "FAIL": f"{fail} ", "CIERZO_RESOURCE": "q", "CIERZO_ROLE": role,
                  "CIERZO_NAME": f"q-{role}-1", "CIERZO_NAMES_HEAD": "q-head-1",
                  "CIERZO_ADDRESSES_HEAD": "10.9.9.9", "CIERZO_ATTRIBUTE_MUNGE_KEY": "k" * 64,
@@ -96,7 +96,7 @@ def fixture_slurm(tmp_path):
 
 def configured():
     """The nodes of slurm.conf, in order."""
-    return re.findall(r"^NodeName=q-compute-(\d) NodeAddr=10.9.9.\1 CPUs=1$",
+    return re.findall(r"^NodeName=q-compute-(\d) NodeAddr=10.9.9.\1 CPUs=1 RealMemory=921$",
                       CONF.read_text(encoding="utf-8"), re.MULTILINE)
 
 

@@ -15,11 +15,11 @@ import subprocess
 import pytest
 
 from harness.guest import Vm
-from harness.cluster import IMAGES, REPOSITORY, Cluster
+from harness.cluster import IMAGES, Cluster
 from harness.thesis import FAKES, real_torque
+from harness.type_scripts import default_variables, script_text
 from harness.waiting import wait_until
 
-SCRIPTS = REPOSITORY / "resources" / "types" / "torque"
 HOME = "/var/spool/torque"
 MEMBERS = "/var/lib/cierzo/members/head"  # The nodes that have joined the head.
 PROGRAMS = ["pbs_server", "pbs_mom", "pbs_sched", "maui", "trqauthd", "qmgr", "qsub", "qstat",
@@ -54,8 +54,7 @@ class Head:
         """Runs a command in the environment of a type's script. Returns (exit status, output)."""
         variables = {
             "CIERZO_NAME": "q-head-1", "CIERZO_RESOURCE": "q",
-            "CIERZO_ATTRIBUTE_TORQUE_HOME": HOME, "CIERZO_ATTRIBUTE_SCHEDULER": "pbs_sched",
-            "CIERZO_ATTRIBUTE_NODE_SLOTS": "1", "CIERZO_NAMES_HEAD": "q-head-1",
+            **default_variables("torque"), "CIERZO_ROLE": "head", "CIERZO_NAMES_HEAD": "q-head-1",
             "CIERZO_NAMES_COMPUTE": "q-compute-1 q-compute-2", **variables}
         if user:
             command = f"su {user} -s /bin/sh -c {shlex.quote(command)}"
@@ -66,7 +65,7 @@ class Head:
 
     def script(self, name, **variables):
         """Runs a script of the type. Returns its exit status, and its output only if it fails."""
-        status, output = self.run((SCRIPTS / name).read_text(encoding="utf-8"), **variables)
+        status, output = self.run(script_text("torque", name), **variables)
         return status, output if status else ""
 
     def nodes(self):
@@ -378,6 +377,39 @@ def test_the_job_of_a_rebooted_node_is_requeued_instead_of_completed(head):
         assert head.jobs()[job] in ("Q", "R")
 
 
+def test_a_slot_of_a_job_is_not_taken_for_another_job(head):
+    assert head.script("head-start", CIERZO_ATTRIBUTE_NODE_SLOTS="3") == (0, "")
+    with job_on(head, "q-compute-1", "", "") as jobs:
+        assert head.run(f"qdel -p {jobs.pop(0)}")[0] == 0
+        jobs.append(send_job(head, "q-compute-1:ppn=2", script="exec sleep 1000"))
+        wait_until(lambda: f"0,2/{jobs[1]}." in head.run("pbsnodes -x")[1], SECONDS, "the job has the slots 0 and 2")
+        output = head.script("compute-drain", CIERZO_NAME="q-compute-1")[1]
+        assert sorted(word.split(".")[0] for word in output.partition("jobs:")[2].split()) == sorted(jobs)
+        head.kill("pbs_mom")
+        head.run("kill -9 $(pidof sleep); rm -f /run/cierzo.pbs_mom")
+        assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
+    assert head.script("head-start") == (0, "")
+
+
+def test_a_job_survives_a_power_cut_while_the_server_saves_it(head):
+    job = send_job(head, "q-compute-2")
+    head.kill("pbs_server")
+    assert head.run(f"cd {HOME}/server_priv/jobs; file=$(echo {job}.*.JB); mv $file ${{file%B}}C\n"
+                    "echo '<job> x' >999.q-head-1.JC") == (0, "")
+    assert head.script("head-start") == (0, "")
+    assert head.jobs()[job] == "Q"
+    assert head.run(f"qdel -p {job}; ls {HOME}/server_priv/jobs/999.*.JB")[0] != 0, "a partial file must be left alone"
+
+
+def test_scheduler_settings_reach_the_server_and_a_typo_is_named(head):
+    settings = "create queue long\nset server keep_completed = 77"
+    for _ in range(2):
+        assert head.script("head-start", CIERZO_ATTRIBUTE_SCHEDULER_SETTINGS=settings) == (0, "")
+    assert head.setting("server", "keep_completed") == ["77"]
+    status, output = head.script("head-start", CIERZO_ATTRIBUTE_SCHEDULER_SETTINGS="set sever x = 1")
+    assert status == 1 and "'set sever x = 1' of scheduler_settings" in output
+
+
 # Fails the first queries, as happens while trqauthd or a busy pbs_server is starting.
 AT_FIRST = "[ -e $0.asked ] && exec $real \"$@\"; [ $1 != -x ] || : >$0.asked; "
 
@@ -438,7 +470,7 @@ def test_local_settings_of_pbs_mom_are_kept(head):
 
 def test_the_head_reports_the_slots_of_its_running_and_queued_jobs(head):
     def metrics(**variables):
-        return head.run((SCRIPTS / "head-metrics").read_text(encoding="utf-8"), **variables)
+        return head.run(script_text("torque", "head-metrics"), **variables)
 
     def pending():
         return int(metrics()[1].rpartition("pending=")[2])
