@@ -36,10 +36,14 @@ class RedisWriter(Writer):
     """Adds each record to a set in the web example's database."""
 
     pause = 0.05
+    password = "of-the-benchmark"
 
     def connect(self, seconds=CONNECT_SECONDS):
         connection = socket.create_connection(("10.77.1.20", 6379), seconds)
         connection.settimeout(max(seconds, 1))
+        connection.sendall(f"AUTH {self.password}\r\n".encode())
+        if connection.recv(256) != b"+OK\r\n":
+            raise ConnectionError("Redis has refused the password")
         return connection
 
     def write(self, connection, number):
@@ -98,7 +102,7 @@ class Web:
 
     @staticmethod
     def manifest(standby):
-        text = samples.WEB_EXAMPLE.read_text(encoding="utf-8")
+        text = samples.WEB_EXAMPLE.read_text(encoding="utf-8") + f"    database_password: {RedisWriter.password}\n"
         return text if standby else text.replace(", standby: true", "")
 
     @staticmethod

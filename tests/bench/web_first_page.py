@@ -20,6 +20,7 @@ import yaml
 
 import bench_harness
 from harness.guest import Vm
+from harness.type_scripts import default_variables, script_text
 from harness.waiting import wait_until
 from bench_harness import log
 from domains import StartWatcher, description, event_loop, unmanaged_copy
@@ -28,7 +29,6 @@ SECONDS = 300  # A generous timeout for emulated guests on busy cores.
 TIMEOUT = 20  # Seconds per request.
 BALANCER, DATABASE = "10.77.1.10", "10.77.1.20"
 SERVERS = [f"10.77.1.{last}" for last in range(11, 19)]
-SCRIPTS = bench_harness.REPOSITORY / "resources" / "types" / "web"
 
 
 def visit(address=BALANCER, port=80, path="/"):
@@ -72,15 +72,13 @@ class ManualVm(Vm):
 
     def script(self, name):
         """Runs a script of the type, as an agent would."""
-        attributes = yaml.safe_load((SCRIPTS / "type.yaml").read_text("utf-8"))["attributes"]
         variables = {
-            **{f"CIERZO_ATTRIBUTE_{key.upper()}": str(attribute.get("default", "by-hand"))
-               for key, attribute in attributes.items()},
+            **default_variables("web"),
             "CIERZO_NAME": self.name,
             "CIERZO_ADDRESSES_SERVER": " ".join(SERVERS[:2]),
             "CIERZO_ADDRESSES_DATABASE": DATABASE, "CIERZO_NAMES_DATABASE": "database"}
         exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in variables.items())
-        text = (SCRIPTS / name).read_text(encoding="utf-8")
+        text = script_text("web", name)
         status, output = self.shell(f"export {exports}; sh -c {shlex.quote(text)}", seconds=SECONDS)
         if status != 0:
             raise RuntimeError(f"{name} in {self.name}: {output}")

@@ -25,7 +25,7 @@ def database_type():
     directory = enclosure.scratch() / "backup-types" / "db"
     shutil.copytree(REPOSITORY / "resources" / "types" / "web", directory)
     web = yaml.safe_load((directory / "type.yaml").read_text(encoding="utf-8"))
-    web.update(type="db", roles={"database": web["roles"]["database"]})
+    web.update(type="db", roles={"database": web["roles"]["database"]}, attributes={"database_password": {"generate": "secret"}})
     (directory / "type.yaml").write_text(yaml.safe_dump(web), encoding="utf-8")
     return directory.parent
 

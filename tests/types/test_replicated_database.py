@@ -56,7 +56,7 @@ def cluster_with_a_database_type():
     directory = enclosure.scratch() / "types" / "db"
     shutil.copytree(REPOSITORY / "resources" / "types" / "web", directory)
     web = yaml.safe_load((directory / "type.yaml").read_text(encoding="utf-8"))
-    web.update(type="db", roles={"database": web["roles"]["database"]})
+    web.update(type="db", roles={"database": web["roles"]["database"]}, attributes={"database_password": {"generate": "secret"}})
     (directory / "type.yaml").write_text(yaml.safe_dump(web), encoding="utf-8")
     with Cluster(hosts=3, types=[directory.parent], settings=SETTINGS,
                  disk_space="1152M") as created:

@@ -39,7 +39,7 @@ def serves(role, start, check):
 def test_existing_redis_data_survives_the_start_script(guest):
     output_of(guest, "systemctl start redis-server && redis-cli set goods 5 && redis-cli save")
     serves(Role(guest, "web", "database"), "database-start", "database-check")
-    assert output_of(guest, "redis-cli get goods") == "5"
+    assert output_of(guest, "REDISCLI_AUTH='a secret of 32 characters, and 1' redis-cli get goods") == "5"
 
 
 def test_a_web_site_is_served_and_stopped(guest):

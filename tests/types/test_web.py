@@ -25,10 +25,10 @@ web:
 # A custom application, which builds its page from the database.
 OWN = """
     application: |
-      mkdir -p /srv/shop
+      mkdir -p shop
       MYSQL_PWD=$CIERZO_ATTRIBUTE_DATABASE_PASSWORD mariadb -N -u web -h "$CIERZO_ADDRESSES_DATABASE" web \\
-        -e 'CREATE TABLE IF NOT EXISTS goods (name TEXT); SELECT concat("goods: ", count(*)) FROM goods' >/srv/shop/index.html
-      exec busybox httpd -f -p 9000 -h /srv/shop
+        -e 'CREATE TABLE IF NOT EXISTS goods (name TEXT); SELECT concat("goods: ", count(*)) FROM goods' >shop/index.html
+      exec busybox httpd -f -p 9000 -h shop
     application_port: 9000
     application_check: /index.html
 """

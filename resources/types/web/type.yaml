@@ -5,11 +5,30 @@
 type: web
 summary: "Three-tier web site: balancer, application servers, database"
 attributes:
-  port: {default: 80, kind: port, summary: "port of the balancer"}
-  application: {kind: string, default: "", summary: "shell command that runs your application on each server (default: a visit counter)"}
-  application_port: {kind: port, default: 8080, summary: "port of the application"}
-  application_check: {kind: string, default: /alive, summary: "URL path that returns a 2xx status while the application is healthy"}
-  database_password: {generate: secret, summary: "password of the MariaDB user web, who owns the database web"}
+  port: {kind: port, default: 80, rolling: false, used_by: [balancer], summary: "port of the balancer"}
+  https_port: {kind: port, default: 443, rolling: false, used_by: [balancer], summary: "port of the balancer for HTTPS"}
+  tls_certificate:
+    kind: file
+    default: ""
+    secret: true  # A rollback keeps the current secrets, and the certificate must stay with its key.
+    used_by: [balancer]
+    summary: "PEM file with the certificate chain for HTTPS"
+  tls_key:
+    kind: file
+    default: ""
+    secret: true
+    used_by: [balancer]
+    summary: "PEM file with the private key, unless tls_certificate has it"
+    warn_without: {tls_certificate: "has no effect without `tls_certificate`"}
+  max_upload_mib: {kind: integer, min: 1, default: 1024, rolling: false, used_by: [balancer], summary: "largest request body"}
+  request_timeout_seconds:
+    {kind: integer, min: 20, max: 86400, default: 300, rolling: false, used_by: [balancer], summary: "longest silence of a response or a WebSocket"}
+  application: {kind: string, default: "", used_by: [server], summary: "shell command that runs your application on each server (default: a visit counter)"}
+  application_user: {kind: string, default: www-data, used_by: [server], summary: "user who runs the application"}
+  application_port: {kind: port, default: 8080, rolling: false, used_by: [server, balancer], summary: "port of the application"}
+  application_check:
+    {kind: string, default: /alive, used_by: [server, balancer], summary: "URL path that returns a 2xx status while the application is healthy"}
+  database_password: {generate: secret, used_by: [database, server], summary: "password of Redis, or of the MariaDB user web, who owns the database web"}
 roles:
   database:
     count: 1
@@ -24,7 +43,7 @@ roles:
     after: [database]
     subscribe: [database]
     allow_partial: true  # The balancer does not wait for a server that cannot start.
-    start: server-start
+    start: {run: server-start, timeout: 200s}
     health_check: {run: server-check, interval: 2s, timeout: 5s, failure_threshold: 3}
     stop: server-stop
     metrics: metrics

@@ -3,11 +3,17 @@
 The guest `front` is the balancer and a server. The guest `back` is a server and the database.
 """
 
+import concurrent.futures
 import contextlib
+import functools
+import http.server
+import json
 import os
 import shlex
 import socket
+import ssl
 import subprocess
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -15,12 +21,13 @@ import urllib.request
 import pytest
 
 from harness.guest import UnmanagedVm
-from harness.cluster import REPOSITORY
+from harness.type_scripts import default_variables, script_text
 
 HOSTS = 2
-SCRIPTS = REPOSITORY / "resources" / "types" / "web"
 FRONT, BACK = "10.77.1.10", "10.77.1.11"
 SERVERS = "/etc/nginx/conf.d/cierzo-web-servers.conf"
+PASSWORD = "it's \\ \"secret\""
+REDIS = f"REDISCLI_AUTH={shlex.quote(PASSWORD)} redis-cli"
 
 
 class WebGuest(UnmanagedVm):
@@ -34,16 +41,16 @@ class WebGuest(UnmanagedVm):
 
     def script(self, name, servers=(FRONT, BACK), role="", within=30, **attributes):
         """Runs a script in the environment that an agent sets. Returns (exit status, output)."""
-        attributes = {"port": 80, "application": "", "application_port": 8080,
-                      "application_check": "/alive", "database_password": "it's", **attributes}
+        attributes = {"database_password": PASSWORD, **attributes}
         variables = {
+            **default_variables("web"),
             "CIERZO_NAME": self.name, "CIERZO_ROLE": role, "CIERZO_RUN": str(time.monotonic_ns()),
             **{f"CIERZO_ATTRIBUTE_{key.upper()}": str(value) for key, value in attributes.items()},
             "CIERZO_ADDRESSES_SERVER": " ".join(servers), "CIERZO_ADDRESSES_DATABASE": BACK,
             "CIERZO_NAMES_DATABASE": "back",
         }
         exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in variables.items())
-        text = (SCRIPTS / name).read_text(encoding="utf-8")
+        text = script_text("web", name)
         return self.shell(f"export {exports}; sh -c {shlex.quote(text)}", within)
 
 
@@ -80,7 +87,22 @@ def test_a_page_involves_all_three_tiers_and_counts_visits(guests):
 
 def test_redis_syncs_every_write_before_it_acknowledges_it(guests):
     _, back = guests
-    assert back.shell("redis-cli config get appendfsync") == (0, "appendfsync\nalways\n")
+    assert back.shell(f"{REDIS} config get appendfsync") == (0, "appendfsync\nalways\n")
+
+
+def test_a_stranger_cannot_use_the_database(guests):
+    counted = visit(page())
+    with socket.create_connection((BACK, 6379), timeout=5) as stranger:
+        stranger.sendall(b"FLUSHALL\r\n")
+        assert stranger.recv(100).startswith(b"-NOAUTH")
+    assert visit(page()) == counted + 1
+
+
+def test_the_application_does_not_run_as_root(guests):
+    front, _ = guests
+    assert front.shell("grep Uid: /proc/$(cat /run/cierzo-web-server.pid)/status")[1].split()[1:] == ["33"] * 4
+    status, output = front.script("server-start", application_user="shop")
+    assert status == 1 and "this image has no user shop" in output
 
 
 def test_a_redis_that_answers_slowly_is_healthy(guests):
@@ -153,7 +175,7 @@ def test_the_balancer_counts_its_requests_and_hides_the_count_from_clients(guest
 def test_a_configuration_truncated_by_a_power_cut_loses_no_visit(guests, left):
     """Redis must recover from its append-only log, which is newer than its dump."""
     _, back = guests
-    assert back.shell("redis-cli save") == (0, "OK\n")
+    assert back.shell(f"{REDIS} save") == (0, "OK\n")
     counted = visit(page())
     assert back.shell(f"killall -9 redis-server; {left}")[0] == 0
     assert back.script("database-start") == (0, "")
@@ -228,6 +250,85 @@ def test_the_balancer_start_returns_only_when_the_new_servers_are_in_effect(
     assert (int(front.shell("cat /run/nginx.pid")[1]) != master) == restarted
 
 
+class Application(http.server.BaseHTTPRequestHandler):
+    """Tells a client what has arrived behind the balancer."""
+
+    protocol_version = "HTTP/1.1"
+    slow_requests = []
+
+    def do_GET(self):
+        if self.headers["Upgrade"] == "websocket" and self.headers["Connection"] == "upgrade":
+            self.wfile.write(b"HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n")
+            self.wfile.write(self.rfile.readline().upper())
+            self.close_connection = True
+            return
+        if self.path.startswith("/slow/"):
+            self.slow_requests.append(self.path)
+            time.sleep(int(self.path.rpartition("/")[2]))  # This is the slow application.
+        size = len(self.rfile.read(int(self.headers.get("Content-Length", 0))))
+        body = json.dumps({**self.headers, "size": size}).encode()
+        with contextlib.suppress(ConnectionError):  # The balancer may have given up.
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+    do_POST = do_GET
+
+
+@pytest.fixture(name="configure")
+def fixture_configure(cluster, guests):
+    """A function that reconfigures a balancer whose two servers are an Application."""
+    front, _ = guests
+    with http.server.ThreadingHTTPServer(("", 0), Application) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield functools.partial(front.script, "balancer-start", servers=[cluster.network.control] * 2,
+                                application_port=server.server_port)
+        server.shutdown()
+    assert front.script("balancer-start") == (0, "")
+
+
+def ask(url, context=None, **request):
+    """Returns what the Application has got."""
+    with urllib.request.urlopen(urllib.request.Request(url, **request), timeout=60, context=context) as answer:
+        return json.load(answer)
+
+
+def test_the_balancer_passes_uploads_websockets_and_the_client(cluster, configure):
+    assert configure() == (0, "")
+    seen = ask(f"http://{FRONT}/", data=bytes(20_000_000), headers={"Host": "shop:8000", "X-Forwarded-For": "1.2.3.4"})
+    assert (seen["size"], seen["Host"], seen["X-Forwarded-For"]) == (20_000_000, "shop:8000", cluster.network.control)
+    with socket.create_connection((FRONT, 80), timeout=10) as client:
+        client.sendall(b"GET / HTTP/1.1\r\nHost: shop\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
+        assert client.recv(1000).startswith(b"HTTP/1.1 101")
+        client.sendall(b"hello\n")
+        assert client.recv(1000) == b"HELLO\n"
+
+
+def test_a_slow_request_is_answered_and_never_repeated(configure):
+    assert configure(request_timeout_seconds=20) == (0, "")
+    assert ask(f"http://{FRONT}/slow/12")
+    with pytest.raises(urllib.error.HTTPError, match="504"):
+        ask(f"http://{FRONT}/slow/25")
+    assert Application.slow_requests == ["/slow/12", "/slow/25"]
+
+
+def test_a_certificate_is_replaced_without_a_failed_request(configure, tmp_path):
+    context, pairs = ssl.create_default_context(), []
+    for name in "old", "new":
+        certificate, key = tmp_path / f"{name}.pem", tmp_path / f"{name}.key"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}", "-addext",
+                        f"subjectAltName=IP:{FRONT}", "-keyout", key, "-out", certificate], check=True)
+        context.load_verify_locations(certificate)
+        pairs.append({"tls_certificate": certificate.read_text(), "tls_key": key.read_text()})
+    old, new = pairs
+    assert configure(**old) == (0, "")
+    for pair, status, served in (({**old, "tls_key": new["tls_key"]}, 1, old), (new, 0, new)):
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            change = pool.submit(configure, **pair)
+            while not change.done():
+                assert ask(f"https://{FRONT}/", context)["X-Forwarded-Proto"] == "https"
+        assert change.result()[0] == status
+        assert ssl.get_server_certificate((FRONT, 443)) == served["tls_certificate"]
+
+
 def test_an_invalid_balancer_configuration_is_reported(guests):
     front, _ = guests
     status, output = front.script("balancer-start", servers=["not an address;"])
@@ -239,9 +340,9 @@ def test_an_invalid_balancer_configuration_is_reported(guests):
 
 def test_a_custom_application_replaces_the_demo_pages(cluster, guests):
     front, _ = guests
-    own = {"application": """mkdir -p /srv/shop
-echo "database: $CIERZO_ADDRESSES_DATABASE" >/srv/shop/index.html
-exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h /srv/shop""",
+    own = {"application": """mkdir -p shop
+echo "database: $CIERZO_ADDRESSES_DATABASE" >shop/index.html
+exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h shop""",
            "application_port": 9000, "application_check": "/"}
     assert front.script("server-start", **own) == (0, "")
     assert front.script("balancer-start", servers=(FRONT,), **own) == (0, "")
@@ -262,10 +363,11 @@ def test_a_changed_application_replaces_the_old_one_under_every_shell(tmp_path, 
     def run(script, version):
         (tmp_path / version).mkdir(exist_ok=True)
         (tmp_path / version / "index.html").write_text(version, encoding="utf-8")
-        text = (SCRIPTS / script).read_text(encoding="utf-8")
-        for directory in ("/run/", "/var/log/"):
+        text = script_text("web", script)
+        for directory in ("/run/", "/var/log/", "/var/lib/"):
             text = text.replace(directory, f"{tmp_path}/")
         subprocess.run([*shell.split(), "-c", text], check=True, timeout=120, env={
+            **default_variables("web"), "CIERZO_ATTRIBUTE_APPLICATION_USER": "root",
             "PATH": os.environ["PATH"], "CIERZO_ATTRIBUTE_APPLICATION_PORT": "9001",
             "CIERZO_ATTRIBUTE_APPLICATION_CHECK": "/",
             "CIERZO_ATTRIBUTE_APPLICATION": f"busybox httpd -h {tmp_path / version} -f -p 9001; :"})

@@ -1,0 +1,88 @@
+// The attributes `users`, `home` and `tls_certificate`, and the defaults that follow a VM's size.
+#include <gtest/gtest.h>
+
+#include "resources/desired/desired.hpp"
+#include "resources/desired/script_input.hpp"
+#include "resources/schema/export/declaration.hpp"
+#include "resources/schema/resource_parser.hpp"
+#include "tests/resources/read.hpp"
+
+namespace cierzo::kinds_test {
+namespace {
+
+const std::string key =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
+
+test::Read read_slurm(const std::string& attributes) {
+  return test::read_manifest(
+      "slurm: {hpc: {ensure: running, head: {ip: 10.0.0.1, image: a.qcow2},\n"
+      "  compute: {ips: 10.0.0.2-10.0.0.3, image: a.qcow2, vm_ncpu: 4, autoscale: {min: 1, max: "
+      "2}},\n" +
+          attributes + "}}",
+      "hpc.yaml", {{"/alice.pub", key + "\n"}});
+}
+
+DesiredResource expand_as(const std::string& type, const test::Read& read) {
+  return make_desired(std::make_shared<const Resource>(read.resource.value()),
+                      std::make_shared<const Type>(test::built_in(type)));
+}
+
+TEST(AttributeKinds, AUidDependsOnlyOnTheName) {
+  const Resource resource =
+      read_slurm("users: {bob: {uid: 1500}, alice: /alice.pub}").resource.value();
+  EXPECT_EQ(resource.attributes.at("users"), "alice 1920744678 " + key + "\nbob 1500\n");
+}
+
+TEST(AttributeKinds, SlotsMemoryAndAutoscalingFollowTheVm) {
+  const Resource resource = read_slurm("vm_mem: 2 GiB").resource.value();
+  EXPECT_EQ(resource.attributes.at("node_cpus"), "4");
+  EXPECT_EQ(resource.attributes.at("node_memory_mib"), "2048");
+  EXPECT_EQ(resource.role({"compute"}).autoscale->target, 4);
+}
+
+TEST(AttributeKinds, OnlyTheHeadHasTheVolumeOfHome) {
+  const DesiredResource desired = expand_as("slurm", read_slurm("home: 2G"));
+  EXPECT_EQ(desired.instances[0].volumes, (Volumes{{"home", {2ULL << 30, "/home"}}}));
+  EXPECT_TRUE(desired.instances[1].volumes.empty());
+  EXPECT_TRUE(expand_as("slurm", read_slurm("home: 'nas:/home'")).instances[0].volumes.empty());
+}
+
+TEST(AttributeKinds, SurviveAnExport) {
+  const Type& type = test::built_in("slurm");
+  const Resource resource =
+      read_slurm("home: 2G, users: {bob: {uid: 1500}, alice: /alice.pub}").resource.value();
+  const auto again = read_resource(export_declaration(resource, type), type, {}).resource.value();
+  EXPECT_EQ(again.attributes, resource.attributes);
+  EXPECT_EQ(again.roles, resource.roles);
+}
+
+TEST(AttributeKinds, ErrorsAreNamed) {
+  const std::map<std::string, std::string> expected{
+      {"users: {alice: []}", "without `home`"},
+      {"home: 1G, users: [alice]", "must be {NAME: SSH_KEYS}"},
+      {"home: 1G, users: {'a;b': []}", "a user name has"},
+      {"home: 1G, users: {a: {uid: 0}}", "must be an integer from 1000"},
+      {"home: 1G, users: {a: {uid: 1500}, b: {uid: 1500}}", "has the same UID as a"},
+      {"home: /export/home", "must be a size such as 20G, or an NFS export"},
+      {"home: 1G, volumes: {data: {size: 1G, mount: /home}}", "conflicts with the attribute home"}};
+  for (const auto& [attributes, text] : expected) {
+    const std::string message = read_slurm(attributes).messages.at(0);
+    EXPECT_NE(message.find(text), message.npos) << message;
+  }
+}
+
+TEST(AttributeKinds, OnlyTheBalancerGetsThePrivateKey) {
+  const DesiredResource desired = expand_as(
+      "web", test::read_manifest("web: {shop: {ensure: running, tls_certificate: /site.pem, "
+                                 "balancer: [10.0.0.1, a.qcow2],\n"
+                                 "  server: [10.0.0.2, a.qcow2], database: [10.0.0.3, a.qcow2]}}",
+                                 "shop.yaml", {{"/site.pem", "PRIVATE\n"}}));
+  for (const Instance& instance : desired.instances) {
+    const RoleName& role = instance.roles.front();
+    const std::string json = script_input(desired, instance, role).json.reveal();
+    EXPECT_EQ(json.find("PRIVATE") != json.npos, role.value == "balancer") << role.value;
+  }
+}
+
+}  // namespace
+}  // namespace cierzo::kinds_test
