@@ -17,6 +17,7 @@ roles:
     start: {run: controller-start, timeout: 900s}
     health_check: {run: controller-check, interval: 5s, timeout: 5s, failure_threshold: 3}
     stop: {run: controller-stop, timeout: 300s}
+    allow_reset: false        # a reset would take the whole platform down
   servers: {count: 0..}       # a controller alone is a complete platform
   master:
     count: 1
@@ -28,6 +29,7 @@ roles:
     start: {run: controller-start, timeout: 900s}
     health_check: {run: controller-check, interval: 5s, timeout: 5s, failure_threshold: 3}
     stop: {run: controller-stop, timeout: 300s}
+    allow_reset: false        # a reset would take the whole platform down
   appengine: {count: 1.., min_instances: 1}
   compute: {count: 1.., min_instances: 1}  # the 2020 name of appengine
   database: {count: 1.., min_instances: 1, stateful: true}  # with the 2012 tools, the first is the db_master

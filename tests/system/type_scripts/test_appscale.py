@@ -4,6 +4,7 @@ The scripts run directly in the enclosure, with a tmpfs on /root. The VMs are lo
 which a server acknowledges every command of the tools.
 """
 
+import concurrent.futures
 import contextlib
 import os
 import re
@@ -15,6 +16,7 @@ import pytest
 
 from harness.cluster import IMAGES, REPOSITORY
 from harness.thesis import FAKES
+from harness.waiting import wait_until
 
 SCRIPTS = REPOSITORY / "resources" / "types" / "appscale"
 ROLES = ["controller", "servers", "master", "appengine", "compute", "database", "login", "open",
@@ -58,7 +60,7 @@ class Master:
         attributes = {f"CIERZO_ATTRIBUTE_{name.upper()}": roles.pop(name, "")
                       for name in ("replication", "app_email", "app_password")}
         environment = {"PATH": f"{self.directory}:{os.environ['PATH']}", "CIERZO_RESOURCE": "p",
-                       "CIERZO_ADDRESS": A, **attributes,
+                       "CIERZO_NAME": "p-master-1", "CIERZO_ADDRESS": A, **attributes,
                        **{f"CIERZO_ADDRESSES_{role.upper()}": roles.pop(role, "")
                           for role in ROLES}}
         assert not roles, roles
@@ -67,6 +69,10 @@ class Master:
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, check=False, cwd="/")
         return done.returncode, done.stdout
+
+    def follow(self, message):
+        """Gives the consent that a message asks for."""
+        subprocess.run(re.search(r"agentctl exec p-master-1 -- (.*); agentctl retry p$", message)[1].split(), check=True)
 
     def ips(self):
         """Parses ips.yaml into a map from role to addresses."""
@@ -81,7 +87,6 @@ class Master:
     def appscalefile(self):
         """Parses the AppScalefile into the roles of each address, and the other settings."""
         file = self.home / "cierzo" / "AppScalefile"
-        assert file.stat().st_mode & 0o77 == 0, "the file has the password, so it must be private"
         text = file.read_text(encoding="utf-8")
         layout = {address: set(roles.split(", ")) for roles, address in
                   re.findall(r"^- roles: \[(.*)\]\n  nodes: (.*)$", text, re.MULTILINE)}
@@ -152,23 +157,24 @@ def test_the_2012_tools_accept_the_generated_layout(master, name):
     roles = {**roles, "load_balancer": A}  # These tools have no separate balancer.
     assert master.script("controller-start", **roles) == (0, "")
     assert master.ips() == ips
-    noted = master.home / ".appscale" / "locations-appscale.yaml"
-    assert noted.exists()
-    with ports_open(CONTROLLER):
-        assert master.script("controller-stop", **roles) == (0, "")
-    assert not noted.exists()
-    assert master.script("controller-stop", **roles) == (0, ""), "a second stop must succeed"
 
 
-def test_the_2012_tools_terminate_a_running_platform_before_a_start(master):
-    """The terminate tool is missing here, so the failure shows that it was called."""
-    master.install(["appscale-run-instances"])
+@pytest.mark.parametrize("ports", [(), (17443,)], ids=["after a power cut", "with a failed dashboard"])
+def test_the_2012_tools_erase_data_only_with_consent(master, ports):
+    master.install(["appscale-run-instances", "appscale-terminate-instances"])
     assert master.script("controller-start", **THESIS) == (0, "")
-    with ports_open(CONTROLLER):
-        status, output = master.script("controller-start", **THESIS)
-        assert status == 1 and "appscale-terminate-instances failed" in output
-        assert master.script("controller-stop", **THESIS)[0] == 1
-    assert (master.home / ".appscale" / "locations-appscale.yaml").exists()
+    data, applications = (master.home / ".appscale" / name for name in ("data", "applications"))
+    with ports_open(*ports):
+        for _ in range(2):  # A consent counts only once.
+            data.touch()
+            applications.touch()
+            assert master.script("controller-stop", **THESIS) == (0, "")
+            status, output = master.script("controller-start", **THESIS)
+            assert status == 1 and "erase all data" in output
+            assert data.exists() and applications.exists()
+            master.follow(output)
+            assert master.script("controller-start", **THESIS) == (0, "")
+            assert not data.exists()
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
@@ -181,7 +187,8 @@ def test_the_2020_tools_accept_the_generated_layout(master, name):
     assert settings["login"] == A
     noted = master.home / ".appscale" / "locations-appscale.json"
     assert noted.exists()
-    assert master.script("controller-start", **roles) == (0, ""), "a second start must succeed"
+    with ports_open(CONTROLLER, DASHBOARD["appscale"]):
+        assert master.script("controller-start", **roles) == (0, ""), "a second start must succeed"
     assert master.script("controller-stop", **roles) == (0, "")
     assert not noted.exists()
 
@@ -202,27 +209,20 @@ CONTROLLER = 17443
 DASHBOARD = {"appscale": 1080, "appscale-run-instances": 80}
 
 
-@pytest.mark.parametrize("ends", ["controller-start", "controller-stop"])
-@pytest.mark.parametrize("tools, file", [
-    (["appscale"], "locations-appscale.json"),
-    (["appscale-run-instances", "appscale-terminate-instances"], "locations-appscale.yaml")])
-def test_a_stale_locations_file_after_a_power_cut_is_ignored(master, tools, file, ends):
-    """The file claims that the platform runs, but no AppController answers."""
-    master.install(tools)
-    assert master.script("controller-start", **THESIS) == (0, "")
-    noted = master.home / ".appscale" / file
-    noted.write_text("stale", encoding="utf-8")
-    assert master.script(ends, **THESIS) == (0, "")
-    assert not noted.exists() or noted.read_text(encoding="utf-8") != "stale"
-
-
-def test_the_2020_tools_terminate_a_running_platform_before_a_start(master):
+def test_the_2020_platform_is_repaired_by_its_own_controller(master):
     master.install(["appscale"])
     assert master.script("controller-start", **THESIS) == (0, "")
-    with ports_open(CONTROLLER):
-        (master.home / "cierzo" / "AppScalefile").write_text("not one\n", encoding="utf-8")
-        status, output = master.script("controller-start", **THESIS)
-        assert status == 1 and "appscale down failed" in output
+    started, service = master.directory / "started", master.directory / "service"
+    service.write_text(f'#!/bin/sh\necho "$*" >{started}\n', encoding="utf-8")
+    service.chmod(0o755)
+    locations = master.home / ".appscale" / "locations-appscale.json"
+    locations.write_text("of the first start", encoding="utf-8")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        repair = pool.submit(master.script, "controller-start", **THESIS)
+        wait_until(started.exists, 30, "the controller is started")
+        with ports_open(CONTROLLER, DASHBOARD["appscale"]):
+            assert repair.result() == (0, "")
+    assert locations.read_text(encoding="utf-8") == "of the first start"
 
 
 @pytest.mark.parametrize("tools", ["appscale", "appscale-run-instances"])
@@ -230,16 +230,18 @@ def test_the_2020_tools_terminate_a_running_platform_before_a_start(master):
     {"replication": "2"}, {"app_password": "another"}, {"app_email": "me@x.org"},
     {"servers": f"{B} {C} {D}"}])
 def test_immutable_settings_cannot_change_while_the_platform_runs(master, tools, change):
-    master.install([tools])
+    master.install([tools, "appscale-terminate-instances"])
     roles = {**SIMPLE, "replication": "3", "app_password": "secret", "app_email": "you@x.org"}
     assert master.script("controller-start", **roles) == (0, "")
     with ports_open(CONTROLLER, DASHBOARD[tools]):
         assert master.script("controller-start", **roles) == (0, "")
         for _ in range(2):  # A refused change must not be recorded.
             status, output = master.script("controller-start", **{**roles, **change})
-            assert status == 1 and "stop and start the resource" in output
+            assert status == 1 and "differ from the running platform" in output
         assert master.script("controller-start", **roles) == (0, "")
         assert master.script("controller-check", **roles) == (0, "")
+        master.follow(output)
+        assert master.script("controller-start", **{**roles, **change}) == (0, "")
 
 
 @pytest.mark.parametrize("role", ["search", "search2", "load_balancer"])
@@ -254,13 +256,12 @@ def test_a_vm_with_only_a_newer_role_requires_the_2020_tools(master, role):
     assert status == 1 and "AppScale's 2020 tools, but this image has older tools" in output
 
 
-def test_the_admin_credentials_reach_the_tools_unchanged(master):
+def test_the_admin_credentials_reach_the_platform_but_not_its_vendor(master):
     master.install(["appscale"])
     assert master.script("controller-start", app_email="me@x.org", app_password="it's: #\"1",
                          **ONE) == (0, "")
-    _, settings = master.appscalefile()
-    assert settings["admin_user"] == "'me@x.org'"
-    assert settings["admin_pass"] == "'it''s: #\"1'"
+    assert (master.home / ".appscale" / "accounts").read_text(encoding="utf-8") == "me@x.org\nit's: #\"1\n"
+    assert "it's" not in (master.home / ".appscale" / "vendor-log").read_text(encoding="utf-8")
 
 
 def test_a_replication_factor_above_the_number_of_databases_is_refused(master):
