@@ -1,3 +1,4 @@
+# From the thesis. You must supply its host, its images, and the files in /etc/puppet/modules.
 appscale {'myappscale':
   master    => ["155.210.155.73", "/var/tmp/lucid-app1.img"],
   appengine => ["155.210.155.73", "/var/tmp/lucid-app1.img"],

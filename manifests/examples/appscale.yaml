@@ -1,4 +1,5 @@
 # The same resource as appscale.pp: one VM with four roles, and additional VMs with the role `open`.
+# You must supply its host, its images, and the files in /etc/puppet/modules.
 appscale:
   myappscale:
     master: [155.210.155.73, /var/tmp/lucid-app1.img]

@@ -1,3 +1,4 @@
+# From the thesis. You must supply its host, its images, and the files in /etc/puppet/modules.
 torque {'mytorque':
   head      => ["155.210.155.73", "/var/tmp/lucid-tor1.img"],
   compute   => ["/etc/puppet/modules/torque/files/compute-ips.txt",

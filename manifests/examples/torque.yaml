@@ -1,4 +1,5 @@
 # The same resource as torque.pp.
+# You must supply its host, its images, and the files in /etc/puppet/modules.
 torque:
   mytorque:
     head: [155.210.155.73, /var/tmp/lucid-tor1.img]

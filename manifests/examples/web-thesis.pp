@@ -1,3 +1,4 @@
+# From the thesis. You must supply its host, its images, and the files in /etc/puppet/modules.
 web {'myweb':
   balancer  => ["155.210.155.175", "/var/tmp/lucid-lb.img"],
   server    => ["/etc/puppet/modules/web/files/server-ips.txt", "/etc/puppet/modules/web/files/server-imgs.txt"],

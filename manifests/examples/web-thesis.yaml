@@ -1,4 +1,5 @@
 # The same resource as web-thesis.pp.
+# You must supply its host, its images, and the files in /etc/puppet/modules.
 web:
   myweb:
     balancer: [155.210.155.175, /var/tmp/lucid-lb.img]
