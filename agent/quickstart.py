@@ -29,6 +29,7 @@ from harness.cluster import BUILD, IMAGES, CommandFailed, Cluster  # noqa: E402
 from harness.crowd import Crowd  # noqa: E402
 from harness.port_forward import PortForward  # noqa: E402
 from harness.writers import Visitors  # noqa: E402
+from quickstart_batch import show_batch_cluster  # noqa: E402
 
 QUICK_BUILD = "build/quick"
 HOSTS = 3
@@ -96,7 +97,7 @@ def report_build(lines, reporter, clock=time.monotonic):
             reporter.info(text)
 
 
-def prepare(reporter, *, for_vms=True):
+def prepare(reporter, *, for_vms=True, image="web"):
     """Builds the programs. For VMs, it meanwhile builds the images, and probes KVM and QEMU."""
     reporter.heading(f"Building the programs{' and guest images' if for_vms else ''}, unless they are up to date")
 
@@ -116,7 +117,7 @@ def prepare(reporter, *, for_vms=True):
         progress.start()
         try:
             if for_vms:
-                run(str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES))
+                run(str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES), "mini", image)
                 probe = [enclosure.PYTHON, __file__, "--once", "--probe"]
                 if status := enclosure.run(probe):
                     raise subprocess.CalledProcessError(status, probe)
@@ -489,9 +490,12 @@ def run_demo(options, reporter):
             demo = Demo(cluster, reporter)
             try:
                 demo.bring_up()
-                demo.apply()
-                demo.move_leadership_to_the_database_host()
-                demo.power_off_leader()
+                if options.demo == "batch":
+                    demo.result |= show_batch_cluster(cluster, reporter)
+                else:
+                    demo.apply()
+                    demo.move_leadership_to_the_database_host()
+                    demo.power_off_leader()
             except Exception:
                 cluster.save_logs(BUILD / "logs" / "quickstart")
                 reporter.failure("the hosts' logs are in build/logs/quickstart")
@@ -565,11 +569,13 @@ def main():
     """Builds and enters the enclosure, or runs the demo if already inside. Returns the exit status."""
     parser = argparse.ArgumentParser(prog="agent/quickstart")
     parser.add_argument("--once", action="store_true")
+    parser.add_argument("--demo", choices=["web", "batch"], default="web")
     parser.add_argument("--output", choices=["text", "json"], default="text")
     parser.add_argument("--inside", type=int, nargs=HOSTS, help=argparse.SUPPRESS)
     parser.add_argument("--probe", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--obstacles", default="", help=argparse.SUPPRESS)  # From tests/preflight.
     options = parser.parse_args()
+    options.once |= options.demo == "batch"  # That demo ends by stopping its resource.
     if options.probe:
         Cluster(hosts=1).close()  # The results of its probes stay in build/cache.
         return 0
@@ -582,7 +588,7 @@ def main():
     if options.inside:
         return run_demo(options, reporter)
     try:
-        prepare(reporter, for_vms=not options.obstacles)
+        prepare(reporter, for_vms=not options.obstacles, image="slurm" if options.demo == "batch" else "web")
     except subprocess.CalledProcessError as error:
         print(f"quickstart failed: {' '.join(error.cmd)} exited with status {error.returncode}",
               file=sys.stderr)

@@ -16,9 +16,7 @@ import xml.etree.ElementTree as xml
 
 import libvirt
 import libvirt_qemu
-import yaml
-
-import bench_harness
+import bench_harness  # noqa: F401  (it puts the harness on the path)
 from harness.guest import Vm
 from harness.type_scripts import default_variables, script_text
 from harness.waiting import wait_until

@@ -73,10 +73,10 @@ TEST(AttributeKinds, ErrorsAreNamed) {
 
 TEST(AttributeKinds, OnlyTheBalancerGetsThePrivateKey) {
   const DesiredResource desired = expand_as(
-      "web", test::read_manifest("web: {shop: {ensure: running, tls_certificate: /site.pem, "
+      "web", test::read_manifest("web: {shop: {ensure: running, tls_certificate: /shop.pem, "
                                  "balancer: [10.0.0.1, a.qcow2],\n"
                                  "  server: [10.0.0.2, a.qcow2], database: [10.0.0.3, a.qcow2]}}",
-                                 "shop.yaml", {{"/site.pem", "PRIVATE\n"}}));
+                                 "shop.yaml", {{"/shop.pem", "PRIVATE\n"}}));
   for (const Instance& instance : desired.instances) {
     const RoleName& role = instance.roles.front();
     const std::string json = script_input(desired, instance, role).json.reveal();

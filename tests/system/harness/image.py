@@ -28,15 +28,15 @@ def perl(*modules):
     return {path: pathlib.Path(path) for path in [PERL, *loaded, *libraries]}
 
 
-def add_to_mini(images, target, files, inittab=""):
-    """Creates the qcow2 file `target` and its sidecar from mini.qcow2 in `images`.
+def add_to_mini(images, target, files, inittab="", base_name="mini"):
+    """Creates the qcow2 file `target` and its sidecar from mini.qcow2, or another image, in `images`.
 
     `files` maps a path in the guest to a local file, whose mode is kept, or to the text of a
     script. `inittab` is appended to the guest's /etc/inittab.
     """
     with tempfile.TemporaryDirectory(prefix="cierzo-image-") as directory:
         root = pathlib.Path(directory)
-        base = images / "boot" / "mini.cpio"
+        base = images / "boot" / f"{base_name}.cpio"
         subprocess.run(["cpio", "--extract", "--quiet", "--make-directories", "etc/inittab"],
                        input=base.read_bytes(), cwd=root, check=True)
         with open(root / "etc/inittab", "a", encoding="utf-8") as lines:

@@ -96,7 +96,7 @@ cp /root/.ssh/authorized /data/appscale/appscale.key
 """
 
 
-def make_fake_image(kind, target):
+def make_fake_image(kind, target, base_name="mini"):
     """Creates an image with the fake `torque` or `appscale`."""
     files = image.perl("strict", "POSIX")
     fake = (FAKES / kind).read_text(encoding="utf-8")
@@ -117,7 +117,7 @@ def make_fake_image(kind, target):
         files["/root/.ssh/authorized"] = "the key of every VM of this image\n"
         inittab = "::sysinit:/etc/rc.fake\n::once:/usr/local/sbin/sshd\n"
     files.update({path: fake for path in programs})
-    image.add_to_mini(IMAGES, target, files, inittab)
+    image.add_to_mini(IMAGES, target, files, inittab, base_name)
 
 
 def real_torque():
