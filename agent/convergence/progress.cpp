@@ -157,14 +157,26 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     failure_ = resource.name() + " is quarantined: " + resource.quarantine();
   }
   const bool has_failed = resource.state() == api::ResourceState::failed;
-  if (!has_failed && !lacks_only_replicas(resource)) {
+  const bool has_stopped =
+      std::ranges::any_of(resource.instances(), [](const api::InstanceRow& instance) {
+        return instance.state() == api::InstanceState::failed ||
+               parse_reason_code(instance.reason_code()) == ReasonCode::update_stopped;
+      });
+  if (!has_failed && !has_stopped && !lacks_only_replicas(resource)) {
     failed_since_.erase(resource.name());
     return;
   }
   const auto [since, first] = failed_since_.emplace(resource.name(), elapsed);
   if (elapsed - since->second < failure_timeout) return;
-  failure_ = has_failed ? "a resource has been in the failed state for a minute"
-                        : "the VMs are running, but a disk has had no replica for a minute";
+  // The failure may be that of the previous revision, whose script has yet to end.
+  const auto is_retried = [](const api::InstanceRow& instance) {
+    return instance.state() == api::InstanceState::failed &&
+           parse_reason_code(instance.reason_code()) == ReasonCode::action_in_progress;
+  };
+  if (!has_failed && std::ranges::any_of(resource.instances(), is_retried)) return;
+  failure_ = has_failed    ? "a resource has been in the failed state for a minute"
+             : has_stopped ? "an instance has been failing for a minute"
+                           : "the VMs are running, but a disk has had no replica for a minute";
 }
 
 std::vector<std::string> Progress::update(const api::StatusView& status, Duration elapsed) {

@@ -31,7 +31,8 @@ class Progress {
   [[nodiscard]] std::vector<std::string> update(const api::StatusView& status, Duration elapsed);
 
   [[nodiscard]] bool reached() const { return open_.empty(); }
-  // Returns true if a resource has been failed, or without a replica, for failure_timeout.
+  // Returns true if a resource or an instance has been failed, or without a replica, for
+  // failure_timeout.
   [[nodiscard]] bool failed() const { return !failure_.empty(); }
   [[nodiscard]] const std::string& failure() const { return failure_; }  // Which of the two.
   // True if the failure is a quarantine instead.

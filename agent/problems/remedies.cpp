@@ -103,7 +103,8 @@ Remedies instance_remedies(const api::StatusView& view, const api::ResourceRow& 
       instance.state() != api::InstanceState::unknown) {
     made.push_back({"logs", {instance.name()}});
     const auto awaits_update = [](const api::InstanceRow& other) {
-      return other.reason_code() == to_string(ReasonCode::rolling_update);
+      return other.reason_code() == to_string(ReasonCode::rolling_update) ||
+             other.reason_code() == to_string(ReasonCode::update_stopped);
     };
     if (std::ranges::any_of(resource.instances(), awaits_update))
       made.push_back({"roll_back", {resource.name()}});

@@ -197,7 +197,8 @@ umask 077
 printf %s "$stop_text" >"$service.stop" && echo "$cierzo_boot ${inputs%%.*}" >"$service" || exit 1
 umask 022
 [ -d /run/systemd/system ] || {
-  [ -e "${group%/*}/cgroup.procs" ] || { mkdir -p "${group%/*}" && mount -t cgroup2 none "${group%/*}"; }
+  [ -e "${group%/*}/cgroup.procs" ] ||
+    { mkdir -p "${group%/*}" && mount -t cgroup2 none "${group%/*}"; }
   [ -e "${group%/*}/cgroup.procs" ] && mkdir -p "$group" && echo $$ >"$group/cgroup.procs"
 } 2>/dev/null
 )sh";

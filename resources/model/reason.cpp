@@ -22,6 +22,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::live_migration, "live_migration"},
     {ReasonCode::replica_sync, "replica_sync"},
     {ReasonCode::rolling_update, "rolling_update"},
+    {ReasonCode::update_stopped, "update_stopped"},
     {ReasonCode::resize_pending, "resize_pending"},
     {ReasonCode::evacuation, "evacuation"},
     {ReasonCode::draining, "draining"},

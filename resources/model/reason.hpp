@@ -26,6 +26,7 @@ enum class ReasonCode {
   live_migration,
   replica_sync,  // The disk is being copied to its replica.
   rolling_update,
+  update_stopped,  // An instance has failed with the new settings, so the others keep theirs.
   resize_pending,  // The running VM is about to get its new sizes.
   evacuation,  // The instance is to leave a drained host.
   draining,  // The guest is finishing its work before it is stopped.

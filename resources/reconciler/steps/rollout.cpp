@@ -45,10 +45,23 @@ std::string await_proof(Context& ctx, const Subject& s) {
   return await_health(ctx, s);
 }
 
+// True when the instance has failed with its new settings, and not just with the previous ones.
 bool has_failed(const Context& ctx, const Subject& s) {
-  if (s.vm) return is_broken(*s.vm) || is_stalled(ctx, s, s.instance.roles.front());
-  return std::ranges::any_of(s.copies.tried,
-                             [](const Observed* seen) { return seen->start.count > 0; });
+  const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
+  if (!s.vm) return std::ranges::any_of(s.copies.tried, fails, &Observed::start);
+  const Observed& vm = *s.vm;
+  if (awaits_restart(ctx, s)) return false;
+  if (fails(vm.configure) || (!vm.is_up() && ctx.cluster.now - vm.since > s.instance.timeouts.boot))
+    return true;
+  if (vm.checks_digest != s.wanted.checks_digest) return false;
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    const RoleObserved& seen = role_of(vm, s.role(i).name);
+    if (is_started(s.role(i), vm, s.wanted.start_digests[i])
+            ? seen.health == Health::failing || seen.health == Health::flapping
+            : seen.start.count > 0)
+      return true;
+  }
+  return false;
 }
 
 bool depends_on(const Subject& dependent, const Subject& dependency) {
@@ -185,7 +198,8 @@ Decision RolloutSteps::report_pending(const Subject& s) {
   if (!(is_pending(s) || has_turn) ||
       (awaits_restart(ctx_, s) && !restart_obstacle(ctx_, s).empty()))
     return Decision::pass();
-  return ctx_.wait(s.name, ReasonCode::rolling_update,
+  const bool has_stopped = s.desired.resource->rollout.has_failed;
+  return ctx_.wait(s.name, has_stopped ? ReasonCode::update_stopped : ReasonCode::rolling_update,
                    "rolling update is waiting for " + waits_for_);
 }
 

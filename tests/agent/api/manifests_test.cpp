@@ -404,6 +404,12 @@ TEST_F(SettingsTest, ChangeNothingElseInALabOrABuiltInType) {
     EXPECT_EQ(set({{"vm_ncpu", "2"}}), "changed");
     expected.vcpus = 2;
     ++expected.revision;
+    if (expected.type == "web") {
+      expected.rollout.previous = {
+          {expected.type_digest,
+           expected.attributes,
+           {{"shop-balancer-1"}, {"shop-database-1"}, {"shop-server-1"}, {"shop-server-2"}}}};
+    }
     EXPECT_TRUE(stored() == expected) << text;
   }
 }

@@ -276,7 +276,7 @@ TEST(Documents, ManifestsAreValid) {
       << "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2 a\n";
   static const std::regex yaml(R"(^(#.*\n|\n)*(\w+): *(#.*)?\n( *#.*\n)* +[\w-]+: *(#.*)?\n)");
   static const std::regex puppet(R"(^([#$].*\n|\n)*(\w+) \{ ')");
-  static const std::regex keys("/root/\\.ssh/[\\w.]+");
+  static const std::regex keys("/root/[\\w./]+");
   std::set<std::string> forms;
   for (const Document& document : documents()) {
     for (const std::string& block : split_markdown(document.text).blocks) {

@@ -1,12 +1,9 @@
 type: relations
 attributes:
-  copies: {kind: integer, max_from_role: b}
-  shares: {kind: integer, max_from_role: nobody}
-  words: {max_from_role: a}
+  home: {kind: share, default: [1]}
+  people: {kind: users, default: [1], warn_without: {hme: lacks a home}}
+  certificate: {kind: file, default: [1], used_by: [haed]}
+  slots: {kind: integer, default_from: head.cpus}
 roles:
-  a:
-    attributes:
-      own: {kind: integer, max_from_role: b}
-  b: {}
-layouts: [[a, b], [b]]
-exclusive_roles: [[a, c], []]
+  head:
+    attributes: {people: {kind: users}}
