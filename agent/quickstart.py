@@ -393,9 +393,9 @@ COMMANDS = """\
   on node3 agentctl status  run a command on a host
   exit                      stop and remove the cluster (also Ctrl-D or Ctrl-C)
 Other commands are passed to agentctl, for example:
-  status    hosts    events    plan    types
+  status    host list    events    plan    type list
   stop myweb    start myweb    apply manifests/examples/web.yaml
-  drain node2    undrain node2    disk list
+  host drain node2    host undrain node2    disk list
   scale myweb server=1    exec myweb-balancer-1 -- killall nginx
 The demo's guests run from memory. Only their /data directory is on a disk."""
 
