@@ -391,7 +391,7 @@ TEST_F(DisksTest, a_seed_is_labeled_and_private) {
   const auto run = [&](std::vector<std::string> words) {
     return run_program(words, std::chrono::seconds(10)).output;
   };
-  EXPECT_EQ(run({"blkid", "-p", "-s", "LABEL", "-o", "value", seed}), "CIDATA");
+  EXPECT_EQ(run({"/sbin/blkid", "-p", "-s", "LABEL", "-o", "value", seed}), "CIDATA");
   EXPECT_EQ(run({"mtype", "-i", seed, "::meta-data"}) + "\n", text);
   const std::string list = run({"mdir", "-b", "-i", seed, "::"});
   EXPECT_NE(list.find("network-config"), std::string::npos) << list;
