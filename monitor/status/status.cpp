@@ -459,6 +459,13 @@ class Reporter {
       if (role_of(copy, role.name).start.count >= failures_before_failed)
         return InstanceState::failed;
     }
+    // After a rollback, the `start` of the abandoned revision may still be at work.
+    if (const Action* sent = index_.in_flight<RunScript>(instance.name)) {
+      const RunScript& script = std::get<RunScript>(sent->work);
+      if (script.kind == ScriptKind::start && !script.input.digest.empty() &&
+          std::ranges::count(wanted.start_digests, script.input.digest) == 0)
+        return InstanceState::configuring;
+    }
     return started ? InstanceState::running : InstanceState::configuring;
   }
 

@@ -133,7 +133,8 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
     if (desired.resource->name != resource) continue;
     for (const RoleType& role : desired.type->roles) {
       const RoleSpec& spec = desired.resource->role(role.name);
-      if (!role.metrics && !spec.overflows() && !spec.autoscale) continue;
+      const Rollout& rollout = desired.resource->rollout;
+      if (!role.metrics && !spec.overflows() && !spec.autoscale && !rollout.has_failed) continue;
       auto& known = loads[role.name];
       for (std::size_t which = 0; which < desired.instances.size(); ++which) {
         const Instance& instance = desired.instances[which];
@@ -145,6 +146,10 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         if (!vm) continue;
         const RoleObserved* seen = find_value(vm->roles, role.name);
         if (seen && seen->load) known[instance.name] = *seen->load;
+        // The instance at which an update has stopped serves nobody, so a scale-in removes it
+        // first.
+        if (rollout.has_failed && rollout.current == instance.name && !instance.stateful)
+          known[instance.name] = load_of_absent;
       }
       for (const auto& [name, surplus] : desired.surplus) {
         const Observed* vm = index.may_run(name);

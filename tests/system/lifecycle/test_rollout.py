@@ -67,5 +67,8 @@ def test_a_typo_stops_at_the_first_instance_and_a_repair_keeps_the_old_version(c
     assert page(2, 81) == "second"
     cluster.leader().virsh("destroy", "pages-page-2")
     assert cluster.wait_until(lambda: page(2, 81), 120, "the second instance is back", poll=1) == "second"
+    cluster.agentctl(cluster.leader(), "scale", "--no-wait", "pages", "page=1")
+    cluster.wait_until(lambda: list(samples.instances(cluster, "pages")) == ["pages-page-2"], 120, "the failed instance is gone")
     cluster.agentctl(cluster.leader(), "rollback", "pages", seconds=120)
+    cluster.agentctl(cluster.leader(), "scale", "pages", "page=2", seconds=120)
     assert [page(1, 81), page(2, 81)] == ["second", "second"]
