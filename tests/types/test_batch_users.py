@@ -102,6 +102,12 @@ class TestSlurm:
         guide.change("MaxArraySice", "MaxArraySize")
         assert alice.run("scontrol show config | grep MaxArraySize").split()[-1] == "5000"
 
+    def test_a_value_that_ends_the_scheduler_is_taken_back(self, guide, alice):
+        with pytest.raises(CommandFailed, match="backfil"):
+            guide.change("MaxArraySize=5000", "SchedulerType=sched/backfil")
+        guide.cluster.wait_until(lambda: alice.run("srun echo runs"), 120, "a job runs between two attempts")
+        guide.change("SchedulerType=sched/backfil", "MaxArraySize=5000")
+
     def test_a_node_returns_after_a_forgetful_head_has_drained_it(self, cluster, alice):
         as_root(cluster, "head-1", "scontrol update nodename=hpc-compute-1 state=drain reason='Duplicate jobid'")
         alice.run("sbatch --nodelist hpc-compute-1 --output back.out --wrap hostname")
