@@ -41,7 +41,7 @@ std::optional<DesiredResource> from_declaration(const backup::Declaration& decla
     if (auto one = decode_record<RoleOutputs>(bytes, error))
       outputs[one->key] = std::move(one->outputs);
   }
-  resource->rollout = {};  // Its VMs are new, so they all start with the declared settings.
+  resource->rollout = {};  // Restored, cloned and test VMs all start with the declared settings.
   // Whoever can write to the repository has chosen all of this.
   if (error = find_too_many_addresses({&*resource}); !error.empty()) return std::nullopt;
   DesiredResource desired =

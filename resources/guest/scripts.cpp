@@ -182,7 +182,7 @@ if [ -f "$service" ] && read -r when digest tries <"$service" && [ "$when" = "$c
   echo "stopping the service of the previous start script"
   : >"$fact"
   previous_stop=$(cat "$service.stop")
-  echo : >"$service.stop"  # If it hangs until the timeout, the next attempt does without it.
+  echo : >"$service.stop"  # A stop that hangs until the timeout is not tried again.
   (eval "${previous_stop:-$stop_text}")
   tries=${tries:-0}  # The count outlasts a timeout of this script.
   while find_leftovers; do

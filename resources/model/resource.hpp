@@ -275,7 +275,7 @@ struct Resource : VmSettings {
   // The IDs of the retained disks that the resource had when it was last undeleted. They are older
   // than Slot::since, but still its own. Only the leader writes them.
   std::set<std::string> inherited_disks{};
-  Rollout rollout{};  // Only the leader writes it.
+  Rollout rollout{};  // Only the leader writes the rollout.
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;

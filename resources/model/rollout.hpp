@@ -16,14 +16,14 @@ namespace cierzo {
 struct PreviousSettings {
   std::string type_digest;
   std::map<std::string, std::string> attributes;  // As in Resource. Secrets are never rolled.
-  std::set<InstanceName> instances{};             // Never empty. It includes surplus instances.
+  std::set<InstanceName> instances{};             // Never empty; includes surplus instances.
   bool operator==(const PreviousSettings&) const = default;
 };
 
 struct Rollout {
   std::vector<PreviousSettings> previous{};  // The oldest first. No instance is in two of them.
-  // The instance whose turn it is, or empty. Its balancers do without it. It stays pending until
-  // they have been reconfigured, and keeps the turn until it is healthy.
+  // The instance that has the turn, or empty. The instance stays pending until its balancers have
+  // been reconfigured without it, and keeps the turn until it is healthy.
   InstanceName current{};
   bool has_failed = false;  // `current` was seen to fail with the new settings.
   bool has_begun = false;   // The instances that did not serve have got the new settings.

@@ -176,7 +176,7 @@ class PlanResultsController final : public Controller {
     for (const auto& [name, rollout] : plan.rollouts) {
       Resource resource = *cluster.find_desired(name)->resource;
       const DesiredResource* stored = desired_.find(name);
-      if (!stored || *stored->resource != resource) continue;  // It has changed since the plan.
+      if (!stored || *stored->resource != resource) continue;  // The plan is outdated.
       resource.rollout = rollout;
       changes.push_back({resource_key(name), encode_record(resource)});
     }

@@ -125,7 +125,8 @@ Rollout RolloutSteps::next_state(Rollout rollout, const std::vector<Subject>& ru
   }
   waits_for_ = current ? current->name.value : "its turn";
   if (!std::exchange(rollout.has_begun, true)) return rollout;
-  if (current && is_pending(*current)) {  // Otherwise withdraw() does this.
+  if (current && is_pending(*current)) {
+    // withdraw() updates an instance that serves, but cannot reach these.
     if (!current->vm || !current->vm->takes_commands() || is_out_of_service(*current->vm) ||
         current->vm->configure.count > 0)
       rollout.update(current->name);
