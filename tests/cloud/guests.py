@@ -113,7 +113,7 @@ def boot(cluster, directory, image, address, user_data, server=None):
         (directory / "initrd").write_bytes(initrd.read_bytes() + additions(directory, user_data, server))
         initrd = directory / "initrd"
         # The image waits for the port of its guest agent.
-        more = ["-m", "256", "-device", "virtio-serial", "-chardev", "null,id=agent",
+        more = ["-m", "320", "-device", "virtio-serial", "-chardev", "null,id=agent",
                 "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
         more += ["-uuid", server] if server else []
     return subprocess.Popen(

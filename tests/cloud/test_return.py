@@ -12,14 +12,14 @@ FILLER = """\
 generic:
   filler:
     ensure: running
-    vm_mem: 256 MiB
+    vm_mem: 320 MiB
     vm: {ip: 10.77.5.10, image: mini.qcow2, stateful: false, pool: [node3]}
 """
 QUEUE = """\
 sge:
   queue:
     ensure: running
-    vm_mem: 256 MiB
+    vm_mem: 320 MiB
     pool: [node3]
     head: {ip: 10.77.3.10, image: sge.qcow2, disk: local}
     compute:
@@ -33,7 +33,7 @@ JOB = "echo $$ >/tmp/job.pid; until [ -e /tmp/finish ]; do sleep 1; done"
 @pytest.fixture(scope="module", name="cluster")
 def small_hosts():
     """Three hosts with the memory for three VMs each."""
-    with Cluster(memory="832 MiB") as created:
+    with Cluster(memory="1024 MiB") as created:
         yield created
 
 

@@ -17,7 +17,7 @@ WEB = """\
 web:
   shop:
     ensure: running
-    vm_mem: 160 MiB
+    vm_mem: 192 MiB
     pool: [node3]
     balancer: {ip: 10.77.1.10, image: web.qcow2}
     database: {ip: 10.77.1.20, image: web.qcow2, disk: local}
@@ -31,7 +31,7 @@ SGE = """\
 sge:
   queue:
     ensure: running
-    vm_mem: 256 MiB
+    vm_mem: 320 MiB
     pool: [node3]
     home: 64M
     users: {alice: []}
@@ -58,7 +58,7 @@ CLOUD_SERVER = "10.77.1.12"
 @pytest.fixture(scope="module", name="cluster")
 def small_hosts():
     """Three hosts with the memory for three web VMs or two Grid Engine VMs each."""
-    with Cluster(memory="576 MiB") as created:
+    with Cluster(memory="704 MiB") as created:
         yield created
 
 

@@ -13,7 +13,7 @@ MANIFEST = """
 {kind}:
   {kind}:
     ensure: running
-    vm_mem: 256 MiB
+    vm_mem: 320 MiB
     head: {{ip: {net}.10, image: {kind}.qcow2}}
     compute:
       ips: {net}.11-{net}.13

@@ -13,7 +13,7 @@ sge:
     ensure: running
     head: {{ip: 10.77.3.10, image: sge.qcow2}}
     compute: {{ips: {compute}, image: sge.qcow2}}
-    vm_mem: 256 MiB
+    vm_mem: 320 MiB
 """
 
 
