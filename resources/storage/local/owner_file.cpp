@@ -110,8 +110,10 @@ std::vector<std::string> list_unowned_disks(const std::string& directory) {
     const std::string name = file.filename(), kind = file.extension();
     if (name.starts_with('.') || (kind != ".qcow2" && kind != ".raw" && kind != ".img")) continue;
     // An external snapshot begins with the name of its disk. A removal deletes the owner file last.
-    if (!path_exists(directory + "/" + name.substr(0, name.find('.')) + ".owner") &&
-        path_exists(file))
+    // A standby's disk is here until its VM has opened it.
+    const std::string instance = name.substr(0, name.find('.'));
+    if (!path_exists(directory + "/" + instance + ".owner") &&
+        !path_exists(directory + "/standbys/" + instance) && path_exists(file))
       found.push_back(file);
   }
   std::ranges::sort(found);

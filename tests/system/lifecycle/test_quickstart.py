@@ -84,6 +84,11 @@ def test_the_page_is_served_again(run):
     assert 0 <= result["served_again_s"] < 180, narration
 
 
+def test_the_disk_of_a_booting_standby_is_no_problem(run):
+    _, _, narration = run
+    assert "unknown origin" not in narration
+
+
 def test_the_output_has_no_colors_without_a_terminal(run):
     _, _, narration = run
     assert "\033" not in narration
