@@ -351,8 +351,7 @@ class Demo:
         self._check_visits(visits)
         self.result["database_host_after"] = instances(self.cluster.status())[DATABASE]["host"]
         self._status_table()
-        self.reporter.info(f"leader elected after {self.result['leaderless_ms']} ms; "
-                           f"failover started after {self.result['replace_issued_ms']} ms; "
+        self.reporter.info(f"leader elected after {self.result['leaderless_ms'] / 1000:.1f} s; "
                            f"page available after {self.result['served_again_s']:.1f} s")
 
     def _check_visits(self, visits):
@@ -559,7 +558,7 @@ def run_demo_without_vms(options, reporter):
     finally:
         if options.output == "json":
             print(json.dumps(result), flush=True)
-    reporter.heading("The election and the failover succeeded. NOT RUN: real VMs, the web site, disk "
+    reporter.heading("The election and the failover succeeded. NOT RUN: real VMs, the web site, Slurm, disk "
                      "replication and the web console, because:")
     reporter.show(options.obstacles)
     return 0
