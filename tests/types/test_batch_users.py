@@ -101,6 +101,7 @@ class TestSlurm:
         assert alice.run("srun --mem=10M echo runs") == "runs\n"
         guide.change("MaxArraySice", "MaxArraySize")
         assert alice.run("scontrol show config | grep MaxArraySize").split()[-1] == "5000"
+        assert alice.run("squeue --noheader") == "", "the restart must not forget that the job has ended"
 
     def test_a_value_that_ends_the_scheduler_is_taken_back(self, guide, alice):
         with pytest.raises(CommandFailed, match="backfil"):
@@ -111,7 +112,7 @@ class TestSlurm:
     def test_a_node_returns_after_a_forgetful_head_has_drained_it(self, cluster, alice):
         as_root(cluster, "head-1", "scontrol update nodename=hpc-compute-1 state=drain reason='Duplicate jobid'")
         alice.run("sbatch --nodelist hpc-compute-1 --output back.out --wrap hostname")
-        cluster.wait_until(lambda: alice.run("cat back.out"), SECONDS, "the job has run", poll=2)
+        cluster.wait_until(lambda: alice.run("cat back.out"), 120, "the job has run", poll=2)
 
     def test_larger_nodes_get_more_slots_after_their_jobs_have_ended(self, cluster, guide, alice):
         alice.run("sbatch --nodelist hpc-compute-1 --output long.out --wrap "
