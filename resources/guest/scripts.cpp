@@ -432,7 +432,12 @@ std::string role_script(const RunScript& run, const Volumes& volumes) {
   if (run.kind == ScriptKind::start) text.append(scope_part).append(allow_held_services_snippet());
   text += around(run.kind).before;
   text += run_text(run.text, shell_quote("/run/cierzo/" + run.role.value + "." + kind));
-  text += "status=$?\n[ $status = 0 ] || exit $status\n";
+  text += "status=$?\n";
+  if (run.kind == ScriptKind::start) {  // Health checks begin only when the role has a fact.
+    text += "[ $status != " + std::to_string(refused_setting_status) +
+            " ] || echo \"start $cierzo_boot unfinished\" >\"$fact\"\n";
+  }
+  text += "[ $status = 0 ] || exit $status\n";
   if (run.kind == ScriptKind::start) text += release_services_snippet();
   text += around(run.kind).after;
   return text;

@@ -42,6 +42,10 @@ struct AttributeType {
   std::map<std::string, std::string> warn_without{};
 };
 
+// The exit status of a `start` whose service runs, but without a setting that it has refused. The
+// start has failed, but the role is still monitored and repaired. (EX_CONFIG of sysexits.h)
+inline constexpr int refused_setting_status = 78;
+
 // A script that runs on demand. `script` is a key of Type::scripts.
 struct Program {
   std::string script;

@@ -529,7 +529,7 @@ std::string Scenario::inject_fault(const test::Command& command) {
 }
 
 // script fails|works|hangs start|stop|check|drain|join|leave ROLE [in=INSTANCE]
-// [output=WORDS_WITH_UNDERSCORES]
+// [output=WORDS_WITH_UNDERSCORES] [status=EXIT_STATUS]
 std::string Scenario::script(const test::Command& command) {
   using Kind = ScriptPurpose::Kind;
   const std::map<std::string, Kind> kinds = {{"start", Kind::start}, {"stop", Kind::stop},
@@ -537,6 +537,7 @@ std::string Scenario::script(const test::Command& command) {
                                              {"join", Kind::join},   {"leave", Kind::leave}};
   ScriptResult result;
   if (command.words.at(0) == "fails") result.exit_code = 1;
+  if (!command.option("status").empty()) result.exit_code = std::stoi(command.option("status"));
   if (command.words.at(0) == "hangs") result.takes = 24h;
   if (command.words.at(0) != "works" && command.words.at(1) == "check") {
     cluster_->checker().may_be_replaced({command.option("in")});

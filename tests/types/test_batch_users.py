@@ -95,10 +95,14 @@ class TestSlurm:
         assert bob.run("stat -c %u .ssh/authorized_keys").strip() == uid
         assert as_root(cluster, "head-1", "cat /run/slurmctld.pid") == daemon
 
-    def test_a_typo_in_the_settings_leaves_the_scheduler_running(self, guide, alice):
+    def test_a_typo_in_the_settings_leaves_the_scheduler_running(self, cluster, guide, alice):
         with pytest.raises(CommandFailed, match="MaxArraySice"):
             guide.change("    users:", "    scheduler_settings: [MaxArraySice=5000]\n    users:")
         assert alice.run("srun --mem=10M echo runs") == "runs\n"
+        for instance in "hpc-head-1", "hpc-compute-1":
+            cluster.leader().virsh("destroy", instance)
+        cluster.wait_until(lambda: alice.run("timeout 30 srun --nodelist hpc-compute-1 hostname"), SECONDS,
+                           "a job runs after the boot of the head and of its node", poll=3)
         guide.change("MaxArraySice", "MaxArraySize")
         assert alice.run("scontrol show config | grep MaxArraySize").split()[-1] == "5000"
         assert alice.run("squeue --noheader") == "", "the restart must not forget that the job has ended"

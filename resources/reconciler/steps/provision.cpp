@@ -34,6 +34,10 @@ std::string role_start_reason(const RoleObserved& seen, const std::string& input
   return "first start after the guest booted";
 }
 
+bool has_refused_setting(const Failure& start) {
+  return start.error.starts_with("exit status " + std::to_string(refused_setting_status) + ":");
+}
+
 Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, std::size_t i) {
   const RoleType& role = s.role(i);
   const std::string& inputs = s.wanted.start_digests[i];
@@ -43,7 +47,8 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
     const std::string failure = "start script failed: " + brief(seen.start.error);
     if (const Decision decision = await_network(ctx, s, failure)) return decision;
   }
-  if (seen.start.count >= role.max_attempts) {
+  // A service that runs without one of its settings still needs `start` for its repairs.
+  if (seen.start.count >= role.max_attempts && !has_refused_setting(seen.start)) {
     return trip_breaker(ctx, s, i,
                         "start script failed " + counted(seen.start.count, "time") + ": " +
                             brief(seen.start.error));

@@ -407,7 +407,7 @@ def test_scheduler_settings_reach_the_server_and_a_typo_is_named(head):
         assert head.script("head-start", CIERZO_ATTRIBUTE_SCHEDULER_SETTINGS=settings) == (0, "")
     assert head.setting("server", "keep_completed") == ["77"]
     status, output = head.script("head-start", CIERZO_ATTRIBUTE_SCHEDULER_SETTINGS="set sever x = 1")
-    assert status == 1 and "'set sever x = 1' of scheduler_settings" in output
+    assert status == 78 and "'set sever x = 1' of scheduler_settings" in output
 
 
 # Fails the first queries, as happens while trqauthd or a busy pbs_server is starting.
