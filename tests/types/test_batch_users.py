@@ -166,6 +166,23 @@ class TestOwnNfsServer:
         alice.run("sbatch --wait --output name.out --wrap hostname")
         assert on_nas("cat /data/home/alice/name.out") == "hpc-compute-1\n"
 
+    def test_a_mistyped_export_leaves_the_users_their_files(self, guide, alice):
+        guide.change("autoscale: {min: 0, max: 1}", "autoscale: {min: 1, max: 1}")
+        with pytest.raises(CommandFailed, match="cannot mount 10.77.3.50:/hoem"):
+            guide.change(":/home", ":/hoem")
+        assert alice.run("srun cat name.out") == "hpc-compute-1\n"
+        guide.change(":/hoem", ":/home")
+
+    def test_a_user_gets_the_uid_of_his_existing_files_on_every_node(self, cluster, guide):
+        bob = BatchUser(guide.directory, "bob")
+        cluster.agentctl(cluster.leader(), "exec", "nas-server-1", "--", "sh", "-c", "cd /data/home; mkdir bob; chown 1500 bob")
+        with pytest.raises(CommandFailed, match="/home/bob belongs to the UID 1500"):
+            guide.change("    users:\n", f"    users:\n      bob: {{ssh_keys: {bob.public_key}}}\n")
+        cluster.leader().virsh("destroy", "hpc-compute-1")
+        cluster.wait_until(lambda: as_root(cluster, "compute-1", "id bob"), SECONDS, "the node has the refused user", poll=3)
+        guide.change("bob: {", "bob: {uid: 1500, ")
+        assert bob.run("srun id -u bob") == "1500\n"
+
 
 class TestDebian:
     """The guide's image with a whole Debian, and one node."""
