@@ -105,6 +105,26 @@ def test_the_application_does_not_run_as_root(guests):
     assert status == 1 and "this image has no user shop" in output
 
 
+def test_another_user_gets_the_files_of_the_application(guests):
+    front, _ = guests
+    application = "echo $(id -un) >alive && exec busybox httpd -f -p 8080"
+    for user in "root", "www-data":
+        assert front.script("server-start", application=application, application_user=user) == (0, "")
+    assert front.shell("wget -q -O - http://127.0.0.1:8080/alive") == (0, "www-data\n")
+    assert front.script("server-start") == (0, "")
+
+
+def test_a_server_that_has_renamed_its_health_check_stays_in_the_balancer(guests):
+    front, back = guests
+    assert back.shell("mv /srv/cierzo-web/alive /srv/cierzo-web/healthy")[0] == 0
+    try:
+        for _ in range(3):
+            assert front.script("balancer-check")[0] == 0
+        assert {page()["server"] for _ in range(4)} == {"front", "back"}
+    finally:
+        back.shell("mv /srv/cierzo-web/healthy /srv/cierzo-web/alive")
+
+
 def test_a_redis_that_answers_slowly_is_healthy(guests):
     _, back = guests
     assert back.shell("killall -STOP redis-server; "
