@@ -207,6 +207,7 @@ void describe(Table<Rollout>& table) {
   table.add("current", &Rollout::current);
   table.add("has_failed", &Rollout::has_failed);
   table.add("has_begun", &Rollout::has_begun);
+  table.add("base_revision", &Rollout::base_revision);
 }
 
 void describe(Table<Resource>& table) {

@@ -140,7 +140,10 @@ Rollout begin_rollout(const DesiredResource& before, const DesiredResource& afte
     return continue_rollout(before, after);
   if (before.resource->ensure != Ensure::running || after.resource->ensure != Ensure::running)
     return {};
-  Rollout rollout{.current = before.resource->rollout.current};
+  const Rollout& unfinished = before.resource->rollout;
+  Rollout rollout{.current = unfinished.current,
+                  .base_revision = unfinished.is_active() ? unfinished.base_revision
+                                                          : before.resource->revision};
   // Restarts alone need no stored state (rolling_update.hpp), unless a balancer must know of them.
   bool is_needed = rollout.is_active();
   for (const PreviousSettings& settings : in_use) {

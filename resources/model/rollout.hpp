@@ -3,6 +3,7 @@
 // (docs/design/RESOURCES.md, "Rollouts")
 #pragma once
 #include <algorithm>
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -27,6 +28,8 @@ struct Rollout {
   InstanceName current{};
   bool has_failed = false;  // `current` was seen to fail with the new settings.
   bool has_begun = false;   // The instances that did not serve have got the new settings.
+  // The revision before the first of the changes that are still unfinished. A rollback restores it.
+  std::uint32_t base_revision = 0;
 
   [[nodiscard]] bool is_active() const { return !previous.empty() || !current.value.empty(); }
   // True while the instance keeps its previous settings.

@@ -69,17 +69,6 @@ bool lacks_ssh_key(const Resource& resource, const Type& type) {
   });
 }
 
-// Returns the revision that a rollback undoes by default. After an update has stopped, that is the
-// change that began it, whatever was tried since. `history` has the newest revision first.
-std::uint32_t revision_to_undo(const Resource& resource, const std::vector<Revision>& history) {
-  if (!resource.rollout.has_failed) return resource.revision;
-  for (const Revision& revision : history) {
-    if (revision.what != "scaled" && revision.what != "stopped" && revision.what != "started")
-      return revision.number;
-  }
-  return resource.revision;
-}
-
 // Adds the requested revisions to the declared resources, with the current secrets. Returns an
 // error for each revision that cannot be restored.
 std::vector<std::string> add_rollbacks(Declarations& request, const election::Catalog& catalog,
@@ -88,7 +77,9 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
   for (auto& [name, number] : request.rollback) {
     const DesiredResource* now = desired.find({name});
     const std::vector<Revision> all = history_of(catalog, ResourceName{name});
-    const std::uint32_t current = now           ? revision_to_undo(*now->resource, all)
+    // The revisions since an unfinished update began may all be broken.
+    if (number == 0 && now) number = now->resource->rollout.base_revision;
+    const std::uint32_t current = now           ? now->resource->revision
                                   : all.empty() ? 0
                                                 : all.front().number;
     const auto found = std::find_if(all.begin(), all.end(), [&](const Revision& one) {

@@ -405,6 +405,7 @@ TEST_F(SettingsTest, ChangeNothingElseInALabOrABuiltInType) {
     expected.vcpus = 2;
     ++expected.revision;
     if (expected.type == "web") {
+      expected.rollout.base_revision = expected.revision - 1;
       expected.rollout.previous = {
           {expected.type_digest,
            expected.attributes,

@@ -64,6 +64,8 @@ def test_a_rehearsal_finds_a_change_that_works_only_after_a_boot(cluster):
 def test_a_typo_stops_at_the_first_instance_and_a_repair_keeps_the_old_version(cluster):
     with pytest.raises(CommandFailed, match="start script"):
         release(cluster, "third", "8l")
+    with pytest.raises(CommandFailed, match="start script"):
+        release(cluster, "third", "8I")
     assert page(2, 81) == "second"
     cluster.leader().virsh("destroy", "pages-page-2")
     assert cluster.wait_until(lambda: page(2, 81), 120, "the second instance is back", poll=1) == "second"
