@@ -38,6 +38,9 @@ struct AttributeType {
   // in MiB.
   std::string default_from{};
   RoleName served_by{};  // The role that has the volume of a `share`.
+  // A secret `file` with this field is a TLS certificate. Its private key is in the same file, or
+  // in the secret of this name.
+  std::string private_key_in{};
   // The warnings for a manifest that sets this attribute, by the attribute that it then lacks.
   std::map<std::string, std::string> warn_without{};
 };

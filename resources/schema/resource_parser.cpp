@@ -7,6 +7,7 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/common/certificates.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
@@ -86,6 +87,7 @@ class ResourceReader {
     read_overrides();
     fill_defaults();
     warn_of_missing_attributes();
+    if (!manifests::has_errors(diagnostics_)) check_certificates();
     check_layout();
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};
     check_exclusive_roles(context);
@@ -199,6 +201,9 @@ class ResourceReader {
     }
     auto text = attribute_text(entry.value, attribute);
     if (!text) return error(entry.value.at, entry.key, invalid_value(entry.value, attribute));
+    // An empty password, as from an unset variable of a template, would let everybody in.
+    if (attribute.generate && text->empty())
+      return error(entry.value.at, entry.key, "must not be empty; omit it to get a generated one");
     if (attribute.secret && *text != stored_secret) {
       field(entry.key).warn(entry.at, "is a secret in plain text; keep this file private");
     }
@@ -455,6 +460,20 @@ class ResourceReader {
       for (const auto& [name, attribute] : type_.role(role)->attributes) {
         fill_default(role.value + "." + name, attribute, at);
       }
+    }
+  }
+
+  // A server that has refused a certificate would have none after its next start.
+  void check_certificates() {
+    for (const Entry& entry : declaration_.attributes) {
+      const AttributeType* attribute = find_value(type_.attributes, entry.key);
+      if (!attribute || attribute->private_key_in.empty()) continue;
+      const std::string chain = value_or(resource_.secrets, entry.key).reveal(),
+                        key = value_or(resource_.secrets, attribute->private_key_in).reveal();
+      if (chain.empty() || chain == stored_secret || key == stored_secret) continue;
+      if (const std::string problem = find_certificate_problem(chain + "\n" + key);
+          !problem.empty())
+        error(entry.value.at, entry.key, problem + "; check it and " + attribute->private_key_in);
     }
   }
 

@@ -96,7 +96,8 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
                                   "choices",  "default", "required", "secret",
                                   "generate", "summary", "rolling"};
     if (where == "attributes")
-      keys.insert(keys.end(), {"used_by", "default_from", "served_by", "warn_without"});
+      keys.insert(keys.end(),
+                  {"used_by", "default_from", "served_by", "private_key_in", "warn_without"});
     fields.check_known_keys(entry.value, at, keys);
     if (entry.value.find("rolling")) attribute.rolling = fields.boolean(entry.value, at, "rolling");
     if (const YamlNode* kind = entry.value.find("kind")) {
@@ -352,6 +353,12 @@ void read_attribute_relations(const YamlEntry& entry, Type& type, TypeFields& fi
       fields.error(size->at, where + ".default_from",
                    "must be ROLE.vm_ncpu or ROLE.vm_mem, and requires an integer without default");
     }
+  }
+  if (const YamlNode* name = entry.value.find("private_key_in")) {
+    attribute.private_key_in = name->text;
+    const AttributeType* key = find_value(type.attributes, name->text);
+    if (!key || !key->secret || !attribute.secret)
+      fields.error(name->at, where + ".private_key_in", "requires that both attributes are secret");
   }
   const YamlNode* warnings = entry.value.find("warn_without");
   if (!warnings) return;

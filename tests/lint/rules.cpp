@@ -165,7 +165,7 @@ constexpr Gate gate_table[] = {
     {"security/.*", "agent/login/pam\\.cpp"},
     {"openssl/.*",
      "agent/(front/main|login/certificate|tunnel/tls_connection)\\.cpp|tests/agent/tunnel/.*|"
-     "resources/(common/(base64|digest)|providers/wireguard/"
+     "resources/(common/(base64|certificates|digest)|providers/wireguard/"
      "keys)\\.cpp"},
     {"nlohmann/.*",
      "resources/(firmware/volume_writer|guest/qemu_agent_protocol|storage/local/qcow2_metadata)"

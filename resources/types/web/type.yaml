@@ -11,6 +11,7 @@ attributes:
     kind: file
     default: ""
     secret: true  # A rollback keeps the current secrets, and the certificate must stay with its key.
+    private_key_in: tls_key
     used_by: [balancer]
     summary: "PEM file with the certificate chain for HTTPS"
   tls_key:

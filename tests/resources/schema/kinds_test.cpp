@@ -71,16 +71,60 @@ TEST(AttributeKinds, ErrorsAreNamed) {
   }
 }
 
-TEST(AttributeKinds, OnlyTheBalancerGetsThePrivateKey) {
-  const DesiredResource desired = expand_as(
-      "web", test::read_manifest("web: {shop: {ensure: running, tls_certificate: /shop.pem, "
-                                 "balancer: [10.0.0.1, a.qcow2],\n"
-                                 "  server: [10.0.0.2, a.qcow2], database: [10.0.0.3, a.qcow2]}}",
-                                 "shop.yaml", {{"/shop.pem", "PRIVATE\n"}}));
+// These were made for this test, and protect nothing.
+const std::string certificate =
+    "-----BEGIN CERTIFICATE-----\n"
+    "MIIBMjCB5aADAgECAhQi8bWXWIXED89O4lRKMzHpuswUyjAFBgMrZXAwDzENMAsG\n"
+    "A1UEAwwEc2hvcDAeFw0yNzAxMDMwODQ1MjhaFw0yNzAxMDQwODQ1MjhaMA8xDTAL\n"
+    "BgNVBAMMBHNob3AwKjAFBgMrZXADIQBXmhbLnxgiE3idTlCfeeN+cQinUjjY/BGE\n"
+    "Yahm5/YdX6NTMFEwHQYDVR0OBBYEFKJf3quMGakCKob06akA5FL6c9WYMB8GA1Ud\n"
+    "IwQYMBaAFKJf3quMGakCKob06akA5FL6c9WYMA8GA1UdEwEB/wQFMAMBAf8wBQYD\n"
+    "K2VwA0EANkZj/QDXf5+NmhnDwP7pnRAcunJ+QNft47Kk4CnNnNrXrirE+Mc12rGJ\n"
+    "GpXLixOeIxnse29pUmNb+NG2TNmtAA==\n"
+    "-----END CERTIFICATE-----\n";
+const std::string private_key =
+    "-----BEGIN PRIVATE KEY-----\n"
+    "MC4CAQAwBQYDK2VwBCIEILYxoNOachX7f5eM+bUaa/e9QM6MdyXazvRTQEvNAw16\n"
+    "-----END PRIVATE KEY-----\n";
+const std::string other_private_key =
+    "-----BEGIN PRIVATE KEY-----\n"
+    "MC4CAQAwBQYDK2VwBCIEIDeTOzaMIsbFlLnb5EpC4qvaS0RlyNlh1yhOi1tVVNIe\n"
+    "-----END PRIVATE KEY-----\n";
+
+test::Read read_web(const std::string& attributes) {
+  return test::read_manifest(
+      "web: {shop: {ensure: running, balancer: [10.0.0.1, a.qcow2],\n"
+      "  server: [10.0.0.2, a.qcow2], database: [10.0.0.3, a.qcow2],\n" +
+          attributes + "}}",
+      "shop.yaml",
+      {{"/shop.pem", certificate},
+       {"/shop.key", private_key},
+       {"/other.key", other_private_key},
+       {"/both.pem", private_key + certificate}});
+}
+
+TEST(AttributeKinds, EachRoleGetsOnlyItsSecrets) {
+  const DesiredResource desired =
+      expand_as("web", read_web("tls_certificate: /both.pem, database_password: open-sesame"));
   for (const Instance& instance : desired.instances) {
     const RoleName& role = instance.roles.front();
     const std::string json = script_input(desired, instance, role).json.reveal();
     EXPECT_EQ(json.find("PRIVATE") != json.npos, role.value == "balancer") << role.value;
+    EXPECT_EQ(json.find("open-sesame") != json.npos, role.value != "balancer") << role.value;
+  }
+}
+
+TEST(AttributeKinds, UnusableSecretsAreRefused) {
+  EXPECT_TRUE(read_web("tls_certificate: /shop.pem, tls_key: /shop.key").resource);
+  const std::map<std::string, std::string> expected{
+      {"tls_certificate: /shop.pem, tls_key: /other.key", "does not belong to the private key"},
+      {"tls_certificate: /shop.pem", "needs a private key"},
+      {"tls_certificate: /shop.key, tls_key: /shop.key", "has no certificate"},
+      {"database_password: ''", "must not be empty"}};
+  for (const auto& [attributes, text] : expected) {
+    const test::Read read = read_web(attributes);
+    EXPECT_FALSE(read.resource) << attributes;
+    EXPECT_NE(read.messages.at(0).find(text), text.npos) << read.messages.at(0);
   }
 }
 

@@ -340,7 +340,7 @@ def test_a_certificate_is_replaced_without_a_failed_request(configure, tmp_path)
         pairs.append({"tls_certificate": certificate.read_text(), "tls_key": key.read_text()})
     old, new = pairs
     assert configure(**old) == (0, "")
-    for pair, status, served in (({**old, "tls_key": new["tls_key"]}, 1, old), (new, 0, new)):
+    for pair, status, served in (({**old, "tls_key": new["tls_key"]}, 78, old), (new, 0, new)):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             change = pool.submit(configure, **pair)
             while not change.done():

@@ -1,0 +1,36 @@
+#include "resources/common/certificates.hpp"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
+#include <memory>
+
+namespace cierzo {
+namespace {
+
+// Returns the first object of one kind in the text, or null.
+template <typename Object>
+auto read_pem(std::string_view pem, Object* (*read)(BIO*, Object**, pem_password_cb*, void*),
+              void (*release)(Object*)) {
+  const std::unique_ptr<BIO, int (*)(BIO*)> input(
+      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
+  // Without this callback, OpenSSL would ask for the passphrase on the terminal.
+  const auto no_passphrase = [](char*, int, int, void*) { return -1; };
+  return std::unique_ptr<Object, void (*)(Object*)>(
+      input ? read(input.get(), nullptr, no_passphrase, nullptr) : nullptr, release);
+}
+
+}  // namespace
+
+std::string find_certificate_problem(std::string_view pem) {
+  const auto certificate = read_pem(pem, PEM_read_bio_X509, X509_free);
+  const auto key = read_pem(pem, PEM_read_bio_PrivateKey, EVP_PKEY_free);
+  const bool is_pair =
+      certificate && key && X509_check_private_key(certificate.get(), key.get()) == 1;
+  ERR_clear_error();  // The thread's TLS connections would take these errors for their own.
+  if (!certificate) return "has no certificate in PEM format";
+  if (!key) return "needs a private key in PEM format and without a passphrase";
+  return is_pair ? "" : "does not belong to the private key";
+}
+
+}  // namespace cierzo
