@@ -119,6 +119,13 @@ def test_the_head_keeps_a_surplus_node_until_it_leaves(slurm):
     assert configured() == ["1", "2"], "a scale-out must add the node again"
 
 
+@pytest.mark.parametrize("attribute, value, package", [
+    ("USERS", "alice 1500", "openssh-server"), ("HOME", "1G", "nfs-kernel-server"), ("HOME", "nas:/home", "nfs-common")])
+def test_an_image_without_a_program_gets_an_error_with_its_package(slurm, attribute, value, package):
+    status, output, _ = slurm.run("start", "head", PATH=str(slurm.directory), **{f"CIERZO_ATTRIBUTE_{attribute}": value})
+    assert status == 1 and f"install Debian's {package} in it" in output
+
+
 def test_autoscaling_configures_all_nodes_so_that_scaling_restarts_nothing(slurm):
     three = {"CIERZO_AUTOSCALE_NAMES_COMPUTE": "q-compute-1 q-compute-2 q-compute-3",
              "CIERZO_AUTOSCALE_ADDRESSES_COMPUTE": "10.9.9.1 10.9.9.2 10.9.9.3"}
