@@ -114,6 +114,16 @@ def test_another_user_gets_the_files_of_the_application(guests):
     assert front.script("server-start") == (0, "")
 
 
+def test_a_release_replaces_an_application_that_has_become_a_daemon(guests):
+    front, _ = guests
+    for word in "first", "second":
+        application = f"mkdir -p {word} && echo {word} >{word}/alive && busybox httpd -p 8080 -h {word}"
+        assert front.script("server-start", application=application) == (0, "")
+        assert front.shell("wget -q -O - http://127.0.0.1:8080/alive") == (0, f"{word}\n")
+    assert front.script("server-start", application="busybox htpd")[0] == 1
+    assert front.script("server-start") == (0, "")
+
+
 def test_a_server_that_has_renamed_its_health_check_stays_in_the_balancer(guests):
     front, back = guests
     assert back.shell("mv /srv/cierzo-web/alive /srv/cierzo-web/healthy")[0] == 0
