@@ -142,6 +142,7 @@ class TestGridEngine:
         guide.change("home: 1G", "home: ''")
         assert alice.run("echo early >note; qstat 2>&1") == ""
         assert "restart" in guide.change("home: ''", "home: 1G\n    scheduler_settings: ['h_rt 24:00:00']")
+        assert alice.run("cat note") == "early\n"
         assert "24:00:00" in alice.run("qconf -sq batch | grep h_rt")
 
     def test_an_mpi_job_spans_the_nodes(self, alice):
