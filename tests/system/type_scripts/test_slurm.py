@@ -126,6 +126,12 @@ def test_an_image_without_a_program_gets_an_error_with_its_package(slurm, attrib
     assert status == 1 and f"install Debian's {package} in it" in output
 
 
+def test_a_system_account_gets_no_login():
+    done = subprocess.run(["sh", "-c", script_text("slurm", "users-and-home") + "add_account nobody 65534"],
+                          capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (1, "this image has a system account of that name\n")
+
+
 def test_autoscaling_configures_all_nodes_so_that_scaling_restarts_nothing(slurm):
     three = {"CIERZO_AUTOSCALE_NAMES_COMPUTE": "q-compute-1 q-compute-2 q-compute-3",
              "CIERZO_AUTOSCALE_ADDRESSES_COMPUTE": "10.9.9.1 10.9.9.2 10.9.9.3"}
