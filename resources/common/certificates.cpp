@@ -8,6 +8,8 @@
 namespace cierzo {
 namespace {
 
+constexpr int security_bits_min = 112;  // OpenSSL's security level 2, which is Debian's default.
+
 // Returns the first object of one kind in the text, or null.
 template <typename Object>
 auto read_pem(std::string_view pem, Object* (*read)(BIO*, Object**, pem_password_cb*, void*),
@@ -30,7 +32,10 @@ std::string find_certificate_problem(std::string_view pem) {
   ERR_clear_error();  // The thread's TLS connections would take these errors for their own.
   if (!certificate) return "has no certificate in PEM format";
   if (!key) return "needs a private key in PEM format and without a passphrase";
-  return is_pair ? "" : "does not belong to the private key";
+  if (!is_pair) return "does not belong to the private key";
+  if (EVP_PKEY_get_security_bits(key.get()) < security_bits_min)
+    return "has a key that is too weak, such as RSA with fewer than 2048 bits";
+  return {};
 }
 
 }  // namespace cierzo

@@ -1,6 +1,7 @@
 #include "resources/reconciler/diff.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 #include <sstream>
@@ -351,6 +352,28 @@ void add_rollout_effects(const DesiredResource& before, const DesiredResource& a
   if (!names.empty()) to.effects.push_back("Services to update, one at a time: " + listed(names));
 }
 
+// Returns the users with a key in an attribute of the kind `users`, whose lines are "NAME UID KEY".
+std::set<std::string> users_with_login(const Resource& resource, const std::string& attribute) {
+  std::set<std::string> names;
+  for (const std::string& line : list_elements(value_or(resource.attributes, attribute))) {
+    if (std::ranges::count(line, ' ') > 1) names.insert(line.substr(0, line.find(' ')));
+  }
+  return names;
+}
+
+void add_login_effects(const DesiredResource& before, const DesiredResource& after,
+                       Difference& to) {
+  if (!after.type) return;
+  for (const auto& [name, attribute] : after.type->attributes) {
+    if (attribute.kind != AttributeKind::users) continue;
+    std::vector<std::string> removed;
+    std::ranges::set_difference(users_with_login(*before.resource, name),
+                                users_with_login(*after.resource, name),
+                                std::back_inserter(removed));
+    if (!removed.empty()) to.effects.push_back("Users who lose their login: " + listed(removed));
+  }
+}
+
 // True when the change turns rolling updates on, which restarts VMs that are already outdated.
 bool enables_rolling_update(const DesiredResource& before, const DesiredResource& after) {
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
@@ -557,6 +580,7 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   if (before) add_effects(*before, after, cluster, made);
   if (before) add_identity_effects(*before, after, made);
   if (before) add_rollout_effects(*before, after, made);
+  if (before) add_login_effects(*before, after, made);
   add_standby_effects(before, after, made);
   const std::size_t effects_on_hosts = made.effects.size();
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);

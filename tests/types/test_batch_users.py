@@ -87,8 +87,9 @@ class TestSlurm:
         guide.change("    users:\n", f"    users:\n      bob: {bob.public_key}\n")
         uid = bob.run(f"mkdir .ssh; echo '{bob.public_key.read_text()}' >.ssh/authorized_keys; id -u").strip()
         assert bob.run("srun --nodes 2 id -u").split() == [uid, uid]
+        assert "Users who lose their login: bob" in guide.change(f"bob: {bob.public_key}", "bob: []")
         with pytest.raises(CommandFailed, match=f"/home/bob belongs to the UID {uid}"):
-            guide.change(f"bob: {bob.public_key}", f"eve: {{uid: {uid}}}")
+            guide.change("bob: []", f"eve: {{uid: {uid}}}")
         with pytest.raises(RuntimeError, match="Permission denied"):
             bob.run("true")
         guide.change(f"eve: {{uid: {uid}}}", f"bob: {bob.public_key}")

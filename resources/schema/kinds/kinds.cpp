@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/base64.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
@@ -26,6 +27,22 @@ constexpr std::int64_t uid_min = 1000, uid_max = 0x7ffd'ffff;
 std::int64_t derive_uid(const std::string& name) {
   constexpr std::int64_t first = 0x7000'0000;
   return first + std::stoll(sha256(name).substr(0, 12), nullptr, 16) % (uid_max - first);
+}
+
+// A key consists of fields with 32-bit lengths: its type, and at least one more. A certificate has
+// other fields too. (RFC 4253, section 6.6)
+bool is_complete_key(std::string_view line) {
+  if (line.find("-cert-v01@") != line.npos) return true;
+  line.remove_prefix(line.find(" AAAA") + 1);
+  const std::string bytes = decode_base64(line.substr(0, line.find_first_of(" \t"))).value_or("");
+  std::size_t offset = 0, fields = 0;
+  for (; offset + 4 <= bytes.size(); ++fields) {
+    std::size_t length = 0;
+    for (const char byte : bytes.substr(offset, 4))
+      length = length << 8U | static_cast<unsigned char>(byte);
+    offset += 4 + length;
+  }
+  return offset == bytes.size() && fields >= 2;
 }
 
 struct DeclaredUser {
@@ -53,6 +70,8 @@ DeclaredUser read_user(const manifests::Entry& entry, const FileReader& read_fil
     }
   }
   if (keys && !keys->is_null()) user.keys = read_ssh_keys(*keys, read_file, report);
+  if (!std::ranges::all_of(user.keys, is_complete_key))
+    report.error(keys->at, "has an SSH key that is cut off or damaged; copy its whole line again");
   return user;
 }
 
@@ -73,10 +92,9 @@ std::string read_users(manifests::Hash users, const FileReader& read_file,
   return text;
 }
 
-bool is_share(const std::string& text) {
-  std::uint64_t bytes = 0;
-  if (text.find(":/") == text.npos) return !parse_disk_size(text, bytes);
-  return manifests::is_alnum_or(text, "/:._-[]") && text.find_first_of("-:/") != 0;
+bool is_export(const std::string& text) {
+  return text.find(":/") != text.npos && manifests::is_alnum_or(text, "/:._-[]") &&
+         text.find_first_of("-:/") != 0;
 }
 
 // True if the resource serves the share itself.
@@ -102,7 +120,14 @@ std::string read_compound(const manifests::Value& value, const AttributeType& at
     const auto* users = value.get<manifests::Hash>();
     text = users ? std::optional(read_users(*users, read_file, report)) : std::nullopt;
   } else if (attribute.kind == AttributeKind::share) {
-    if (text && !is_share(*text)) text.reset();
+    std::uint64_t bytes = 0;
+    const bool is_size =
+        text && manifests::is_digit(text->front()) && text->find(':') == text->npos;
+    if (const ValueError error = is_size ? parse_disk_size(*text, bytes) : std::nullopt) {
+      report.error(value.at, *error);
+    } else if (text && !is_size && !is_export(*text)) {
+      text.reset();
+    }
   } else if (text && text->find('\n') == text->npos) {  // Otherwise the value is the content.
     text = text->starts_with('/')
                ? std::optional(report.read_text(*text, value.at, read_file).value_or(""))

@@ -17,6 +17,7 @@
 #include "manifests/join.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "tests/agent/api/api_server.hpp"
+#include "tests/support/certificates.hpp"
 #include "tests/support/source_path.hpp"
 
 namespace cierzo::ctl::documentation_test {
@@ -273,7 +274,10 @@ TEST(Documents, ManifestsAreValid) {
   test::ScratchDirectory directory;
   const std::string key = directory.path + "/id.pub";
   std::ofstream(key)
-      << "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2 a\n";
+      << "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ a\n";
+  const std::string certificate = directory.path + "/tls.pem";
+  std::ofstream(certificate) << test::pem::certificate << test::pem::private_key;
+  static const std::regex tls_files("(tls_\\w+: )/\\S+");
   static const std::regex yaml(R"(^(#.*\n|\n)*(\w+): *(#.*)?\n( *#.*\n)* +[\w-]+: *(#.*)?\n)");
   static const std::regex puppet(R"(^([#$].*\n|\n)*(\w+) \{ ')");
   static const std::regex keys("/root/[\\w./]+");
@@ -285,7 +289,8 @@ TEST(Documents, ManifestsAreValid) {
       if (!is_yaml && !std::regex_search(block, found, puppet)) continue;
       if (!fs::exists(root / "resources/types" / found[2].str())) continue;
       const std::string path = directory.path + (is_yaml ? "/m.yaml" : "/m.pp");
-      std::ofstream(path) << std::regex_replace(block, keys, key);
+      std::ofstream(path) << std::regex_replace(std::regex_replace(block, keys, key), tls_files,
+                                                "$1" + certificate);
       const char* argv[] = {"agentctl", "validate", path.c_str()};
       std::istringstream in;
       std::ostringstream out, err;

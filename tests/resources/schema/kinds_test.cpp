@@ -6,6 +6,7 @@
 #include "resources/schema/export/declaration.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "tests/resources/read.hpp"
+#include "tests/support/certificates.hpp"
 
 namespace cierzo::kinds_test {
 namespace {
@@ -63,6 +64,8 @@ TEST(AttributeKinds, ErrorsAreNamed) {
       {"home: 1G, users: {'a;b': []}", "a user name has"},
       {"home: 1G, users: {a: {uid: 0}}", "must be an integer from 1000"},
       {"home: 1G, users: {a: {uid: 1500}, b: {uid: 1500}}", "has the same UID as a"},
+      {"home: 1G, users: {a: '" + key.substr(0, 60) + "'}", "cut off"},
+      {"home: 1M", "must be at least 32M"},
       {"home: /export/home", "must be a size such as 20G, or an NFS export"},
       {"home: 1G, volumes: {data: {size: 1G, mount: /home}}", "conflicts with the attribute home"}};
   for (const auto& [attributes, text] : expected) {
@@ -71,27 +74,8 @@ TEST(AttributeKinds, ErrorsAreNamed) {
   }
 }
 
-// These were made for this test, and protect nothing.
-const std::string certificate =
-    "-----BEGIN CERTIFICATE-----\n"
-    "MIIBMjCB5aADAgECAhQi8bWXWIXED89O4lRKMzHpuswUyjAFBgMrZXAwDzENMAsG\n"
-    "A1UEAwwEc2hvcDAeFw0yNzAxMDMwODQ1MjhaFw0yNzAxMDQwODQ1MjhaMA8xDTAL\n"
-    "BgNVBAMMBHNob3AwKjAFBgMrZXADIQBXmhbLnxgiE3idTlCfeeN+cQinUjjY/BGE\n"
-    "Yahm5/YdX6NTMFEwHQYDVR0OBBYEFKJf3quMGakCKob06akA5FL6c9WYMB8GA1Ud\n"
-    "IwQYMBaAFKJf3quMGakCKob06akA5FL6c9WYMA8GA1UdEwEB/wQFMAMBAf8wBQYD\n"
-    "K2VwA0EANkZj/QDXf5+NmhnDwP7pnRAcunJ+QNft47Kk4CnNnNrXrirE+Mc12rGJ\n"
-    "GpXLixOeIxnse29pUmNb+NG2TNmtAA==\n"
-    "-----END CERTIFICATE-----\n";
-const std::string private_key =
-    "-----BEGIN PRIVATE KEY-----\n"
-    "MC4CAQAwBQYDK2VwBCIEILYxoNOachX7f5eM+bUaa/e9QM6MdyXazvRTQEvNAw16\n"
-    "-----END PRIVATE KEY-----\n";
-const std::string other_private_key =
-    "-----BEGIN PRIVATE KEY-----\n"
-    "MC4CAQAwBQYDK2VwBCIEIDeTOzaMIsbFlLnb5EpC4qvaS0RlyNlh1yhOi1tVVNIe\n"
-    "-----END PRIVATE KEY-----\n";
-
 test::Read read_web(const std::string& attributes) {
+  using namespace test::pem;
   return test::read_manifest(
       "web: {shop: {ensure: running, balancer: [10.0.0.1, a.qcow2],\n"
       "  server: [10.0.0.2, a.qcow2], database: [10.0.0.3, a.qcow2],\n" +
@@ -100,6 +84,7 @@ test::Read read_web(const std::string& attributes) {
       {{"/shop.pem", certificate},
        {"/shop.key", private_key},
        {"/other.key", other_private_key},
+       {"/weak.pem", weak_pair},
        {"/both.pem", private_key + certificate}});
 }
 
@@ -120,6 +105,7 @@ TEST(AttributeKinds, UnusableSecretsAreRefused) {
       {"tls_certificate: /shop.pem, tls_key: /other.key", "does not belong to the private key"},
       {"tls_certificate: /shop.pem", "needs a private key"},
       {"tls_certificate: /shop.key, tls_key: /shop.key", "has no certificate"},
+      {"tls_certificate: /weak.pem", "too weak"},
       {"database_password: ''", "must not be empty"}};
   for (const auto& [attributes, text] : expected) {
     const test::Read read = read_web(attributes);
