@@ -475,7 +475,7 @@ def test_the_head_reports_the_slots_of_its_running_and_queued_jobs(head):
     def pending():
         return int(metrics()[1].rpartition("pending=")[2])
     before = pending()
-    job = send_job(head)
+    job = send_job(head, "q-compute-2")  # The server may still take q-compute-1 for a free node.
     assert pending() == before + 1
     assert head.run(f"qdel -p {job}")[0] == 0
     assert pending() == before
