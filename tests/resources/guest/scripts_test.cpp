@@ -133,7 +133,7 @@ TEST_P(Sandbox, a_start_requests_a_systemd_scope_and_runs_without_one) {
     EXPECT_EQ(printed_, "works\n");
     const std::string asked = read("asked");
     EXPECT_NE(asked.find(" StartTransientUnit "), asked.npos) << asked;
-    EXPECT_NE(asked.find(" cierzo-server-"), asked.npos) << asked;
+    EXPECT_NE(asked.find(" cierzo-server."), asked.npos) << asked;
   }
 }
 
