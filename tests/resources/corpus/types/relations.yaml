@@ -1,9 +1,12 @@
 type: relations
 attributes:
-  home: {kind: share, default: [1]}
-  people: {kind: users, default: [1], warn_without: {hme: lacks a home}}
-  certificate: {kind: file, default: [1], used_by: [haed]}
-  slots: {kind: integer, default_from: head.cpus}
+  copies: {kind: integer, max_from_role: b}
+  shares: {kind: integer, max_from_role: nobody}
+  words: {max_from_role: a}
 roles:
-  head:
-    attributes: {people: {kind: users}}
+  a:
+    attributes:
+      own: {kind: integer, max_from_role: b}
+  b: {}
+layouts: [[a, b], [b]]
+exclusive_roles: [[a, c], []]
