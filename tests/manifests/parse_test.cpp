@@ -41,14 +41,14 @@ TEST(Parse, TheThesisManifestHasTheExpectedValues) {
   const Declaration& torque = parsed.declarations[0];
   EXPECT_EQ(torque.type, "torque");
   EXPECT_EQ(torque.title, "mytorque");
-  EXPECT_EQ(torque.at.line, 1);
+  EXPECT_EQ(torque.at.line, 2);
   EXPECT_EQ(torque.at.column, 9);
   ASSERT_EQ(torque.attributes.size(), 5u);
   const Array pair{Value{"155.210.155.73"}, Value{"/var/tmp/lucid-tor1.img"}};
   ASSERT_NE(find(torque.attributes, "head"), nullptr);
   EXPECT_EQ(*find(torque.attributes, "head"), Value{pair}) << "a pair stays an array";
   EXPECT_EQ(*find(torque.attributes, "ensure"), Value{"running"});
-  EXPECT_EQ(find_entry(torque.attributes, "vm_domain")->at.line, 5);
+  EXPECT_EQ(find_entry(torque.attributes, "vm_domain")->at.line, 6);
   EXPECT_EQ(find(torque.attributes, "nothing"), nullptr);
 }
 
