@@ -68,3 +68,12 @@ def test_each_obstacle_to_vms_is_named_and_fails_the_ci(tmp_path, file, text, re
 def test_nothing_is_installed_where_no_build_can_run(tmp_path, command, file, text, reason):
     done = run_on(tmp_path, {file: text}, [command])
     assert done.returncode == 2 and reason in done.stderr and not (tmp_path / "installed").exists()
+
+
+@pytest.mark.parametrize("command", [
+    "agent/quickstart --demo=wbe", "agent/quickstart --demo", "agent/quickstart batch",
+    "agent/quickstart --output json", "tests/run ci --strict", "tests/run compile --tpyo"])
+def test_a_typo_is_refused_before_any_work(command):
+    done = subprocess.run(command.split(), cwd=pathlib.Path(__file__).parents[2], capture_output=True, text=True,
+                          timeout=10, check=False)
+    assert done.returncode != 0 and done.stderr.endswith(" --help\n") and done.stderr.count("\n") == 1
