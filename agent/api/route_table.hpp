@@ -115,6 +115,7 @@ void locate_retained_disk(const Call&, Leader&, const Located&);
 // backups.cpp
 void list_repositories(const Call&, Leader&);
 void change_repository(const Call&, Leader&, const RepositoryChange&);
+void probe_repository(const Call&, Leader&, const BackupRequest&);
 void list_backups(const Call&, Leader&, const BackupRequest&);
 void create_backup(const Call&, Leader&, const BackupRequest&);
 void request_verification(const Call&, Leader&, const BackupRequest&);
@@ -437,6 +438,8 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::no, adapt<list_repositories, RepositoriesView>},
     {"POST", "/v1/backups/repositories", "Manage a repository, or get its password.", Role::admin,
      ServedBy::leader, Mutates::yes, adapt<change_repository, BackupAnswer>},
+    {"POST", "/v1/backups/probe", "Ask whether a repository is append-only.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<probe_repository, BackupAnswer>},
     {"POST", "/v1/backups/list", "List the backups in the repositories.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<list_backups, BackupAnswer>},
     {"POST", "/v1/backups/create", "Begin a backup.", Role::operating, ServedBy::leader,

@@ -31,7 +31,7 @@ install(FILES agentd.yaml ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/CHAN
   DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
 install(DIRECTORY ${pages}/puppet/cierzo DESTINATION /usr/share/puppet/modules)
-install(PROGRAMS ansible-inventory hand-over-vms keep-filter upgrade-apt upgrade-to-trixie
+install(PROGRAMS ansible-inventory hand-over-vms keep-filter prune-backups upgrade-apt upgrade-to-trixie
   DESTINATION /usr/share/cierzo)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images

@@ -1,5 +1,7 @@
 #include "resources/backup/policy.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
@@ -37,7 +39,8 @@ std::string normalize_repository_url(const std::string& url, std::string& error)
     const bool is_server = first.find_first_of(".:") != first.npos;
     text = "s3:" + std::string(is_server ? "" : "s3.amazonaws.com/") + text.substr(5);
   }
-  const bool is_remote = text.starts_with("s3:") || text.starts_with("sftp:");
+  const bool is_remote = text.starts_with("s3:") || text.starts_with("sftp:") ||
+                         text.starts_with("rest:http://") || text.starts_with("rest:https://");
   const std::size_t slashes = text.find("://");
   const std::size_t begin = slashes == text.npos ? text.find(':') + 1 : slashes + 3;
   const std::string authority = text.substr(begin, text.find('/', begin) - begin);
@@ -47,8 +50,11 @@ std::string normalize_repository_url(const std::string& url, std::string& error)
        (authority.empty() || authority[0] == '-' || authority.find("@-") != authority.npos ||
         authority.find("[-") != authority.npos))) {
     error =
-        "a repository must be an absolute path, sftp:USER@HOST:/PATH or "
-        "s3:https://SERVER/BUCKET";
+        "a repository must be an absolute path, sftp:USER@HOST:/PATH, "
+        "s3:https://SERVER/BUCKET or rest:https://SERVER/PATH";
+  } else if (is_rest_url(text) && (at != authority.npos || text.find_first_of("?#") != text.npos)) {
+    error = fmt::format("the address of a REST server must have no login or query; set {} and {}",
+                        rest_user_key, rest_password_key);
   } else if (is_remote && at != authority.npos && authority.find(':') < at) {
     error = "the address of a repository must not contain a password";
   }

@@ -15,6 +15,12 @@ namespace cierzo {
 // Converts a directory, an SFTP or an S3 address to restic's form, or sets `error`.
 [[nodiscard]] std::string normalize_repository_url(const std::string& url, std::string& error);
 
+// True for a repository on a server of restic's REST protocol, which can be append-only.
+[[nodiscard]] inline bool is_rest_url(const std::string& url) { return url.starts_with("rest:"); }
+// The credentials of such a server. They have the names that later versions of restic read.
+inline constexpr const char* rest_user_key = "RESTIC_REST_USERNAME";
+inline constexpr const char* rest_password_key = "RESTIC_REST_PASSWORD";
+
 // True when a backup has the instance's disks.
 [[nodiscard]] bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles);
 // Returns the first role of each stateful instance that no scheduled backup covers.

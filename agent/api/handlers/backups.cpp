@@ -30,6 +30,7 @@ namespace {
 
 constexpr std::size_t repositories_max = 32, query_hosts_max = 3;
 constexpr std::size_t extracted_path_bytes_max = 1024;
+constexpr std::size_t job_name_bytes_max = 255, backup_job_bytes_max = 32 * 1024;
 
 BackupAnswer backup_answer(const std::string& message) {
   BackupAnswer answer;
@@ -176,6 +177,12 @@ jobs::Job job_of(const Call& call, const Leader& leader, jobs::Kind kind,
 
 void submit_backup_job(const Call& call, const Leader& leader, const jobs::Job& job,
                        BackupAnswer answer = {}) {
+  // The catalog keeps the record of a job after its end.
+  const jobs::BackupJob& details = job.backup();
+  const auto is_long = [](const std::string& name) { return name.size() > job_name_bytes_max; };
+  if (is_long(job.resource()) || is_long(job.only_instance()) || is_long(details.id()) ||
+      details.ByteSizeLong() > backup_job_bytes_max)
+    return call.answer(usage("a name, an ID or the list of confirmed backups is too long"));
   submit_job(call, leader, job, [&](const JobRow& row) {
     *answer.mutable_job() = row;
     return to_json(answer);
@@ -211,8 +218,10 @@ std::string read_repository(const RepositoryChange& change, const backup::Reposi
   if (repository.password().empty() || repository.password().find('\0') != std::string::npos)
     return "the password must not be empty or contain a NUL";
   for (const auto& [key, value] : change.credentials()) {
-    if (!key.starts_with("AWS_") || key.find('=') != key.npos)
-      return key + " is not a setting of S3";
+    const bool is_known = is_rest_url(url) ? key == rest_user_key || key == rest_password_key
+                                           : key.starts_with("AWS_") && key.find('=') == key.npos;
+    if (!is_known)
+      return key + " is not a setting of " + (is_rest_url(url) ? "a REST server" : "S3");
     (*repository.mutable_credentials())[key] = value;
   }
   const std::uint64_t rate = to_integer(change.rate());
@@ -242,6 +251,13 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
                                                  : created ? " was created at " + repository.url()
                                                            : " was added"));
   answer.set_created(created);
+  if (opened->append_only()) {
+    *answer.mutable_message() +=
+        "\nIt is append-only, so `keep` has no effect. Run prune-backups on its server; see "
+        "\"Append-only repositories\" in docs/guides/backups.md";
+  } else if (!stored && is_rest_url(repository.url())) {
+    answer.add_warnings("the hosts can delete from it; start its server with --append-only");
+  }
   bool pending = false;
   const std::vector<HostId> hosts = backup_hosts(leader.cluster());
   // The first host has opened a new repository, but any host may have opened a stored one.
@@ -537,6 +553,8 @@ void list_repositories(const Call& call, Leader& leader) {
     row.set_name(name);
     row.set_url(repository.url());
     row.set_rate(to_number(repository.rate()));
+    const bool has_policy = is_rest_url(row.url()) || row.url().starts_with("s3:");
+    row.set_hosts_can_delete(has_policy ? "unknown" : "yes");
     append(*row.mutable_resources(), users_of(leader, name));
   }
   call.reply(view);
@@ -575,6 +593,18 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
   store_changes(call, {{repository_key(name), std::nullopt}},
                 to_json(backup_answer("repository " + name +
                                       " was removed; its backups remain at " + repository->url())));
+}
+
+void probe_repository(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!has_request_id(call, request.request_id())) return;
+  const backup::Repository* repository = find_repository(call, leader, request.repository());
+  if (repository == nullptr) return;
+  const auto result =
+      await_success(call, leader, make_query(jobs::PROBE, *repository, request.request_id()));
+  if (!result) return;
+  BackupAnswer answer;
+  answer.set_append_only(result->append_only());
+  call.reply(answer);
 }
 
 // Without a name it lists all repositories, and one that fails does not hide the others.

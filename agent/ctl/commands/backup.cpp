@@ -251,6 +251,10 @@ int run_repo_add(Context& context, const BackupOptions& options) {
     if (value != nullptr && options.url.starts_with("s3:"))
       (*change.mutable_credentials())[name] = value;
   }
+  for (const char* name : {rest_user_key, rest_password_key}) {
+    const char* value = std::getenv(name);
+    if (value != nullptr && is_rest_url(options.url)) (*change.mutable_credentials())[name] = value;
+  }
   if (options.rate == "0") {
     change.set_rate(0);
   } else if (!options.rate.empty()) {
@@ -284,19 +288,35 @@ int run_repo_add(Context& context, const BackupOptions& options) {
   return exit_done;
 }
 
+// The server may have been started with other options since the repository was added.
+void probe_rest_server(Context& context, api::RepositoryRow& repository) {
+  api::BackupRequest request;
+  request.set_repository(repository.name());
+  request.set_request_id(random_id());
+  try {
+    const bool is_append_only = ask_until_answered(context, "probe", request).append_only();
+    repository.set_hosts_can_delete(is_append_only ? "no" : "yes");
+  } catch (const Refusal& refusal) {
+    context.err << "warning: " << refusal.message << "\n";
+  }
+}
+
 int run_repo_list(Context& context) {
-  const auto view = api_get<api::RepositoriesView>(context, "/v1/backups/repositories");
+  auto view = api_get<api::RepositoriesView>(context, "/v1/backups/repositories");
   std::vector<Row> rows;
-  for (const api::RepositoryRow& one : view.repositories()) {
+  for (api::RepositoryRow& one : *view.mutable_repositories()) {
+    if (is_rest_url(one.url())) probe_rest_server(context, one);
     rows.push_back({{one.name()},
                     {one.url()},
+                    {one.hosts_can_delete()},
                     {one.rate() > 0 ? size_text(one.rate()) + "/s" : "-"},
                     {or_dash(join(one.resources(), ","))}});
   }
   return print_answer(
       context, view,
-      rows.empty() ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
-                   : table({{"NAME"}, {"URL"}, {"RATE"}, {"RESOURCES"}}, rows));
+      rows.empty()
+          ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
+          : table({{"NAME"}, {"URL"}, {"HOSTS CAN DELETE"}, {"RATE"}, {"RESOURCES"}}, rows));
 }
 
 int run_repo_password(Context& context, const BackupOptions& options) {
@@ -491,7 +511,8 @@ const Registration repo_add_subcommand(
      .description = R"(
 The password comes from --password-file or RESTIC_PASSWORD. Otherwise one is
 generated and printed. Keep it outside the cluster. The credentials for S3 come
-from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Repeat the command to change
+from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and those for a REST server
+from RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD. Repeat the command to change
 the credentials or the rate. The stored password stays, unless you give another
 one that the repository accepts.
 )",

@@ -159,13 +159,16 @@ export const storage_actions = {
         input("url", "Directory or URL", {required: true, placeholder: "/mnt/nas/backups"}),
         input("password", "Password",
               {type: "password", required: true, autocomplete: "new-password"}),
-        input("key", "Access key (only for S3)"),
-        input("secret", "Secret key (only for S3)", {type: "password"})
+        input("key", "Access key (S3) or user (REST server)"),
+        input("secret", "Secret key (S3) or its password (REST server)", {type: "password"})
       ],
       run: ({key, secret, ...values}) => post_backup("repositories", {
         action: "add",
         ...values,
-        credentials: key ? {AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret} : {}
+        credentials: !key ? {}
+          : values.url.startsWith("rest:")
+          ? {RESTIC_REST_USERNAME: key, RESTIC_REST_PASSWORD: secret}
+          : {AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret}
       }),
     })
   },

@@ -72,6 +72,13 @@ StoredBackup find_named_backup(const std::vector<StoredBackup>& backups, const j
 
 void prune_backups(const TaskContext& context) {
   const jobs::Task& task = context.task;
+  const bool is_append_only = context.repository.is_append_only();
+  if (is_append_only && !task.scheduled() && !task.has_selftest()) {
+    refuse(
+        "repository " + task.repository().name() +
+        " is append-only, so only its server deletes backups; see \"Append-only repositories\" in "
+        "docs/guides/backups.md");
+  }
   const std::vector<StoredBackup> all = list_stored(context);
   std::vector<StoredBackup> backups = all;
   const PruneScope scope{task.cluster(), task.lineage(), task.scheduled(), task.all_clusters()};
@@ -84,6 +91,7 @@ void prune_backups(const TaskContext& context) {
   std::vector<std::string> snapshots;
   backups = task.backup().empty() ? find_expired_backups(backups, keep)
                                   : std::vector{find_named_backup(backups, task)};
+  if (is_append_only) backups.clear();
   for (const StoredBackup& one : backups) {
     const auto& confirmed = task.confirmed();
     if (one.complete && !confirmed.empty() && std::ranges::count(confirmed, one.id) == 0) continue;
@@ -96,7 +104,7 @@ void prune_backups(const TaskContext& context) {
     if (one.complete && !is_foreign(one) && !is_removed)
       context.result.set_latest_time(std::max(context.result.latest_time(), one.time));
   }
-  if (task.dry_run() || (snapshots.empty() && task.scheduled())) return;
+  if (is_append_only || task.dry_run() || (snapshots.empty() && task.scheduled())) return;
   context.control.begin_step("removing expired backups");
   // Freeing the space can lock a large repository for hours, which a self-test must not do.
   if (task.has_selftest()) return context.repository.forget(snapshots);
@@ -186,7 +194,10 @@ void perform_backup_task(RunningTask& running, BackupDriver& driver, Transfers& 
     case jobs::PRUNE:
       return prune_backups(context);
     case jobs::INIT:
-      return running.result.set_created(repository.open_or_create());
+      running.result.set_created(repository.open_or_create());
+      [[fallthrough]];
+    case jobs::PROBE:
+      return running.result.set_append_only(repository.is_append_only());
     case jobs::LIST:
       return list_complete(context);
     case jobs::INSPECT:

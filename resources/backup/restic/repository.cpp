@@ -14,6 +14,8 @@
 #include <sstream>
 
 #include "resources/backup/layer.hpp"
+#include "resources/common/json.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
 
@@ -58,10 +60,16 @@ const Symptom* find_symptom(const std::string& errors) {
        FailureKind::already_exists,
        "is locked",
        "if nothing else uses it, run: agentctl backup repo unlock NAME"},
-      {{"Access Denied", "Access Key Id", "signature we calculated", "ermission denied"},
+      {{"Access Denied", "Access Key Id", "signature we calculated", "ermission denied",
+        "401 Unauthorized", "403 Forbidden"},
        FailureKind::other,
        "denies access",
        "check its credentials and permissions"},
+      {{"x509: "},
+       FailureKind::other,
+       "has a certificate that this host does not trust",
+       "put its CA into /usr/local/share/ca-certificates on every host, and run: "
+       "update-ca-certificates"},
       {{"dial tcp", "sftp session", "connection reset", "connection lost"},
        FailureKind::unreachable,
        "is unreachable",
@@ -110,6 +118,26 @@ Restic::Stored read_summary(const std::string& output) {
           summary.value("data_added", std::uint64_t{0})};
 }
 
+// Returns "USER:PASSWORD@" for the URL of a REST server, or nothing. restic 0.14 takes a login only
+// in that form. (RFC 3986, section 3.2.1)
+std::string encode_login(const RepositoryAccess& access) {
+  if (!is_rest_url(access.url) || !access.credentials.contains(rest_user_key)) return {};
+  const auto encode = [&](const char* key) {
+    const Secret value = value_or(access.credentials, key);
+    std::string encoded;
+    for (const char byte : value.reveal())
+      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(byte));
+    return encoded;
+  };
+  return encode(rest_user_key) + ":" + encode(rest_password_key) + "@";
+}
+
+std::string url_with_login(const RepositoryAccess& access) {
+  const std::string login = encode_login(access);
+  return login.empty() ? access.url
+                       : std::string(access.url).insert(access.url.find("://") + 3, login);
+}
+
 UniqueFd create_staged_file(const std::string& path) {
   UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!file) refuse_errno(path);
@@ -129,9 +157,8 @@ void set_size_and_time(const UniqueFd& descriptor, const Restic::File& file) {
 Restic::Restic(RepositoryAccess access, std::string directory, TaskControl& control)
     : access_(std::move(access)), directory_(std::move(directory)), control_(control) {}
 
-std::unique_ptr<Child> Restic::start(const Words& arguments, Words wrapper) const {
-  control_.check();
-  Words environment{"RESTIC_REPOSITORY=" + access_.url,
+Restic::Words Restic::environment() const {
+  Words environment{"RESTIC_REPOSITORY=" + url_with_login(access_),
                     "RESTIC_PASSWORD=" + access_.password.reveal(),
                     "RESTIC_CACHE_DIR=" + directory_ + "/cache", "TMPDIR=" + directory_, "TZ=UTC"};
   for (const auto& [name, value] : access_.credentials)
@@ -139,18 +166,28 @@ std::unique_ptr<Child> Restic::start(const Words& arguments, Words wrapper) cons
   for (const std::string name : {"PATH", "HOME", "SSL_CERT_FILE", "https_proxy", "no_proxy"}) {
     if (const char* value = std::getenv(name.c_str())) environment.push_back(name + "=" + value);
   }
+  return environment;
+}
+
+std::unique_ptr<Child> Restic::start(const Words& arguments, Words wrapper) const {
+  control_.check();
   Words words = std::move(wrapper);
   words.emplace_back("restic");
   words.insert(words.end(), arguments.begin(), arguments.end());
   try {
-    return std::make_unique<Child>(words, ChildOptions{.environment = environment});
+    return std::make_unique<Child>(words, ChildOptions{.environment = environment()});
   } catch (const Refused& refused) {
     if (refused.outcome.kind != FailureKind::not_found) throw;
     refuse("restic is not installed; install the package restic");
   }
 }
 
-void Restic::fail(const std::string& errors) const {
+void Restic::fail(const std::string& output) const {
+  // restic quotes a URL that it cannot parse.
+  std::string errors = output;
+  const std::string login = encode_login(access_);
+  for (std::size_t at = 0; !login.empty() && (at = errors.find(login)) != errors.npos;)
+    errors.erase(at, login.size());
   // The line with the cause, without restic's advice and its reports of further attempts.
   const Symptom* symptom = find_symptom(errors);
   std::string cause = brief(errors);
@@ -231,6 +268,35 @@ bool Restic::open_or_create() {
   if (opened.kind != FailureKind::not_found) throw Refused{opened};
   run({"init"}, query_limit);  // It never replaces a repository.
   return true;
+}
+
+// Returns the HTTP status of a request to the REST server. `option` tells curl the method.
+std::string Restic::request_status(const std::string& path, const std::string& option) const {
+  control_.check();
+  const std::string url = url_with_login(access_).substr(std::string_view("rest:").size()) + path;
+  const ProgramResult result =
+      run_program({"curl", "--disable", "--silent", "--show-error", "--globoff", "--max-time", "10",
+                   "--output", "/dev/null", "--write-out", "%{http_code}", "--config", "-"},
+                  query_limit, "url = " + json_string(url) + "\n" + option + "\n",
+                  {.environment = environment()});
+  if (result.ok) return result.output;
+  refuse(FailureKind::unreachable,
+         fmt::format("repository {} ({}) is unreachable: {}; check the server and the network",
+                     access_.name, access_.url, result.output.substr(0, result.output.find('\n'))));
+}
+
+// A file is named by the SHA-256 of its content, so no snapshot has the name that is deleted here.
+// An append-only server refuses that before it looks for the file.
+bool Restic::is_append_only() const {
+  if (!is_rest_url(access_.url)) return false;
+  // A server that refuses everything proves nothing.
+  std::string status = request_status("/config", "head");
+  if (status == "200") {
+    status = request_status("/snapshots/" + std::string(64, '0'), "request = DELETE");
+    if (status == "403" || status == "200" || status == "404") return status == "403";
+  }
+  refuse(fmt::format("repository {} ({}) answers with HTTP status {}; check its address and login",
+                     access_.name, access_.url, status));
 }
 
 std::vector<StoredSnapshot> Restic::snapshots(std::string& damage) {
@@ -437,6 +503,13 @@ void Restic::with_pack_check(const std::function<void()>& store) {
   std::future<bool> has_lost = std::async(std::launch::async, [this] { return has_lost_packs(); });
   store();
   if (!has_lost.get()) return;
+  // The hosts could add a new index, but not remove the wrong one.
+  if (is_append_only()) {
+    refuse(FailureKind::damaged,
+           fmt::format("repository {} ({}) has lost data, so earlier backups may be damaged; run "
+                       "`restic rebuild-index` on its server, and make the backup again",
+                       access_.name, access_.url));
+  }
   control_.begin_step("repairing the index of repository " + access_.name);
   const Outcome repair =
       guarded([&] { retry_after_unlock([&] { run({"rebuild-index"}, bulk_limit); }); });

@@ -55,6 +55,8 @@ class Restic {
 
   // Checks the password, or creates the repository if there is none. Returns true in that case.
   bool open_or_create();
+  // Asks a REST server whether it refuses deletions. Any other repository counts as allowing them.
+  [[nodiscard]] bool is_append_only() const;
   // If a snapshot cannot be read, it is left out, and `damage` receives a message.
   [[nodiscard]] std::vector<StoredSnapshot> snapshots(std::string& damage);
 
@@ -70,7 +72,8 @@ class Restic {
   // Stores files under their absolute paths. It fails unless all of them can be read.
   Stored store_files(const Words& paths, const Words& tags);
   // Calls `store`, and meanwhile checks that the repository has every pack of its index. Otherwise
-  // the new snapshots may lack data: it then repairs the index if it can, and fails with `damaged`.
+  // the new snapshots may lack data: it then fails with `damaged`, after repairing the index of a
+  // repository that is not append-only.
   void with_pack_check(const std::function<void()>& store);
 
   // These three read a file of a snapshot, and fail if a checksum is wrong. The first is for small
@@ -94,6 +97,9 @@ class Restic {
   void remove_locks();
 
  private:
+  [[nodiscard]] Words environment() const;
+  [[nodiscard]] std::string request_status(const std::string& path,
+                                           const std::string& option) const;
   // `wrapper` is a command that runs restic.
   [[nodiscard]] std::unique_ptr<Child> start(const Words& arguments, Words wrapper = {}) const;
   void watch_program(const Child& restic, Time since, Duration limit) const;
@@ -108,7 +114,7 @@ class Restic {
   [[nodiscard]] UniqueFd stage(const Source& source, const std::string& directory) const;
   [[nodiscard]] bool has_lost_packs() const;
   void retry_after_unlock(const std::function<void()>& work) const;
-  [[noreturn]] void fail(const std::string& errors) const;
+  [[noreturn]] void fail(const std::string& output) const;
 
   const RepositoryAccess access_;
   const std::string directory_;

@@ -42,7 +42,7 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
     // Sessions are local to a host, so their requests are never forwarded.
     if (route.path.starts_with("/v1/login") || route.path == "/v1/session") continue;
     EXPECT_TRUE(route.path.starts_with("/v1/plan") || route.path == "/v1/backups/list" ||
-                route.path == "/v1/cloud-check" ||
+                route.path == "/v1/backups/probe" || route.path == "/v1/cloud-check" ||
                 route.path == "/v1/host/cancel-migrations" ||       // It is idempotent.
                 route.path == "/v1/notifications/{target}/test" ||  // It is never forwarded.
                 route.path == "/v1/jobs/{job}/directory" ||         // It is never forwarded.

@@ -51,7 +51,7 @@ HARMLESS = names("""
     POST /resources/*/snapshots/create, POST /resources/*/rehearse, POST /resources/*/drill,
     POST /instances/*/start, POST /instances/*/stop, POST /instances/*/restart, POST /instances/*/reset,
     POST /instances/*/migrate, POST /instances/*/exec, POST /instances/*/logs, POST /instances/*/console,
-    POST /disks/scrub, POST /backups/repositories, POST /backups/list, POST /backups/create,
+    POST /disks/scrub, POST /backups/repositories, POST /backups/probe, POST /backups/list, POST /backups/create,
     POST /backups/verify, POST /backups/extract, POST /selftest, POST /jobs/*/cancel, PUT /jobs/*/input,
     POST /jobs/*/directory, POST /clouds, POST /cloud-check, DELETE /clouds/*, POST /clouds/*/forget,
     POST /hosts/drain, POST /hosts/shutdown, POST /hosts/upgrade, POST /hosts/change,
