@@ -273,11 +273,7 @@ bool ApiBackend::is_in_time(const Forward& forward) const {
          has(parts_.mutations, election::Mutation::rule_10_late);
 }
 
-std::size_t ApiBackend::catalog_bytes() const {
-  std::size_t bytes = 0;
-  for (const auto& [key, value] : node_.committed().entries) bytes += key.size() + value.size();
-  return bytes;
-}
+std::size_t ApiBackend::catalog_bytes() const { return cierzo::catalog_bytes(node_.committed()); }
 
 std::string ApiBackend::metrics() const {
   return parts_.telemetry.render_metrics(active_leader(), parts_.router->waiting(),

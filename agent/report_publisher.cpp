@@ -4,6 +4,7 @@
 
 #include "agent/proto/codec.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
+#include "monitor/inventory/report_shares.hpp"
 
 namespace cierzo {
 
@@ -39,6 +40,7 @@ void ReportPublisher::update(bool even_if_unchanged) {
 
 Report ReportPublisher::current_report() const {
   Report report = worker_.report();
+  limit_guest_facts(report);
   report.certificate_problem = health_.certificate_problem;
   report.safe_mode = health_.safe_mode;
   report.crashed_for = health_.crashed_for;

@@ -5,6 +5,7 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/election_driver.hpp"
+#include "agent/runtime/log.hpp"
 #include "manifests/join.hpp"
 #include "monitor/events/event_sink.hpp"
 
@@ -36,6 +37,23 @@ std::pair<WriteOutcome, std::string> outcome_of_refusal(election::RefusalReason 
 
 }  // namespace
 
+std::size_t catalog_bytes(const election::Catalog& catalog) {
+  std::size_t bytes = 0;
+  for (const auto& [key, value] : catalog.entries) bytes += key.size() + value.size();
+  return bytes;
+}
+
+std::ptrdiff_t catalog_growth(const election::Catalog& catalog,
+                              const std::vector<election::CatalogChange>& changes) {
+  std::ptrdiff_t growth = 0;
+  for (const election::CatalogChange& change : changes) {
+    if (change.value) growth += std::ssize(change.key) + std::ssize(*change.value);
+    if (const std::string* replaced = find_value(catalog.entries, change.key))
+      growth -= std::ssize(change.key) + std::ssize(*replaced);
+  }
+  return growth;
+}
+
 ReplicatedCatalogWriter::ReplicatedCatalogWriter(const Executor& executor, ElectionDriver& election,
                                                  EventSink& events, std::string host_name)
     : executor_(executor),
@@ -45,10 +63,23 @@ ReplicatedCatalogWriter::ReplicatedCatalogWriter(const Executor& executor, Elect
       host_name_(std::move(host_name)) {}
 
 void ReplicatedCatalogWriter::write(std::vector<election::CatalogChange> changes, WriteDone done) {
+  // A whole catalog must fit into one message, or no new leader could ever recover it.
+  // (rule 5: taking office)
+  const auto growth = static_cast<std::size_t>(
+      std::max<std::ptrdiff_t>(catalog_growth(node_.committed(), changes), 0));
+  std::size_t bytes = growth == 0 ? 0 : catalog_bytes(node_.committed()) + growth;
+  for (const auto& [id, pending] : pending_) bytes += pending.growth;
+  if (growth > 0 && bytes > catalog_bytes_max) {
+    if (!std::exchange(has_been_full_, true))
+      log::error("the catalog is full, so " + changes.front().key + " was not stored");
+    if (done) done(WriteOutcome::full, "the catalog is full");
+    return;
+  }
   std::vector<std::string> keys;
   for (const election::CatalogChange& change : changes) keys.push_back(change.key);
   const bool expands = prepare_ && std::ranges::any_of(keys, affects_expansions);
   queued_.push_back({add_pending(std::move(keys), std::move(done)), std::move(changes)});
+  pending_[queued_.back().id].growth = growth;
   if (expands) queued_.back().phase = QueuedWrite::Phase::unprepared;
   propose_queued();
 }

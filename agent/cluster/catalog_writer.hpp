@@ -16,6 +16,14 @@ namespace cierzo {
 class ElectionDriver;
 class EventSink;
 
+// The limit on the total size of the catalog's keys and values. Store and FetchReply (rule 5:
+// taking office) carry the whole catalog in one message of 8 MiB, so a larger catalog could leave
+// the cluster without a leader forever. The remaining 2 MiB are for the encoding: 14 bytes each for
+// up to 149,000 entries.
+inline constexpr std::size_t catalog_bytes_max = 6 * 1024 * 1024;
+// Requests cannot enlarge the catalog beyond this. The rest is for failovers and deletions.
+inline constexpr std::size_t requested_catalog_bytes_max = 5 * 1024 * 1024;
+
 enum class WriteOutcome {
   committed,  // A quorum has stored the change, and this host still leads.
   // The leader lease ended meanwhile. The change may have been stored.
@@ -25,11 +33,17 @@ enum class WriteOutcome {
   busy,     // Too many writes are pending. Nothing was stored.
   // The membership change is not possible now. Nothing was stored. (rule 23: membership changes)
   rejected,
+  full,  // The catalog would exceed catalog_bytes_max. Nothing was stored.
 };
 
 // Receives the outcome of a write, once, possibly before the call that began the write returns.
 // `why` explains a failure to the user. An empty function ignores the outcome.
 using WriteDone = std::function<void(WriteOutcome, const std::string& why)>;
+
+// Returns the size of the keys and values, and by how much the changes enlarge that.
+[[nodiscard]] std::size_t catalog_bytes(const election::Catalog& catalog);
+[[nodiscard]] std::ptrdiff_t catalog_growth(const election::Catalog& catalog,
+                                            const std::vector<election::CatalogChange>& changes);
 
 class CatalogWriter {
  public:
@@ -101,6 +115,7 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
   struct PendingWrite {
     std::vector<std::string> keys;
     WriteDone done;
+    std::size_t growth = 0;  // In bytes.
   };
 
   // A pending write that the election has not got yet.
@@ -127,6 +142,7 @@ class ReplicatedCatalogWriter final : public CatalogWriter {
   std::deque<QueuedWrite> queued_;
   Prepare prepare_;
   std::uint64_t next_write_ = 1;
+  bool has_been_full_ = false;            // Only the first refusal is logged.
   std::map<HostId, int> recording_loss_;  // The number of pending fencing records of each host.
   std::optional<HostId> leaving_;
 };

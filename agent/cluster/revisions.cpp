@@ -44,6 +44,42 @@ std::vector<StoredRevision> stored_revisions(const election::Catalog& catalog) {
   return all;
 }
 
+// Returns the keys to delete so that the history fits. The resource with the largest history loses
+// its oldest revision first, so that it cannot displace the others. `kept` has the newest first.
+std::vector<std::string> evict_largest(const election::Catalog& catalog,
+                                       std::map<ResourceName, std::vector<StoredRevision>> kept) {
+  std::map<std::string, std::size_t> type_uses;
+  const auto type_bytes = [&](const std::string& type) {
+    const std::string* files = find_value(catalog.entries, type_key(type));
+    return files ? files->size() : 0;
+  };
+  // A type counts for each resource that has it, but only once in the total.
+  const auto weight = [&](const std::vector<StoredRevision>& revisions) {
+    std::set<std::string> types;
+    std::size_t bytes = 0;
+    for (const StoredRevision& one : revisions)
+      bytes += one.bytes + (types.insert(one.type).second ? type_bytes(one.type) : 0);
+    return bytes;
+  };
+  std::size_t total = 0;
+  std::set<std::pair<std::size_t, ResourceName>> by_weight;
+  for (const auto& [name, revisions] : kept) {
+    by_weight.emplace(weight(revisions), name);
+    for (const StoredRevision& one : revisions)
+      total += one.bytes + (type_uses[one.type]++ == 0 ? type_bytes(one.type) : 0);
+  }
+  std::vector<std::string> keys;
+  while (total > history_bytes_max) {
+    const ResourceName name = by_weight.extract(std::prev(by_weight.end())).value().second;
+    const StoredRevision oldest = kept[name].back();
+    kept[name].pop_back();
+    by_weight.emplace(weight(kept[name]), name);
+    total -= oldest.bytes + (--type_uses[oldest.type] == 0 ? type_bytes(oldest.type) : 0);
+    keys.push_back(oldest.key);
+  }
+  return keys;
+}
+
 }  // namespace
 
 std::vector<Revision> history_of(const election::Catalog& catalog, const ResourceName& name) {
@@ -84,20 +120,16 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
             [](const StoredRevision& a, const StoredRevision& b) {  // The newest first.
               return std::tie(a.time, a.number, a.key) > std::tie(b.time, b.number, b.key);
             });
-  std::map<ResourceName, std::size_t> count;
-  std::set<std::string> types;
-  std::size_t bytes = 0;
-  for (const StoredRevision& stored : all) {
-    bytes += stored.bytes;
-    if (types.insert(stored.type).second) {
-      const auto files = catalog.entries.find(type_key(stored.type));
-      if (files != catalog.entries.end()) bytes += files->second.size();
-    }
-    if (++count[stored.resource] > revisions_max || bytes > history_bytes_max ||
-        stored.time.empty()) {
+  std::map<ResourceName, std::vector<StoredRevision>> kept;
+  for (StoredRevision& stored : all) {
+    if (stored.time.empty() || kept[stored.resource].size() >= revisions_max) {
       changes.push_back({stored.key, std::nullopt});
+    } else {
+      kept[stored.resource].push_back(std::move(stored));
     }
   }
+  for (const std::string& key : evict_largest(catalog, std::move(kept)))
+    changes.push_back({key, std::nullopt});
   return changes;
 }
 
@@ -117,18 +149,12 @@ std::vector<election::CatalogChange> move_history(const election::Catalog& catal
   return changes;
 }
 
-std::size_t drop_history(const election::Catalog& catalog,
-                         std::vector<election::CatalogChange>& changes) {
-  std::map<std::string, bool> touched;  // The value is true for a deletion.
-  for (const election::CatalogChange& change : changes) touched[change.key] = !change.value;
-  std::size_t bytes = 0;
+void drop_history(const election::Catalog& catalog, std::vector<election::CatalogChange>& changes) {
+  std::set<std::string> touched;
+  for (const election::CatalogChange& change : changes) touched.insert(change.key);
   for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
-    const auto found = touched.find(entry.key);
-    if (found != touched.end() && !found->second) continue;
-    bytes += entry.key.size() + entry.value.size();
-    if (found == touched.end()) changes.push_back({entry.key, std::nullopt});
+    if (!touched.contains(entry.key)) changes.push_back({entry.key, std::nullopt});
   }
-  return bytes;
 }
 
 }  // namespace cierzo

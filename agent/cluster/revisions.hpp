@@ -20,7 +20,7 @@ namespace cierzo {
 // The catalog keys are history/NAME/NUMBER.
 inline constexpr const char* history_prefix = "history/";
 inline constexpr std::size_t revisions_max = 10;               // For each resource.
-inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // In total; the catalog has 6 MiB.
+inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // In total.
 
 // Returns the readable revisions of the resource, newest first.
 [[nodiscard]] std::vector<Revision> history_of(const election::Catalog& catalog,
@@ -37,8 +37,7 @@ inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // In total; the 
                                                                 const ResourceName& to);
 
 // Adds the deletion of all revisions to `changes`, except for those that `changes` writes. Used
-// when the catalog is full. Returns the number of bytes freed.
-std::size_t drop_history(const election::Catalog& catalog,
-                         std::vector<election::CatalogChange>& changes);
+// when the catalog is full.
+void drop_history(const election::Catalog& catalog, std::vector<election::CatalogChange>& changes);
 
 }  // namespace cierzo

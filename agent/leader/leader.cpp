@@ -171,7 +171,8 @@ void Leader::update_images_wanted() {
   for (const auto& [name, resource] : desired_.resources()) {
     // A backup stores the images of surplus instances too.
     for (const Instance* instance : resource.instances_and_surplus()) {
-      if (instance->image.starts_with('/')) images.insert(instance->image);
+      if (instance->image.starts_with('/') && instance->image.size() <= image_path_bytes_max)
+        images.insert(instance->image);
     }
   }
   images_wanted_.assign(images.begin(), images.end());

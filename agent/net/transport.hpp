@@ -43,11 +43,6 @@ namespace cierzo {
 // The size limit of a message. A longer one is never sent, because the receiver would close the
 // connection on every retry.
 inline constexpr std::size_t message_bytes_max = 8 * 1024 * 1024;
-// The limit on the total size of the catalog's keys and values. Store and FetchReply (rule 5:
-// taking office) carry the whole catalog in one message, so a larger catalog could leave the
-// cluster without a leader forever. The remaining 2 MiB are for the encoding: 14 bytes each for up
-// to 149,000 entries.
-inline constexpr std::size_t catalog_bytes_max = 6 * 1024 * 1024;
 // Queue limits per connection; libzmq applies them approximately. The receive queue is shorter, so
 // that a flooding host meets TCP backpressure instead of filling the memory.
 inline constexpr int queued_messages_max = 64;

@@ -149,6 +149,8 @@ void LocalInstance::note_health() {
   Observed seen;
   watch->describe(seen);
   for (const auto& [role, observed] : seen.roles) {
+    // Only a declared role is ever restarted, so the names that a guest invents are not kept.
+    if (observed.restarts == 0) continue;
     int& count = restarts[role];
     count = std::max(count, observed.restarts);
   }

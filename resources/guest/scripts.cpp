@@ -526,7 +526,8 @@ bool is_plain(const std::string& word) {
   return word.empty() || (word.size() <= word_max && manifests::is_alnum_or(word, "-_.:"));
 }
 
-constexpr std::size_t members_max = 1024, outputs_max = 32, output_line_max = 1100;
+constexpr std::size_t probed_roles_max = 64, members_max = 1024, outputs_max = 32,
+                      output_line_max = 1100;
 
 void read_fact(const std::vector<std::string>& words, ProbeResult& result) {
   if (!std::all_of(words.begin(), words.end(), is_plain)) return;
@@ -598,6 +599,14 @@ ProbeResult read_probe(std::string_view printed) {
     if (!words.empty()) read_fact(words, result);
   }
   if (result.boot.empty()) return {};  // The text is truncated or not a probe's.
+  // A guest can invent roles, and each one takes a few dozen fields of its host's report.
+  const auto limit = [](auto& by_role) {
+    while (by_role.size() > probed_roles_max) by_role.erase(std::prev(by_role.end()));
+  };
+  limit(result.configured);
+  limit(result.outputs);
+  limit(result.stopped);
+  limit(result.drained);
   return result;
 }
 

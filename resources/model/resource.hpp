@@ -45,6 +45,8 @@ enum class GuestOs { other, windows };
 
 // The image of an empty root disk. Every host has it.
 inline constexpr const char* blank_image = "blank";
+// The limit on the name or the path of an image, which messages carry as a name.
+inline constexpr std::size_t image_path_bytes_max = 255;
 
 // The settings for cloud-init, besides the address and the name. (NetworkBy::cloud_init)
 struct CloudInit {

@@ -351,7 +351,10 @@ class Reader : FieldReport {
   void add(const std::vector<Word>& addresses, const std::vector<Word>& images,
            const Position& images_at) {
     for (const Word& image : images) {
-      if (!is_image(image.text)) {
+      if (image.text.size() > image_path_bytes_max) {
+        error(image.at, "the path of an image must have at most " +
+                            std::to_string(image_path_bytes_max) + " bytes");
+      } else if (!is_image(image.text)) {
         error(image.at, "an image must be an absolute path or the name of a file, got " +
                             shown(image) +
                             (image.text.find("://") == std::string::npos

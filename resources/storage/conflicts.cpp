@@ -144,4 +144,36 @@ HostQuestions collect_host_queries(const std::vector<const DesiredResource*>& re
   return asked;
 }
 
+// An answer repeats its question, and may quote it twice more. The constant keeps a message with
+// many short questions below its limit on fields.
+std::size_t question_bytes(const std::string& source) { return 64 + 3 * source.size(); }
+
+std::size_t question_bytes(const Requirement& requirement) {
+  std::size_t bytes = question_bytes(requirement.name + requirement.scope + requirement.address) +
+                      question_bytes(requirement.declared ? requirement.declared->network : "");
+  for (const std::string& name : requirement.names) bytes += 16 + 3 * name.size();
+  return bytes;
+}
+
+std::size_t question_bytes(const HostQuestions& questions) {
+  std::size_t bytes = 0;
+  for (const std::string& source : questions.sources) bytes += question_bytes(source);
+  for (const Requirement& requirement : questions.requirements)
+    bytes += question_bytes(requirement);
+  return bytes;
+}
+
+std::string find_oversized_questions(const DesiredResource& resource) {
+  const HostQuestions questions = collect_host_queries({&resource});
+  const std::string& name = resource.resource->name.value;
+  const auto is_long = [](const auto& one) { return question_bytes(one) > question_bytes_max; };
+  if (std::ranges::any_of(questions.sources, is_long) ||
+      std::ranges::any_of(questions.requirements, is_long))
+    return name + ": a path, a name or a list of features in its domain template is too long";
+  if (question_bytes(questions) <= resource_questions_bytes_max) return {};
+  return name +
+         ": its VMs need too many files, devices and networks of the hosts; split it into several "
+         "resources";
+}
+
 }  // namespace cierzo

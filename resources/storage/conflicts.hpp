@@ -33,4 +33,14 @@ struct HostQuestions {
 [[nodiscard]] HostQuestions collect_host_queries(
     const std::vector<const DesiredResource*>& resources);
 
+// Every request for a report and every report has the questions of all resources, so each resource
+// gets a share of them. These sizes estimate a question with its answer, in bytes.
+inline constexpr std::size_t question_bytes_max = 16 * 1024,
+                             resource_questions_bytes_max = 512 * 1024;
+[[nodiscard]] std::size_t question_bytes(const std::string& source);
+[[nodiscard]] std::size_t question_bytes(const Requirement& requirement);
+[[nodiscard]] std::size_t question_bytes(const HostQuestions& questions);
+// Returns why the resource exceeds its share, or an empty string.
+[[nodiscard]] std::string find_oversized_questions(const DesiredResource& resource);
+
 }  // namespace cierzo

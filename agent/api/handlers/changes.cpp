@@ -4,9 +4,17 @@
 #include <utility>
 
 #include "agent/cluster/revisions.hpp"
-#include "agent/net/transport.hpp"
 
 namespace cierzo::api {
+namespace {
+
+ApiResponse catalog_is_full() {
+  return refused("the catalog would exceed its size limit of " +
+                     std::to_string(requested_catalog_bytes_max / (1024 * 1024)) + " MiB",
+                 {}, "delete unused resources for good: agentctl delete --purge NAME");
+}
+
+}  // namespace
 
 ApplyAnswer accepted_answer() {
   ApplyAnswer answer;
@@ -38,6 +46,8 @@ WriteDone answer_when_stored(std::string body, const Answer& answer) {
         return answer(no_leader(why));
       case WriteOutcome::busy:
         return answer(refused("too many changes are pending", {}, "try again"));
+      case WriteOutcome::full:
+        return answer(catalog_is_full());
       case WriteOutcome::rejected:
         return answer(refused(why, {}, "check which hosts are online: agentctl host list"));
     }
@@ -77,23 +87,14 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    std::string body) {
   if (changes.empty()) return call.answer({200, std::move(body)});
-  // A whole catalog must fit into one message, or no new leader could ever recover it.
-  // (rule 5: taking office)
-  std::size_t bytes = call.cluster.catalog_bytes();
-  for (const election::CatalogChange& change : changes) {
-    bytes += change.key.size() + change.value.value_or("").size();
-    // drop_history() counts the revisions that are deleted.
-    const std::string* replaced = find_value(call.cluster.committed().entries, change.key);
-    if (replaced && !change.key.starts_with(history_prefix))
-      bytes -= std::min(bytes, change.key.size() + replaced->size());
-  }
-  if (bytes > catalog_bytes_max) bytes -= drop_history(call.cluster.committed(), changes);
-  if (bytes > catalog_bytes_max) {
-    return call.answer(refused("the catalog would exceed its size limit of " +
-                                   std::to_string(catalog_bytes_max / (1024 * 1024)) + " MiB",
-                               {},
-                               "delete unused resources for good: agentctl delete --purge NAME"));
-  }
+  const election::Catalog& catalog = call.cluster.committed();
+  const auto is_too_large = [&] {
+    const std::ptrdiff_t growth = catalog_growth(catalog, changes);
+    return growth > 0 && call.cluster.catalog_bytes() + static_cast<std::size_t>(growth) >
+                             requested_catalog_bytes_max;
+  };
+  if (is_too_large()) drop_history(catalog, changes);
+  if (is_too_large() && call.request.method != "DELETE") return call.answer(catalog_is_full());
   store_changes(call, std::move(changes), std::move(body));
 }
 

@@ -31,8 +31,9 @@ namespace cierzo::api {
 void store_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    std::string body);
 
-// The same for changes that may enlarge the catalog. If it would exceed its limit, the history is
-// dropped, and if that is not enough the call is refused. Without changes it answers at once.
+// The same for changes that may enlarge the catalog. If they would take from its reserve, the
+// history is dropped, and if that is not enough any call but a deletion is refused. Without changes
+// it answers at once.
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted);
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,

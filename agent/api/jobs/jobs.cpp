@@ -76,7 +76,7 @@ void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
   stored.set_number(newest.number());
   stored.set_sequence(newest.sequence());
   changes.push_back({job_key(job.id()), stored.SerializeAsString()});
-  store_changes(call, std::move(changes), make_body(job_row(leader, job)));
+  write_changes(call, std::move(changes), make_body(job_row(leader, job)));
 }
 
 void list_jobs(const Call& call, Leader& leader) {

@@ -15,7 +15,7 @@ constexpr const char* recovery_times_prefix = "recovery/";
 // (rule 30: outdated plans)
 constexpr Duration pause_before_storing_times = std::chrono::seconds(1);
 constexpr std::size_t recovery_records_per_write_max = 64;
-// The rest of the catalog's 6 MiB is left to the resources.
+// The rest of the catalog is left to the resources.
 constexpr std::size_t catalog_bytes_with_times_max = 4 << 20;
 
 class RecoveryTimesController final : public Controller {

@@ -23,6 +23,24 @@ Duration timeout_of(const std::string& source) {
 }
 Duration timeout_of(const Requirement&) { return report_timeout; }
 
+// The questions of all resources, and those of the recent requests of each kind. Together they
+// take less than half of a message.
+constexpr std::size_t declared_bytes_max = 2 * 1024 * 1024;
+constexpr std::size_t probed_bytes_max = resource_questions_bytes_max;
+
+// Forgets the oldest questions, so that many requests cannot make the reports too large.
+template <class Question>
+void limit_probed(std::map<Question, Time>& probed) {
+  std::vector<std::pair<Time, const Question*>> newest_first;
+  for (const auto& [question, since] : probed) newest_first.emplace_back(since, &question);
+  std::ranges::stable_sort(newest_first, std::greater(), &std::pair<Time, const Question*>::first);
+  std::size_t bytes = 0;
+  for (const auto& [since, question] : newest_first) {
+    if ((bytes += question_bytes(*question)) > probed_bytes_max)
+      probed.erase(probed.find(*question));
+  }
+}
+
 template <class Question>
 void update_questions(std::set<Question> wanted, std::map<Question, Time>& probed,
                       std::map<Question, Time>& awaited, Time now) {
@@ -41,6 +59,18 @@ void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
     if (!one.is_inert) resources.push_back(&one.desired);
   }
   declared_ = collect_host_queries(resources);
+  if (question_bytes(declared_) > declared_bytes_max) {
+    // The largest resources are left out. Their VMs keep running, but start on no host.
+    std::map<const DesiredResource*, std::size_t> sizes;
+    for (const DesiredResource* one : resources)
+      sizes[one] = question_bytes(collect_host_queries({one}));
+    std::ranges::stable_sort(resources, {}, [&](const DesiredResource* one) { return sizes[one]; });
+    std::size_t bytes = 0;
+    std::erase_if(resources, [&](const DesiredResource* one) {
+      return (bytes += sizes[one]) > declared_bytes_max;
+    });
+    declared_ = collect_host_queries(resources);
+  }
   refresh_questions();
 }
 
@@ -86,6 +116,7 @@ bool StorageController::add_temporary_questions(const HostQuestions& questions) 
   const auto add = [&](const auto& all, auto& probed) {
     for (const auto& one : all)
       in_time |= now < probed.emplace(one, now).first->second + probe_timeout;
+    limit_probed(probed);
   };
   add(questions.sources, probed_sources_);
   add(questions.requirements, probed_requirements_);

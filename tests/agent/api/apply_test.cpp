@@ -323,13 +323,31 @@ TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
   EXPECT_EQ(history().size(), 3U) << "the newest that fit";
 }
 
+TEST_F(ChangeTest, ALargeHistoryDisplacesNoOther) {
+  apply(plain("shop", "10.0.0.11"));
+  apply(plain("shop", "10.0.0.12"));
+  for (const char* address : {"10.0.1.1", "10.0.1.2", "10.0.1.3"}) {
+    Declarations large = plain("wiki", address);
+    large.resources[0].cloud_init.ssh_keys = {std::string(600'000, 'x')};
+    apply(large);
+  }
+  EXPECT_EQ(history_of(catalog_, {"wiki"}).size(), 1U);
+  EXPECT_EQ(history_of(catalog_, {"shop"}).size(), 2U);
+}
+
 // Resources take priority over their history.
 TEST_F(ChangeTest, DropsHistoryWhenTheCatalogIsFull) {
   apply(plain("shop", "10.0.0.11"));
-  catalog_bytes_ = catalog_bytes_max + 1024;
-  EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 409) << "too little is freed";
-  catalog_.entries[std::string(history_prefix) + "gone/1"] = std::string(4096, 'x');
-  EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 200);
+  catalog_bytes_ = requested_catalog_bytes_max + 1024;
+  Declarations larger = plain("shop", "10.0.0.12");
+  larger.resources[0].cloud_init.ssh_keys = {std::string(500, 'x')};
+  EXPECT_EQ(apply(larger).status, 409) << "too little is freed";
+  Declarations wiki = plain("wiki", "10.0.1.1");
+  wiki.resources[0].cloud_init.ssh_keys = {std::string(4096, 'x')};
+  const std::size_t full = std::exchange(catalog_bytes_, 0);
+  apply(wiki);
+  catalog_bytes_ = full;
+  EXPECT_EQ(apply(larger).status, 200);
   EXPECT_EQ(history().size(), 1U);
 }
 

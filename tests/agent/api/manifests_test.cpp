@@ -257,7 +257,7 @@ TEST_F(ManifestTest, OutdatedRevisionIsRefused) {
 
 TEST_F(ManifestTest, FullCatalogAcceptsWhatFreesSpace) {
   put(shop + "#" + std::string(20'000, 'x') + "\n");
-  catalog_bytes_ = catalog_bytes_max;
+  catalog_bytes_ = requested_catalog_bytes_max;
   expect_part(refusal(409, shop + "#" + std::string(40'000, 'x') + "\n"), "size limit");
   EXPECT_EQ(put(shop + "#" + std::string(19'000, 'x') + "\n"), "unchanged");
   EXPECT_EQ(send_as(alice, "DELETE", shop_path).status, 200);

@@ -98,7 +98,7 @@ TEST_F(RouterTest, EveryResourceChangeWaitsForPendingWrites) {
 }
 
 TEST_F(RouterTest, LimitsTheSizeOfTheCatalog) {
-  catalog_bytes_ = catalog_bytes_max - 10;
+  catalog_bytes_ = requested_catalog_bytes_max - 10;
   const auto applied = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 409);

@@ -9,6 +9,7 @@
 #include <map>
 #include <thread>
 
+#include "agent/cluster/catalog_writer.hpp"
 #include "agent/net/endpoint.hpp"
 #include "tests/agent/net/transport_fixture.hpp"
 
