@@ -110,17 +110,19 @@ class ChildRequest : public std::enable_shared_from_this<ChildRequest> {
       : call_(std::move(call)), work_(std::move(work)), term_(call_.cluster.leader_term()) {}
 
   void enqueue() {
-    queue().push_back([self = shared_from_this()] { self->continue_with(&ChildRequest::start); });
+    call_.containment->enqueue(work_.lane, {call_.request.user, [self = shared_from_this()] {
+                                              self->continue_with(&ChildRequest::start);
+                                            }});
     if (queue().size() == 1) continue_with(&ChildRequest::start);
   }
 
  private:
-  std::list<std::function<void()>>& queue() const { return call_.containment->queue(work_.lane); }
+  std::list<Containment::Turn>& queue() const { return call_.containment->queue(work_.lane); }
 
   void end_turn() {
     if (std::exchange(has_ended_, true)) return;
     queue().pop_front();
-    if (!queue().empty()) call_.executor.post(queue().front());
+    if (!queue().empty()) call_.executor.post(queue().front().begin);
   }
 
   void fail(ApiResponse response) {

@@ -35,4 +35,15 @@ std::optional<ApiResponse> Containment::refuse_if_suspended(const std::string& w
       "try again in " + format_duration(left) + ", and report this bug with the log of agentd");
 }
 
+void Containment::enqueue(Lane lane, Turn turn) {
+  std::list<Turn>& queue = queues_[lane];
+  const auto round = std::ranges::count(queue, turn.user, &Turn::user);
+  std::map<std::string, std::ptrdiff_t> earlier;
+  auto place = queue.begin();
+  for (auto waiting = queue.begin(); waiting != queue.end(); ++waiting) {
+    if (earlier[waiting->user]++ <= round) place = std::next(waiting);
+  }
+  queue.insert(place, std::move(turn));
+}
+
 }  // namespace cierzo::api

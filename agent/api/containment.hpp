@@ -22,8 +22,15 @@ class Containment {
   [[nodiscard]] std::optional<ApiResponse> refuse_if_suspended(const std::string& work,
                                                                Time now) const;
 
-  // Returns the functions that begin the requests of decide_in_child(). The first one has begun.
-  [[nodiscard]] std::list<std::function<void()>>& queue(Lane lane) { return queues_[lane]; }
+  // A request of decide_in_child().
+  struct Turn {
+    std::string user;
+    std::function<void()> begin;
+  };
+  // Returns the requests in their order. The first one has begun.
+  [[nodiscard]] std::list<Turn>& queue(Lane lane) { return queues_[lane]; }
+  // Adds a request. Users take turns, so that many requests of one delay no other user for long.
+  void enqueue(Lane lane, Turn turn);
 
  private:
   struct Suspension {
@@ -31,7 +38,7 @@ class Containment {
     Duration backoff{};
   };
   std::map<std::string, Suspension> suspensions_;
-  std::map<Lane, std::list<std::function<void()>>> queues_;
+  std::map<Lane, std::list<Turn>> queues_;
 };
 
 }  // namespace cierzo::api

@@ -8,6 +8,7 @@
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/filter/port_filters.hpp"
 #include "resources/lab/seats.hpp"
 
@@ -118,7 +119,9 @@ References references_of(const DesiredResource& desired, const OperatorAllowance
 
 class ScopeCheck {
  public:
-  explicit ScopeCheck(const TokenScope& scope) : scope_(scope) {
+  // `usable` are addresses that count like those of the networks' ranges.
+  ScopeCheck(const TokenScope& scope, std::set<std::string> usable)
+      : scope_(scope), usable_(std::move(usable)) {
     for (const DesiredResource& other : scope.cluster.desired) {
       if (is_in_scope(other.resource->name.value)) continue;
       for (const Reference& one : references_of(other, scope.allowed)) {
@@ -126,6 +129,7 @@ class ScopeCheck {
       }
     }
     for (const NetworkConfig& network : scope.addresses.networks) {
+      for (std::string& address : range_addresses(network)) usable_.insert(std::move(address));
       for (const auto& servers : {network.dhcp_servers, network.dns, {network.gateway}}) {
         for (const std::string& address : servers) {
           if (!address.empty()) foreign_.insert({Reference::address, canonical_address(address)});
@@ -150,9 +154,9 @@ class ScopeCheck {
           return "this token may allow only single IP addresses of a guest network, not " + value;
         [[fallthrough]];
       case Reference::address:
-        if (!is_foreign(one, Reference::address) && !is_foreign(one, Reference::allowed_address))
-          return {};
-        return "the address " + value + " is used outside this token's resources";
+        if (is_foreign(one, Reference::address) || is_foreign(one, Reference::allowed_address))
+          return "the address " + value + " is used outside this token's resources";
+        return range_refusal(value);
       case Reference::unpinned:
         return "this token may not add the interface " + value +
                ", because the packet filter would not pin it to its addresses";
@@ -170,6 +174,19 @@ class ScopeCheck {
  private:
   [[nodiscard]] bool is_in_scope(const std::string& name) const {
     return std::ranges::count(scope_.resources, name) > 0;
+  }
+
+  // Any other address may be that of a computer that Cierzo does not know, such as a NAS.
+  [[nodiscard]] std::string range_refusal(const std::string& address) const {
+    const NetworkConfig* network = network_of(scope_.addresses.networks, address);
+    if (network == nullptr || usable_.contains(address)) return {};
+    if (!parse_ipv4(address))
+      return "this token may not add the IPv6 address " + address +
+             "; ask an operator to apply the manifest once";
+    return "this token may not add the address " + address +
+           ", which is outside the range of network " + network->name +
+           "; an admin sets that with: agentctl network set " + network->name +
+           " --range FIRST-LAST";
   }
 
   // Returns all texts that denote the same thing.
@@ -191,6 +208,7 @@ class ScopeCheck {
   }
 
   const TokenScope& scope_;
+  std::set<std::string> usable_;
   References foreign_;  // Those of the resources outside the scope, and the networks' own servers.
 };
 
@@ -203,8 +221,18 @@ std::vector<std::string> find_scope_violations(const DesiredResource& desired,
   if (const DesiredResource* stored = scope.cluster.find_desired(name)) {
     for (const Reference& one : references_of(*stored, scope.allowed)) added.erase(one);
   }
+  // An undelete returns to the addresses that the resource had, wherever they are.
+  std::set<std::string> former;
+  for (const auto& deletion : scope.cluster.deletions) {
+    if (deletion->resource.name != name) continue;
+    for (const auto& [role, spec] : deletion->resource.roles) {
+      for (const Slot& slot : spec.slots) {
+        for (const std::string& address : static_addresses(slot)) former.insert(address);
+      }
+    }
+  }
   if (added.empty()) return {};
-  const ScopeCheck check(scope);
+  const ScopeCheck check(scope, std::move(former));
   std::vector<std::string> violations;
   for (const Reference& one : added) {
     if (std::string text = check.refusal(one, name.value); !text.empty())

@@ -75,7 +75,7 @@ void remove_numa(xml_node domain) {
   if (domain.child("cpu").child("numa").find_child_by_attribute("cell", "memAccess", "shared")) {
     set_attribute(child(child(domain, "memoryBacking"), "access"), "mode", "shared");
   }
-  domain.child("cpu").remove_child("numa");
+  for (const xml_node cpu : domain.children("cpu")) remove_all(cpu, "numa");
   // Without cells there is one page size. The smallest fits every memory size.
   xml_node pages = domain.child("memoryBacking").child("hugepages");
   while (const xml_node second = pages.child("page").next_sibling("page")) {

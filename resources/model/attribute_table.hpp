@@ -52,6 +52,9 @@ struct BuiltInAttribute {
   // If set, this is the attribute's name in the VmSpec. A change restarts the VM, unless
   // spec_after_live_resize() covers it.
   std::string_view restart_key{};
+  // A token that is limited to its resources may change it. Leave this false if the attribute acts
+  // with the cluster's credentials, or restrains the resource for the sake of others.
+  bool token_may_set = false;
 
   [[nodiscard]] bool is_vm_attribute() const { return vm.print != nullptr; }
   // These three use whichever of `vm` and `resource` is set.

@@ -17,7 +17,7 @@ listen: 127.0.0.1:7456
 hosts: [{{id: 1, name: node1, address: "127.0.0.1:7456", key: "{key}"}}]
 secret_key_file: {directory}/secret.key
 hypervisor: test:///default
-networks: [{{name: cluster, cidr: 10.77.0.0/16, bridge: br0}}]
+networks: [{{name: cluster, cidr: 10.77.0.0/16, bridge: br0, range: 10.77.1.1-10.77.1.250}}]
 images: {directory}
 state: {directory}
 socket: {directory}/agent.sock

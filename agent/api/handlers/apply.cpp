@@ -32,6 +32,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/bounds.hpp"
+#include "resources/desired/closed_attributes.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/references.hpp"
@@ -391,12 +392,16 @@ struct Admission {
     const std::string place = title.empty() ? "" : title + ": ";
     if (const std::string error = find_unsafe_name(resource); !error.empty())
       return made.errors.push_back(place + error);
+    if (const std::string error = find_oversized_questions(resource); !error.empty())
+      return made.errors.push_back(place + error);
     if (identity.role == Role::admin) return;
     const ResourceName& name = resource.resource->name;
     if (!identity.resources.empty()) {
-      for (const std::string& text :
-           find_scope_violations(resource, {identity.resources, cluster, addresses, allowed}))
-        forbidden.push_back(place + name.value + ": " + text);
+      const TokenScope scope{identity.resources, cluster, addresses, allowed};
+      std::vector<std::string> texts = find_scope_violations(resource, scope);
+      if (const Resource* declared = find_by(requested.resources, &Resource::name, name))
+        std::ranges::move(find_closed_changes(*declared, scope), std::back_inserter(texts));
+      for (const std::string& text : texts) forbidden.push_back(place + name.value + ": " + text);
     }
     for (const auto& [key, text] : find_host_access(resource, desired.find(name), allowed)) {
       forbidden.push_back(place + name.value + ": only an admin may use " + text);
@@ -506,11 +511,12 @@ Verdict store_declared(const Admission& admission, const election::Catalog& comm
 }
 
 // Returns the plan for `after`, without the steps that other resources would take anyway. Those
-// would read as effects of the change. A request without resources gets the whole plan.
+// would read as effects of the change. A request without resources gets the whole plan. With
+// `hides_others`, it has no step of another resource at all.
 Plan plan_of_change(const ClusterState& before, const ClusterState& after,
-                    const std::vector<DesiredResource>& changed) {
+                    const std::vector<DesiredResource>& changed, bool hides_others) {
   Plan planned = cierzo::plan(after);
-  if (changed.empty()) return planned;
+  if (changed.empty()) return hides_others ? Plan{} : planned;
   std::set<InstanceName> others;
   for (const DesiredResource* desired : after.declared()) {
     const auto is_it = [&](const DesiredResource& one) {
@@ -524,6 +530,7 @@ Plan plan_of_change(const ClusterState& before, const ClusterState& after,
   const auto drop_unrelated = [&](const auto& steps_of, const auto& key_of) {
     const auto is_other = [&](const auto& step) { return others.contains(key_of(step).first); };
     auto& steps = steps_of(planned);
+    if (hides_others) std::erase_if(steps, is_other);
     if (std::ranges::none_of(steps, is_other)) return;
     if (!anyway) anyway = cierzo::plan(before);
     std::set<decltype(key_of(steps.front()))> unrelated;
@@ -547,7 +554,9 @@ PlanView preview_admitted(const Admission& admission, const election::Catalog& c
     after.stopped.emplace(name, admission.identity.user);
   PlanView view;
   if (admission.dry_run) {
-    view = plan_view(plan_of_change(admission.cluster, after, made.resources), admission.hosts);
+    view = plan_view(plan_of_change(admission.cluster, after, made.resources,
+                                    !admission.identity.resources.empty()),
+                     admission.hosts);
     const bool has_effects = std::ranges::any_of(
         made.changes, [](const auto& change) { return !change.effects().empty(); });
     if (has_effects && view.actions().empty() && view.blocked().empty())

@@ -1,11 +1,13 @@
 #include "resources/domain_xml/templates/allowlist.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <map>
 #include <pugixml.hpp>
 #include <string_view>
 
+#include "manifests/number.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/sanitize.hpp"
@@ -85,7 +87,13 @@ constexpr std::string_view single_elements[] = {"name",
                                                 "devices",
                                                 "devices/disk/driver",
                                                 "devices/disk/source",
-                                                "devices/interface/source"};
+                                                "devices/interface/source",
+                                                "cpu",
+                                                "devices/video",
+                                                "devices/video/model"};
+
+// No host counts video memory. This is libvirt's default for QXL, and suffices for a 4K screen.
+constexpr std::uint64_t video_kib_max = 65536;
 
 // Stands for the UUID and the path of the disk, which only the host knows.
 constexpr const char* unknown_value = "(chosen by the host)";
@@ -166,6 +174,12 @@ class AllowlistCheck {
     if (path == "devices/emulator") {
       return node.first_child() == node.last_child() &&
              (text == "/usr/bin/qemu-system-x86_64" || text == "/usr/bin/qemu-system-aarch64");
+    }
+    if (path == "devices/video/model") {
+      return std::ranges::all_of(std::array{"ram", "vram", "vgamem"}, [&](const char* name) {
+        const std::string size = node.attribute(name).as_string("0");
+        return manifests::parse_number<std::uint64_t>(size).value_or(UINT64_MAX) <= video_kib_max;
+      });
     }
     if (path == "devices/rng/backend")
       return text.empty() || text == "/dev/urandom" || text == "/dev/random";

@@ -84,8 +84,9 @@ std::string rename_to_free_addresses(Resource& resource, const Type& type, Renam
     for (Slot& slot : spec.slots) drop_taken_addresses(slot, vm, taken, addresses.networks);
   }
   for (const auto& [address, vm] : address_owners(resource)) {
-    if (const InstanceName* owner = find_value(taken, address))
-      return "the address " + address + " is used by " + owner->value +
+    // A limited token may be asking, which must not learn the names of other VMs.
+    if (taken.contains(address))
+      return "the address " + address + " is used by another VM" +
              (chooses ? ", and its network has no free address in a `range`" : "");
   }
   return {};

@@ -6,6 +6,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/scaling.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo::access_test {
@@ -208,6 +209,7 @@ Edit with_devices(const std::string& devices) {
 TEST_F(AccessTest, AScopedTokenRefersToNothingOfAnotherResource) {
   config_.operator_directories = {"/srv"};
   addresses_.networks = config_.networks = {{"lan", "10.0.0.0/16", "br0", "10.0.0.1", {}}};
+  addresses_.networks[0].range = "10.0.0.1-10.0.0.200";
   Declarations bank = edited(plain("bank", "10.0.0.12"), with_shared_disk("/srv/bank.raw"));
   bank.resources[0].leases["52:54:00:00:00:99"].address = "10.0.0.99";
   store(edited(bank, with_allowed("10.0.0.100/32")));
@@ -239,6 +241,60 @@ TEST_F(AccessTest, AScopedTokenRefersToNothingOfAnotherResource) {
     EXPECT_EQ(apply_as(token, edited(plain("shop", "10.0.0.11"), edits[i])), 403) << i;
   for (const Edit& edit : {with_allowed("10.0.0.101"), with_devices(interface)})
     EXPECT_EQ(apply_as(token, edited(plain("shop", "10.0.0.11"), edit)), 200);
+}
+
+TEST_F(AccessTest, AScopedTokenChangesNoClosedAttribute) {
+  addresses_.networks = config_.networks = {{"lan", "10.0.0.0/16", "br0", "10.0.0.1", {}}};
+  const Declarations stored =
+      edited(plain("shop", "10.0.0.11"), [](Resource& r) { r.limits.disk_iops = 100; });
+  ASSERT_EQ(apply_as(ana_, stored), 200);
+  const api::Identity token = token_for_shop();
+  const std::string router = "02:00:00:00:00:01";
+  const std::vector<std::pair<std::string, Edit>> edits = {
+      {"backup",
+       [](Resource& r) {
+         r.backup = BackupPolicy{.repository = "nas", .every = 30, .roles = {{"app"}}};
+       }},
+      {"disk_iops", [](Resource& r) { r.limits = {}; }},
+      {"disk_iops",
+       [](Resource& r) {
+         const VmSettings unlimited;
+         set_override(app_of(r).overrides, *find_built_in("disk_iops"), &unlimited);
+       }},
+      {"starting_mac_address", [=](Resource& r) { r.first_mac = router; }},
+      {"MAC address", [=](Resource& r) { app_of(r).slots[0].mac = router; }},
+      {"MAC address",
+       [=](Resource& r) {
+         app_of(r).slots[0].interfaces = {{"", Addressing::fixed, {"10.0.0.11"}, router}};
+       }},
+      {"range of network lan", [](Resource& r) { app_of(r).slots[0].address = "10.0.0.5"; }},
+      {"range of network lan", with_allowed("10.0.0.5")}};
+  for (const auto& [text, edit] : edits) {
+    const auto answer = ask_as(token, "POST", "/v1/apply", test::json(edited(stored, edit)));
+    EXPECT_EQ(answer.status, 403) << answer.body;
+    EXPECT_NE(answer.body.find(text), std::string::npos) << answer.body;
+  }
+  EXPECT_EQ(apply_as(token, edited(stored, [](Resource& r) { r.vcpus = 2; })), 200);
+}
+
+TEST_F(AccessTest, AnOperatorsTemplateGetsNoMemoryThatIsNotCounted) {
+  const auto apply_with = [this](const std::string& devices) {
+    return apply_as(ana_, edited(plain("shop", "10.0.0.11"), with_devices(devices)));
+  };
+  const std::string video = "<video><model type='qxl' ram='65536' vram='65536'/></video>";
+  EXPECT_EQ(apply_with("<video><model type='qxl' vram='2097152'/></video>"), 403);
+  EXPECT_EQ(apply_with(video + video), 403);
+  EXPECT_EQ(apply_with(video), 200);
+}
+
+TEST_F(AccessTest, NobodyStoresWhatTheHostsCannotBeAskedAbout) {
+  const std::string disk =
+      "<disk><source file='/" + std::string(900'000, 'x') + "'/><readonly/></disk>";
+  for (const Declarations& request : {with_image("/" + std::string(255, 'x')),
+                                      edited(plain("shop", "10.0.0.11"), with_devices(disk))}) {
+    EXPECT_EQ(apply_as(root_, request), 409);
+  }
+  EXPECT_EQ(apply_as(root_, with_image("/" + std::string(254, 'x'))), 200);
 }
 
 TEST_F(AccessTest, AScopedTokenKeepsWhatAnOperatorHasStored) {

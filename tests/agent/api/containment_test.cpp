@@ -130,6 +130,15 @@ TEST_F(HandlerTest, OnlyACrashOfTheHandlerItselfSuspendsItsRoute) {
   }
 }
 
+TEST(Containment, UsersTakeTurns) {
+  api::Containment containment;
+  for (const char* user : {"a", "a", "a", "a", "b", "b", "c"})
+    containment.enqueue(Lane::change, {user, {}});
+  std::string order;
+  for (const auto& turn : containment.queue(Lane::change)) order += turn.user;
+  EXPECT_EQ(order, "abcabaa");
+}
+
 TEST_F(HandlerTest, ConfirmingALossAndDeletingNeedNoPlan) {
   hosts_.push_back({HostId{2}, "node2", "10.0.0.252", HostState::lost, {}});
   watched_.error =

@@ -48,7 +48,8 @@ TEST_F(CloneDeclaration, TakesAFreeAddressOrElseDhcp) {
   lan_.range.clear();
   copy_vm("name: a");
   EXPECT_EQ(error_,
-            "the address 10.0.0.5 is used by a, and its network has no free address in a `range`");
+            "the address 10.0.0.5 is used by another VM, and its network has no free address in a "
+            "`range`");
   lan_.dhcp_servers = {"10.0.0.1"};
   EXPECT_EQ(copy_vm("name: a").interfaces.at(0).addressing, Addressing::dhcp);
   EXPECT_EQ(error_, "");

@@ -18,6 +18,13 @@ from harness.security import audit, undisturbed
 PORT = 7480
 
 
+class ClusterWithRange(Cluster):
+    """A limited token adds only addresses of the network's range."""
+
+    def configuration(self, host):
+        return super().configuration(host).replace("bridge: br0,", "bridge: br0, range: 10.77.8.1-10.77.8.99,")
+
+
 @pytest.fixture(scope="module", name="cluster")
 def with_https():
     """Three hosts, of which one does not vote, and two stopped resources."""
@@ -26,7 +33,7 @@ def with_https():
                     "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=node", "-keyout", key,
                     "-out", certificate], check=True, capture_output=True)
     settings = f'http: {{listen: "0.0.0.0:{PORT}", certificate: {certificate}, key: {key}}}'
-    with Cluster(voters=1, settings=settings, types=[samples.TYPES]) as created:
+    with ClusterWithRange(voters=1, settings=settings, types=[samples.TYPES]) as created:
         created.start_agents()
         created.wait_until_online()
         for number, name in enumerate(("mine", "theirs"), 1):
