@@ -44,6 +44,10 @@ mkdir $root/scratch
 mount -n -t tmpfs -o nosuid,nodev,size=128m scratch $root/scratch
 )sh";
 
+bool sees_host(Confinement::Kind kind) {
+  return kind == Confinement::Kind::reader || kind == Confinement::Kind::client;
+}
+
 // Returns the lines that build the program's root directory.
 std::string root_script(const Confinement& confinement, uid_t user) {
   using Access = Confinement::File::Access;
@@ -94,14 +98,13 @@ std::string confinement_script(const Confinement& confinement) {
   if (kind != Kind::server)
     script += "{ renice 10 $$; echo 1000 >/proc/self/oom_score_adj; } >/dev/null 2>&1 || :\n";
   script += user_script(confinement);
-  if (kind != Kind::reader) script += root_script(confinement, user);
-  return script +
-         fmt::format(R"(exec {} setpriv $user $rights {} prlimit --core=0 {} -- "$@")",
-                     kind == Kind::reader ? "" : R"(env -i PATH="$PATH" LC_ALL=C chroot $root)",
-                     kind == Kind::server ? "" : "--pdeathsig=KILL",
-                     kind == Kind::single_thread_parser ? "--nproc=0 --as=2147483648"
-                     : kind == Kind::server             ? ""
-                                                        : "--nproc=1024");
+  if (!sees_host(kind)) script += root_script(confinement, user);
+  return script + fmt::format(R"(exec {} setpriv $user $rights {} prlimit --core=0 {} -- "$@")",
+                              sees_host(kind) ? "" : R"(env -i PATH="$PATH" LC_ALL=C chroot $root)",
+                              kind == Kind::server ? "" : "--pdeathsig=KILL",
+                              kind == Kind::single_thread_parser ? "--nproc=0 --as=2147483648"
+                              : kind == Kind::server             ? ""
+                                                                 : "--nproc=1024");
 }
 
 // The memory of the guard and that of SQLite are among these.
@@ -170,7 +173,7 @@ std::vector<std::string> confined_command(const Confinement& confinement,
   if (::geteuid() == 0) {
     // With `slave`, a server keeps no file system busy that the host has unmounted.
     command.insert(command.end(), {"unshare", "--mount", "--propagation=slave"});
-    if (confinement.kind != Confinement::Kind::reader) command.emplace_back("--net");
+    if (!sees_host(confinement.kind)) command.emplace_back("--net");
     if (!is_server) command.insert(command.end(), {"--pid", "--kill-child"});
     command.insert(command.end(), {"sh", "-ec", confinement_script(confinement), "confine"});
   }

@@ -17,6 +17,8 @@ struct Confinement {
     // Like `parser`, but the program has the network and can read every file. It is for a program
     // that must find its own input.
     reader,
+    // Like `reader`, but it can read only the files that every user can. It is for a download.
+    client,
     // Like `parser`, but it outlives its caller, and can use its files whoever owns them.
     server,
     // Like `parser`, but it can run a VM: it has KVM, and 128 MiB for its files in /scratch.

@@ -204,7 +204,7 @@ HashedFile ImageImporter::download(const std::string& url, bool allow_http,
                                    std::uint64_t bytes_max) const {
   // The URL may contain a password or a token, so it is no argument. --disable ignores ~/.curlrc.
   return capture(
-      {Confinement::Kind::reader},
+      {Confinement::Kind::client},
       {"curl", "--disable", "--silent", "--show-error", "--fail", "--location", "--globoff",
        "--proto", allow_http ? "=http,https" : "=https", "--connect-timeout", "30", "--speed-limit",
        "1", "--speed-time", "60", "--config", "-"},

@@ -58,6 +58,7 @@ TEST(ConfinedCommand, HasOnlyTheRightsOfItsKind) {
       ">>/etc/shadow && echo write)";
   EXPECT_EQ(output_of({.source = "/etc/passwd"}, attempt), "65533");
   EXPECT_EQ(output_of({Kind::reader, {{"/etc/shadow"}}}, attempt), "65533 host read");
+  EXPECT_EQ(output_of({Kind::client}, attempt), "65533 host");
   EXPECT_EQ(output_of({Kind::server, {{"/etc/shadow"}}}, attempt), "65528 read");
   EXPECT_EQ(output_of({}, "echo $$"), "1") << "its children end with it";
   EXPECT_EQ(output_of({.source = "/etc/shadow"}, attempt), "0") << "as with a file on NFS";
