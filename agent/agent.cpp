@@ -184,8 +184,11 @@ void Agent::start() {
   use_shared_state();
   worker_.migrator().on_departure = deps_.on_departure;
   worker_.start();
-  if (const std::string& subject = deps_.crashes.last.subject; names_route(subject))
-    router_.suspend(subject, crash_remembered);
+  // A request that meets the bug of a resource is served again, so that the status can name the
+  // quarantine. It is suspended if that has not helped.
+  if (const CrashNote& note = deps_.crashes.last;
+      !note.route.empty() && (note.subject == note.route || deps_.crashes.is_repeated))
+    router_.suspend(note.route, crash_remembered);
   publish_health();
   if (safe_mode_->is_on(now())) {
     deps_.executor.after(safe_mode_->until() - now(), [this] { usage_.start(); });
@@ -235,9 +238,13 @@ void Agent::tick() {
 
 void Agent::publish_health() {
   const CrashHistory& crashes = deps_.crashes;
+  const auto is_in = [&](WorkKind kind) { return crashes.last.kind == to_string(kind); };
+  // A driver also works for a quarantined resource, so only a repetition suggests that.
+  const bool despite_quarantine =
+      is_in(WorkKind::quarantine) || (is_in(WorkKind::driver) && crashes.is_repeated);
   // A later leader must not undo an administrator's retry.
   is_crash_settled_ = is_crash_settled_ || now() >= crashes.started + crash_remembered ||
-                      (!crashes.is_repeated &&
+                      (!despite_quarantine &&
                        node_.local_view().entries.contains(quarantine_key({crashes.last.subject})));
   const std::string safe_mode = safe_mode_->describe(now());
   if (safe_mode != reports_.health().safe_mode) {
@@ -249,7 +256,7 @@ void Agent::publish_health() {
   const bool has_console =
       self != nullptr && deps_.logins && deps_.logins->fingerprint && !config_.http.is_loopback();
   reports_.set_health({deps_.logins ? deps_.logins->certificate_problem : "", safe_mode,
-                       is_crash_settled_ ? "" : crashes.last.subject, crashes.is_repeated,
+                       is_crash_settled_ ? "" : crashes.last.subject, despite_quarantine,
                        has_console ? login::console_url(config_.http, self->address) : "",
                        deps_.logins ? deps_.logins->http_problem : ""});
 }
@@ -403,7 +410,18 @@ void Agent::handle(const election::LeaderChanged& fact) {
 }
 
 void Agent::handle(const election::LeadershipReady& fact) {
-  leadership_.begin_term(fact.term, [this] { reports_.send_to(config_.self); });
+  // Other work waits for this host's report, which names the crash. An expansion precedes it.
+  // The steps that are not named after a resource get a second chance, because nothing retries
+  // them.
+  const CrashHistory& crashes = deps_.crashes;
+  const bool was_retried = is_crash_settled_ && !node_.local_view().entries.contains(
+                                                    quarantine_key({crashes.last.subject}));
+  const bool was_expanding =
+      crashes.last.kind == to_string(WorkKind::expansion) && !was_retried &&
+      now() < crashes.started + crash_remembered &&
+      (crashes.is_repeated || crashes.last.subject.find(' ') == std::string::npos);
+  leadership_.begin_term(fact.term, was_expanding ? crashes.last.subject : "",
+                         [this] { reports_.send_to(config_.self); });
   telemetry_.elected();
 }
 

@@ -14,7 +14,7 @@ CrashFiles::CrashFiles(const std::string& guard_memory, const std::string& boot)
     : path_(guard_memory + ".starts") {
   const std::string note = guard_memory + ".crash";
   history_ = CrashHistory::after(file_text(path_), file_text(note), boot, Clock().now());
-  if (const auto& [cause, kind, subject] = history_.last; !cause.empty()) {
+  if (const auto& [cause, kind, subject, route] = history_.last; !cause.empty()) {
     log::warning("the last agent died of " + cause +
                  (subject.empty() ? "" : " (" + kind + ": " + subject + ")"));
   }

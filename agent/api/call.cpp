@@ -17,9 +17,7 @@ std::function<void()> in_handler_scope(const Route* route, std::function<void()>
   };
 }
 
-bool has_leaked(const InternalError& error) {
-  return error.cause == InternalError::Cause::crash || error.cause == InternalError::Cause::limit;
-}
+bool has_leaked(const InternalError& error) { return error.cause == InternalError::Cause::limit; }
 
 ParsedBody parse_as(const BodyType& type, const std::string& json) {
   if (json.empty()) return {nullptr, "it is empty"};

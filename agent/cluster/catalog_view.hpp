@@ -3,6 +3,7 @@
 //   resource/NAME          Resource
 //   type/DIGEST            the files of a type
 //   quarantine/NAME        QuarantineRecord (rule 31: quarantine)
+//   retried/NAME           the retries of a quarantine (controllers/quarantine_retry.cpp)
 //   breaker/INSTANCE/ROLE  CircuitBreaker
 //   outputs/INSTANCE/ROLE  the outputs that the role published
 //   stopped/ID             the host is stopped (rule 14: lost and stopped hosts)

@@ -2,7 +2,7 @@
 // emits events. It lives for one term, so whatever the next leader needs belongs in the catalog.
 //
 // To add one, write a file in controllers/, declare its factory in controllers/controllers.hpp and
-// add it to the list in Leadership::begin_term().
+// add it to the list in Leadership::begin_term(), as an optional one unless a failover needs it.
 #pragma once
 #include "election/catalog/catalog.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -10,6 +10,11 @@
 namespace cierzo {
 
 struct ResourceStatus;
+
+// Returns how messages and a WorkScope name an optional controller. No resource has such a name.
+[[nodiscard]] inline std::string controller_subject(const std::string& duty) {
+  return "the controller for " + duty;
+}
 
 // The leader calls each method on all controllers in the order in which they were added. Any write
 // can end the leader lease; later writes are then refused. Main loop only.

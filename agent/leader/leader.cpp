@@ -14,6 +14,7 @@
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 #include "monitor/health/disk_health.hpp"
+#include "resources/common/backoff.hpp"
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
@@ -35,6 +36,11 @@ constexpr Duration image_report_timeout = 3s;
 // A leader that has carried out no plan for this long enters safe mode, and so gives up its term.
 constexpr Duration stall_limit = 60s;
 constexpr Duration retry_in_safe_mode = 10s;  // After even the plan of safe mode has failed.
+// The rests of an optional controller. One that then works for `relapse_within` has recovered.
+constexpr Backoff controller_rests{15s, 30min};
+constexpr Duration relapse_within = 5min;
+// A crash costs an agent, and the next leader does not know of earlier ones.
+constexpr Duration rest_after_crash = 30min;
 
 // An original is released once its copy is stopped and off, so that the administrator can go back.
 std::vector<std::string> originals_to_hold(const Desired& desired,
@@ -63,21 +69,24 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
   maintenance_ = add(std::make_unique<MaintenanceController>(desired_, deps_), InSafeMode::acts);
   storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor), InSafeMode::acts);
   add(make_plan_results_controller(desired_, deps_.catalog));
-  recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_), InSafeMode::acts);
+  recorder_ = add_optional("events", std::make_unique<EventRecorder>(*this, dispatcher_, deps_),
+                           InSafeMode::acts);
   // The first plan sets aside the resources whose bugs the jobs could meet on the main loop.
   const auto may_run_jobs = [this] {
     return is_active() && knows_time() && !is_in_safe_mode() && !planned_in_safe_mode_ &&
-           cluster_.now != Time{};
+           cluster_.now != Time{} && now() >= entry_of(*jobs_).rests_until;
   };
-  jobs_ = add(std::make_unique<JobCoordinator>(
-      JobDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
-                      desired_, config_.cluster_id, may_run_jobs, [this] { return cluster(); },
-                      [this] { return wall_seconds(); }, random_id, &deps_.election}));
+  jobs_ = add_optional("jobs",
+                       std::make_unique<JobCoordinator>(JobDependencies{
+                           deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
+                           desired_, config_.cluster_id, may_run_jobs, [this] { return cluster(); },
+                           [this] { return wall_seconds(); }, random_id, &deps_.election}));
 }
 
-void Leader::expand_resources(const election::Catalog& catalog, std::function<void()> then) {
+void Leader::expand_resources(const std::string& crashed, const election::Catalog& catalog,
+                              std::function<void()> then) {
   expand_in_background(
-      deps_.executor, desired_.missing(catalog),
+      deps_.executor, desired_.missing(catalog), crashed,
       lifetime_.bind([this](const InternalError& error) { contain_planning_error(error); }),
       lifetime_.bind([this, then = std::move(then)](Expansions expansions) {
         desired_.prepare(std::move(expansions));
@@ -107,11 +116,46 @@ void Leader::tick() {
 }
 
 void Leader::call_controllers(const std::function<void(Controller&)>& call, bool in_safe_mode) {
-  for (const auto& entry : controllers_) {
-    if (in_safe_mode && entry.second == InSafeMode::rests) continue;
-    if (const auto error = catch_internal_error([&] { call(*entry.first); }))
-      contain_planning_error(*error);
+  for (ControllerEntry& entry : controllers_) {
+    if (in_safe_mode && entry.in_safe_mode == InSafeMode::rests) continue;
+    if (now() < entry.rests_until) continue;
+    call_controller(entry, [&](Controller& controller) {
+      if (entry.name.empty()) return call(controller);
+      const WorkScope scope(WorkKind::controller, entry.name);
+      call(controller);
+    });
   }
+}
+
+void Leader::call_controller(ControllerEntry& entry, const std::function<void(Controller&)>& call) {
+  const auto error = catch_internal_error([&] { call(*entry.controller); });
+  if (!error) return;
+  if (entry.name.empty()) return contain_planning_error(*error);
+  const bool has_resource = !error->subject.empty() && error->kind != WorkKind::controller;
+  let_rest(entry, error->text + (has_resource ? ", for " + error->subject : ""));
+}
+
+Leader::ControllerEntry& Leader::entry_of(const Controller& controller) {
+  return *std::ranges::find(
+      controllers_, &controller,
+      [](const ControllerEntry& entry) -> const Controller* { return entry.controller.get(); });
+}
+
+void Leader::let_rest(ControllerEntry& entry, const std::string& error) {
+  if (now() < entry.rests_until) return;
+  log::error("internal error in " + entry.name + ": " + error);
+  entry.failures = now() < entry.rests_until + relapse_within ? entry.failures + 1 : 1;
+  entry.rests_until = now() + controller_rests.after(entry.failures);
+  entry.error = error;
+}
+
+std::map<std::string, std::string> Leader::failing_controllers() const {
+  std::map<std::string, std::string> errors;
+  for (const ControllerEntry& entry : controllers_) {
+    if (entry.failures > 0 && now() < entry.rests_until + relapse_within)
+      errors[entry.name] = entry.error;
+  }
+  return errors;
 }
 
 // Quarantines the resource that is to blame, or enters safe mode if there is none.
@@ -145,7 +189,8 @@ void Leader::enter_safe_mode(const std::string& reason) { config_.safe_mode->ent
 void Leader::catalog_changed(const election::Catalog& catalog) {
   desired_.update(catalog);
   if (planning_) planning_->is_void = true;
-  call_controllers([&](Controller& one) { one.catalog_changed(catalog); }, false);
+  for (ControllerEntry& entry : controllers_)
+    call_controller(entry, [&](Controller& one) { one.catalog_changed(catalog); });
   update_images_wanted();
   if (std::vector<ApiToken> tokens = api_tokens(catalog); tokens != shared_.tokens) {
     shared_.tokens = std::move(tokens);
@@ -206,14 +251,22 @@ void Leader::handle_report(const Report& report) {
   clock_.take(report.host, report.wall_seconds, now());
   // A host that has not polled its hypervisor may not see the effects of its commands yet.
   if (report.polled) dispatcher_.drop_finished_commands(report);
-  if (const ResourceName name{report.crashed_for}; is_new_run && !name.value.empty()) {
-    const DesiredResource* active = desired_.find(name);
-    const bool despite_quarantine = report.crashed_again && (!active || active->is_outline);
-    quarantine(name, {despite_quarantine ? QuarantineRecord::Level::inert
-                                         : QuarantineRecord::Level::expanded,
-                      "work on it has crashed the agent of " + host_name(report.host)});
-  }
+  if (is_new_run && !report.crashed_for.empty()) contain_crash(report);
   converge_soon();
+}
+
+void Leader::contain_crash(const Report& report) {
+  const std::string crashed = "has crashed the agent of " + host_name(report.host);
+  for (ControllerEntry& entry : controllers_) {
+    if (entry.name != report.crashed_for) continue;
+    let_rest(entry, "it " + crashed);
+    entry.rests_until = now() + rest_after_crash;
+  }
+  using Level = QuarantineRecord::Level;
+  const ResourceName name{report.crashed_for};
+  const DesiredResource* active = desired_.find(name);
+  const bool despite_quarantine = report.crashed_again && (!active || active->is_outline);
+  quarantine(name, {despite_quarantine ? Level::inert : Level::expanded, "work on it " + crashed});
 }
 
 void Leader::request_report_if_outdated(HostId host, const std::string& digest) {
@@ -355,7 +408,7 @@ void Leader::fill_cluster_state(ClusterState& cluster) const {
   cluster.observed = inventory_.observed(hosts);
   cluster.host_faults = find_disk_faults(cluster.hosts);
   dispatcher_.fill_cluster_state(cluster);
-  for (const auto& [controller, mode] : controllers_) controller->fill_cluster_state(cluster);
+  for (const ControllerEntry& entry : controllers_) entry.controller->fill_cluster_state(cluster);
   replace_former_names(cluster);
 }
 
@@ -440,9 +493,16 @@ void Leader::execute_plan(PlanRound& round) {
   call_controllers([&](Controller& one) { one.before_dispatch(cluster_, planned); }, is_safe);
   if (!dispatcher_.dispatch(planned)) converge_soon();
   call_controllers([&](Controller& one) { one.after_plan(cluster_, planned); }, is_safe);
+  if (!std::exchange(has_status_failed_, round.status_error.has_value()) && round.status_error)
+    log::error("internal error in the status: " + round.status_error->text);
+  if (has_status_failed_) {
+    if (!round.status_error->subject.empty()) contain_planning_error(*round.status_error);
+    return;
+  }
   call_controllers([&](Controller& one) { one.after_status(cluster_, planned, round.status); },
                    is_safe);
-  recorder_->record_transitions(round.status);
+  if (ControllerEntry& events = entry_of(*recorder_); now() >= events.rests_until)
+    call_controller(events, [&](Controller&) { recorder_->record_transitions(round.status); });
   deps_.observer.status_computed(std::move(round.status));
 }
 

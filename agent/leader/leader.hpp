@@ -62,14 +62,26 @@ class Leader {
   // Appends a controller, which the leader owns from now on. Call it before start().
   template <class Kind>
   Kind* add(std::unique_ptr<Kind> controller, InSafeMode mode = InSafeMode::rests) {
+    return add_optional({}, std::move(controller), mode);
+  }
+  // Appends a controller that a failover does not need. If it throws or crashes, it rests by
+  // itself. A resting controller still gets catalog_changed() and fill_cluster_state().
+  template <class Kind>
+  Kind* add_optional(const std::string& name, std::unique_ptr<Kind> controller,
+                     InSafeMode mode = InSafeMode::rests) {
     Kind* added = controller.get();
-    controllers_.emplace_back(std::move(controller), mode);
+    controllers_.push_back(
+        {std::move(controller), mode, name.empty() ? "" : controller_subject(name)});
     return added;
   }
+  // Returns the errors of the optional controllers that keep failing, by name.
+  [[nodiscard]] std::map<std::string, std::string> failing_controllers() const;
 
   // Expands the resources of a coming catalog, which start() or catalog_changed() would otherwise
-  // do on the main loop. Then calls `then`, unless the term has ended.
-  void expand_resources(const election::Catalog& catalog, std::function<void()> then);
+  // do on the main loop. Then calls `then`, unless the term has ended. For `crashed`, see
+  // expand_in_background().
+  void expand_resources(const std::string& crashed, const election::Catalog& catalog,
+                        std::function<void()> then);
   // Starts from what earlier leaders have stored, without emitting events about it.
   void start(const election::Catalog& catalog);
   // Notes that the leader lease has ended. The object may still be in the middle of a call.
@@ -178,6 +190,10 @@ class Leader {
   void execute_plan(PlanRound& round);
   [[nodiscard]] std::vector<HostPremise> host_premises() const;
   void call_controllers(const std::function<void(Controller&)>& call, bool in_safe_mode);
+  void call_controller(ControllerEntry& entry, const std::function<void(Controller&)>& call);
+  [[nodiscard]] ControllerEntry& entry_of(const Controller& controller);
+  void let_rest(ControllerEntry& entry, const std::string& error);
+  void contain_crash(const Report& report);
   void contain_planning_error(const InternalError& error);
   void quarantine(const ResourceName& name, const QuarantineRecord& record);
   void enter_safe_mode(const std::string& reason);
@@ -202,7 +218,7 @@ class Leader {
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
   std::map<std::string, notify::DeliveryStatus> deliveries_;
-  std::vector<std::pair<std::unique_ptr<Controller>, InSafeMode>> controllers_;
+  std::vector<ControllerEntry> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;
   StorageController* storage_ = nullptr;
@@ -213,6 +229,7 @@ class Leader {
   std::optional<PlanPremises> planning_;  // Set while a plan is being computed.
   bool plans_again_ = false;              // Another plan was asked for meanwhile.
   bool planned_in_safe_mode_ = false;
+  bool has_status_failed_ = false;       // In the last plan.
   int setbacks_ = 0;                     // Consecutive plans that were void or could not write.
   std::optional<Time> unplanned_since_;  // When a plan began, if none was carried out since.
   std::set<ResourceName> quarantining_;  // Their records are being stored.

@@ -16,7 +16,7 @@ Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext
       safe_mode_(std::move(safe_mode)),
       disabled_clause_(disabled_clause) {}
 
-void Leadership::begin_term(Term term, std::function<void()> started) {
+void Leadership::begin_term(Term term, const std::string& crashed, std::function<void()> started) {
   constexpr auto always = Leader::InSafeMode::acts;
   has_started_ = false;
   began_ = deps_.executor.now();
@@ -39,25 +39,29 @@ void Leadership::begin_term(Term term, std::function<void()> started) {
   leader_->add(make_quorum_grace_controller(context_, *leader_, quorum_.was_lost(began_)), always);
   leader_->add(make_failover_delay_controller(context_), always);
   leader_->add(make_degraded_hosts_controller(context_));
-  leader_->add(make_platform_controller(context_.catalog));
-  leader_->add(make_voter_promotion_controller(context_, next_promotion_));
-  leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
+  leader_->add_optional("platforms", make_platform_controller(context_.catalog));
+  leader_->add_optional("voter promotion",
+                        make_voter_promotion_controller(context_, next_promotion_));
+  leader_->add_optional("autoscaling", make_autoscale_controller(context_, *leader_, autoscale_));
   // A failover into a cloud has no command, so its record must precede that of its launch.
   if (context_.notify.outlet != nullptr)
-    leader_->add(make_notification_controller(context_, *leader_), always);
-  leader_->add(make_cloud_controller(context_, *leader_));
-  leader_->add(make_cloud_return_controller(context_, *leader_));
-  leader_->add(make_initial_networks_controller(context_));
-  leader_->add(make_overdue_controller());
-  leader_->add(make_recovery_times_controller(context_, *leader_));
-  leader_->add(make_lab_expiry_controller(context_, *leader_));
-  leader_->add(make_deletions_controller(context_, *leader_));
-  context_.catalog.prepare_with(std::bind_front(&Leader::expand_resources, leader_.get()));
-  leader_->expand_resources(context_.node.committed(), [this, started = std::move(started)] {
-    has_started_ = true;
-    leader_->start(context_.node.committed());
-    started();
-  });
+    leader_->add_optional("notifications", make_notification_controller(context_, *leader_),
+                          always);
+  leader_->add_optional("clouds", make_cloud_controller(context_, *leader_));
+  leader_->add_optional("cloud return", make_cloud_return_controller(context_, *leader_));
+  leader_->add_optional("initial networks", make_initial_networks_controller(context_));
+  leader_->add_optional("overdue instances", make_overdue_controller());
+  leader_->add_optional("recovery times", make_recovery_times_controller(context_, *leader_));
+  leader_->add_optional("lab expiry", make_lab_expiry_controller(context_, *leader_));
+  leader_->add_optional("deletions", make_deletions_controller(context_, *leader_));
+  leader_->add_optional("quarantine retries", make_quarantine_retry_controller(context_, *leader_));
+  context_.catalog.prepare_with(std::bind_front(&Leader::expand_resources, leader_.get(), ""));
+  leader_->expand_resources(crashed, context_.node.committed(),
+                            [this, started = std::move(started)] {
+                              has_started_ = true;
+                              leader_->start(context_.node.committed());
+                              started();
+                            });
 }
 
 void Leadership::end_term() {

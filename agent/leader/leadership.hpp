@@ -21,8 +21,9 @@ class Leadership {
              int disabled_clause = 0);
 
   // Begins to lead, once the election has recovered the catalog (rule 5: taking office). leader()
-  // is null until its resources are expanded; `started` is called then.
-  void begin_term(Term term, std::function<void()> started);
+  // is null until its resources are expanded; `started` is called then. For `crashed`, see
+  // expand_in_background().
+  void begin_term(Term term, const std::string& crashed, std::function<void()> started);
   // Stops leading. It may be called from within the leader, by one of its own writes.
   void end_term();
   // Call it after each input to the election, also while this host does not lead.

@@ -442,6 +442,13 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     found.back().hint = "it is retried; check it with: agentctl notify test " + target.name();
     found.back().remedies = {{"test_notification", {target.name()}}};
   }
+  for (const api::ControllerFailureRow& row : view.failing_controllers()) {
+    found.push_back(
+        titled("controller/" + row.name(), row.name() + " has an internal error", row.error()));
+    found.back().hint =
+        "it is retried, and failover between the hosts continues; report this bug with: agentctl "
+        "doctor --report";
+  }
   for (const api::ResourceRow& resource : view.resources()) {
     add_quarantine(resource, found);
     for (const api::ProblemRow& row : resource.data_problems()) {

@@ -87,35 +87,18 @@ struct ComputeLanes::Thread {
   }
 
   void run(const ComputeDone& report) {
+    const SignalStack signal_stack;
     for (;;) {
       while (::sem_wait(&wakeup) != 0) {
       }
       if (!work) break;
-      std::optional<InternalError> error;
-      {
-        const CrashInterceptor interceptor(on_crash);
-        current = this;
-        error = catch_internal_error(std::exchange(work, nullptr));
-        current = nullptr;
-      }
+      current = this;
+      const std::optional<InternalError> error = catch_internal_error(std::exchange(work, nullptr));
+      current = nullptr;
       if (!leave_work(Phase::idle)) break;
       report(error);
     }
     phase = Phase::gone;
-  }
-
-  [[noreturn]] static void sleep_forever(const char* cause) {
-    log_stack_trace(cause);
-    sigset_t all;
-    ::sigfillset(&all);
-    for (;;) ::sigsuspend(&all);
-  }
-
-  static void on_crash(const char* signal) {
-    if (current == nullptr) return;
-    current->crash_signal = signal;
-    current->crash.take();
-    sleep_forever(signal);
   }
 
   static void on_sample(int, siginfo_t*, void* context) {
@@ -124,7 +107,10 @@ struct ComputeLanes::Thread {
     if (current->phase != Phase::abandoned || !is_in_own_code(*static_cast<ucontext_t*>(context)))
       return;
     current->phase = Phase::gone;
-    sleep_forever("a limit on time or memory");
+    log_stack_trace("a limit on time or memory");
+    sigset_t all;
+    ::sigfillset(&all);
+    for (;;) ::sigsuspend(&all);
   }
 
   static inline thread_local Thread* volatile current = nullptr;  // Set during the work.
@@ -132,8 +118,7 @@ struct ComputeLanes::Thread {
   sem_t wakeup{};
   std::atomic<Phase> phase = Phase::idle;
   std::function<void()> work;
-  ScopeSample sample, crash;
-  const char* crash_signal = nullptr;
+  ScopeSample sample;
 };
 
 ComputeLanes::~ComputeLanes() {
@@ -239,10 +224,7 @@ void ComputeLanes::inspect(Lane lane) {
     thread->sample.is_taken = false;
   }
   InternalError error{InternalError::Cause::limit};
-  if (thread->crash.is_taken) {
-    error = {InternalError::Cause::crash, thread->crash_signal, thread->crash.kind,
-             thread->crash.subject()};
-  } else if (used > job.limit || is_too_large) {
+  if (used > job.limit || is_too_large) {
     error.text = is_too_large
                      ? "more than " + std::to_string(memory_bytes_ >> 20) + " MiB of memory"
                      : "more than " + format_duration(job.limit) + " of CPU time";
@@ -276,7 +258,7 @@ void ComputeLanes::inspect(Lane lane) {
 
 // Interrupts the thread until that finds it where it can sleep without a lock.
 void ComputeLanes::halt(const std::shared_ptr<Thread>& thread) {
-  if (thread->phase == Thread::Phase::gone || thread->crash.is_taken) return;
+  if (thread->phase == Thread::Phase::gone) return;
   ::pthread_kill(thread->handle.native_handle(), sample_signal);
   loop_.after(halt_interval, lifetime_.bind([this, thread] { halt(thread); }));
 }

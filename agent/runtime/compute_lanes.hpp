@@ -1,7 +1,6 @@
-// The threads behind Executor::compute(). A thread whose work crashes or exceeds a limit is
-// abandoned: it sleeps for good, with the memory that it holds, and a new one takes over its lane.
-// Crashes are caught only after install_crash_handler(). Main loop only.
-// (docs/design/CONTAINMENT.md)
+// The threads behind Executor::compute(). A thread whose work exceeds a limit is abandoned: it
+// sleeps for good, with the memory that it holds, and a new one takes over its lane. A fatal signal
+// ends the process. Main loop only. (docs/design/CONTAINMENT.md)
 #pragma once
 #include <cstddef>
 #include <deque>

@@ -29,7 +29,6 @@ constexpr std::size_t signal_stack_bytes = 64 * 1024;
 int crash_note_fd = -1;
 pid_t handled_process = 0;
 volatile std::sig_atomic_t has_stall_note = 0;
-thread_local void (*crash_interceptor)(const char*) = nullptr;
 
 void write_parts(int fd, std::initializer_list<std::string_view> parts) {
   std::array<char, 512> text{};
@@ -47,16 +46,19 @@ bool clear_crash_note() {
 void write_crash_note(const char* cause) {
   if (!clear_crash_note()) return;
   const WorkScope* scope = WorkScope::current();
-  write_parts(crash_note_fd, {cause, "\n", scope ? to_string(scope->kind()) : "", "\n",
-                              scope ? scope->subject() : "", "\n"});
+  const WorkScope* request = scope;
+  while (request != nullptr && request->kind() != WorkKind::handler) request = request->outer();
+  write_parts(crash_note_fd,
+              {cause, "\n", scope ? to_string(scope->kind()) : "", "\n",
+               scope ? scope->subject() : "", "\n", request ? request->subject() : "", "\n"});
 }
 
+// The process always ends, because its heap may be damaged or locked.
 void on_fatal_signal(int number, siginfo_t* info, void*) {
   for (const auto& [fatal, name] : fatal_signals) {
     if (fatal != number || ::getpid() != handled_process) continue;
     // A signal from another process says nothing about the work that it interrupts.
     if (info->si_code > 0 || info->si_pid == handled_process) {
-      if (crash_interceptor != nullptr) crash_interceptor(name);
       write_crash_note(name);
     } else if (has_stall_note == 0 && clear_crash_note()) {
       write_parts(crash_note_fd, {name, "\n"});
@@ -130,14 +132,9 @@ void expect_progress_within(Duration cpu_time) {
   if (has_stall_note != 0 && clear_crash_note()) has_stall_note = 0;
 }
 
-CrashInterceptor::CrashInterceptor(void (*handler)(const char*))
-    : stack_(std::malloc(signal_stack_bytes)) {
-  use_signal_stack(stack_);
-  crash_interceptor = handler;
-}
+SignalStack::SignalStack() : stack_(std::malloc(signal_stack_bytes)) { use_signal_stack(stack_); }
 
-CrashInterceptor::~CrashInterceptor() {
-  crash_interceptor = nullptr;
+SignalStack::~SignalStack() {
   use_signal_stack(nullptr);
   std::free(stack_);
 }

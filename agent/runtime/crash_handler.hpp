@@ -6,8 +6,9 @@
 namespace cierzo {
 
 // Installs the handlers. Call it on the main thread. The process still ends by its signal. If
-// `note_fd` is an open file, a crash replaces its content by the lines CAUSE, KIND and SUBJECT;
-// the last two are empty outside any scope.
+// `note_fd` is an open file, a crash replaces its content by the lines CAUSE, KIND, SUBJECT and
+// ROUTE. KIND and SUBJECT are those of the innermost scope, and ROUTE names the request for which
+// the work was done. Each of the three can be empty.
 void install_crash_handler(int note_fd = -1);
 
 // Logs a stack trace and writes the note if the calling thread uses that much CPU time before its
@@ -19,14 +20,14 @@ void expect_progress_within(Duration cpu_time);
 // handlers are installed.
 void log_stack_trace(const char* cause);
 
-// While it exists, a fatal signal on this thread, even a stack overflow, first calls `handler` with
-// the signal's name. The process goes on unless that returns. It does not apply in a forked child.
-class CrashInterceptor {
+// The stack on which this thread handles a fatal signal, so that a stack overflow leaves a note
+// too.
+class SignalStack {
  public:
-  explicit CrashInterceptor(void (*handler)(const char* signal));
-  ~CrashInterceptor();
-  CrashInterceptor(const CrashInterceptor&) = delete;
-  CrashInterceptor& operator=(const CrashInterceptor&) = delete;
+  SignalStack();
+  ~SignalStack();
+  SignalStack(const SignalStack&) = delete;
+  SignalStack& operator=(const SignalStack&) = delete;
 
  private:
   void* const stack_;

@@ -42,7 +42,8 @@ CrashHistory CrashHistory::after(const std::string& text, const std::string& not
   if (!(stored >> its_boot >> started >> made.deaths >> until >> length) || its_boot != boot)
     return {now};
   std::getline(stored >> std::ws, earlier_subject);
-  for (std::string* line : {&made.last.cause, &made.last.kind, &made.last.subject})
+  for (std::string* line :
+       {&made.last.cause, &made.last.kind, &made.last.subject, &made.last.route})
     std::getline(noted, *line);
   made.deaths = now < Time(std::max(started, until)) + relapse_within ? made.deaths + 1 : 1;
   made.is_repeated = made.deaths > 1 && earlier_subject == made.last.subject;

@@ -25,7 +25,7 @@ class SafeMode {
 
 // What the note of crash_handler.hpp says. All of it is empty after a SIGKILL.
 struct CrashNote {
-  std::string cause, kind, subject;
+  std::string cause, kind, subject, route;
 };
 
 // How the earlier agents of this boot have ended.

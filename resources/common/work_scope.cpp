@@ -12,8 +12,8 @@ thread_local InternalError unwound_scope;  // The first scope that the current e
 }  // namespace
 
 const char* to_string(WorkKind kind) {
-  constexpr const char* names[] = {"front",    "handler", "expansion",
-                                   "planning", "driver",  "quarantine"};
+  constexpr const char* names[] = {"front",  "handler",    "expansion", "planning",
+                                   "driver", "quarantine", "controller"};
   return names[static_cast<int>(kind)];
 }
 

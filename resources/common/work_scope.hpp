@@ -9,17 +9,18 @@
 
 namespace cierzo {
 
-// The subject of `front` is a request's target, that of `handler` a route ("GET /v1/status"), and
-// that of the others a resource's name. `quarantine` is the planning of a quarantined resource.
-enum class WorkKind { front, handler, expansion, planning, driver, quarantine };
+// The subject of `front` is a request's target, that of `handler` a route ("GET /v1/status"),
+// that of `controller` the name of an optional controller, and that of the others a resource's
+// name. `quarantine` is the planning of a quarantined resource.
+enum class WorkKind { front, handler, expansion, planning, driver, quarantine, controller };
 [[nodiscard]] const char* to_string(WorkKind kind);
 
 // A bug that has ended a piece of work.
 struct InternalError {
   // `busy` is no bug: the work waited too long, for earlier work or for a CPU.
-  enum class Cause { exception, crash, limit, busy };
+  enum class Cause { exception, limit, busy };
   Cause cause = Cause::exception;
-  std::string text{};     // "exception: map::at", "SIGABRT", "no result within 5s"
+  std::string text{};     // "exception: map::at", "no result within 5s"
   WorkKind kind{};        // Of the innermost scope, if there was one.
   std::string subject{};  // Empty outside any scope.
 };
@@ -36,6 +37,7 @@ class WorkScope {
   [[nodiscard]] static const WorkScope* current();
   [[nodiscard]] WorkKind kind() const { return kind_; }
   [[nodiscard]] std::string_view subject() const { return subject_; }
+  [[nodiscard]] const WorkScope* outer() const { return outer_; }  // Null for the outermost.
 
   // Called inside each new scope. Only tests set it, to inject bugs.
   static inline void (*on_entry)(const WorkScope&) = nullptr;

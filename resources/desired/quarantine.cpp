@@ -125,8 +125,9 @@ void set_aside(ClusterState& cluster, std::size_t first, std::size_t last) {
 }
 
 std::string quarantine_advice(const std::string& resource) {
-  return "its VMs are left as they are, and do not fail over. An admin can apply a changed "
-         "manifest, delete it, or run: agentctl retry " +
+  return "its VMs are left as they are until it is tried again, at growing intervals and after the "
+         "loss of a host. An admin can apply a changed manifest, delete it, or run: agentctl "
+         "retry " +
          resource;
 }
 

@@ -45,6 +45,11 @@ StatusView status_without_resources(const Call& call, Leader* leader) {
       row.set_name(name);
       row.set_error(delivery.error);
     }
+    for (const auto& [name, error] : leader->failing_controllers()) {
+      ControllerFailureRow& row = *view.add_failing_controllers();
+      row.set_name(name);
+      row.set_error(error);
+    }
     if (leader->desired().maintenance().cluster_shutdown) {
       view.set_shutdown(
           "the cluster is shut down: its resources start again after the hosts have rebooted. To "

@@ -127,5 +127,9 @@ struct ControllerContext {
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);
+// Ends each quarantine after a growing delay, and once after the loss of a host.
+// (rule 31: quarantine)
+[[nodiscard]] std::unique_ptr<Controller> make_quarantine_retry_controller(
+    const ControllerContext& context, const Leader& leader);
 
 }  // namespace cierzo

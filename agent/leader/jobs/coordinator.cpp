@@ -114,7 +114,12 @@ void JobCoordinator::advance_soon() {
   deps_.executor.post(lifetime_.bind([this] {
     advance_pending_ = false;
     // The next tick meets the same bug, and the leader contains it there.
-    (void)catch_internal_error([this] { run_round(); });
+    (void)catch_internal_error([this] {
+      if (!deps_.may_act()) return;
+      const std::string subject = controller_subject("jobs");
+      const WorkScope scope(WorkKind::controller, subject);
+      run_round();
+    });
   }));
 }
 

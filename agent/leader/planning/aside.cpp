@@ -15,7 +15,8 @@ void try_plan(Executor& executor, ClusterState cluster, PlanDone done) {
       Lane::convergence, convergence_limit,
       [round] {
         round->plan = plan(round->cluster);
-        round->status = status(round->cluster, round->plan);
+        round->status_error =
+            catch_internal_error([&] { round->status = status(round->cluster, round->plan); });
       },
       [round, done = std::move(done)](const MaybeError& error) { done(*round, error); });
 }
@@ -80,8 +81,13 @@ struct Expander : std::enable_shared_from_this<Expander> {
     done(std::move(missing.known));
   }
 
-  void compute(std::function<void()> work, const ComputeDone& then) {
-    executor.compute(Lane::convergence, convergence_limit, std::move(work),
+  void compute(const std::string& step, std::function<void()> work, const ComputeDone& then) {
+    if (step == crashed) return then(InternalError{.text = "a crash of the agent"});
+    const auto in_scope = [step, work = std::move(work)] {
+      const WorkScope scope(WorkKind::expansion, step);
+      work();
+    };
+    executor.compute(Lane::convergence, convergence_limit, in_scope,
                      [self = shared_from_this(), then](const MaybeError& error) {
                        if (!error || error->cause != InternalError::Cause::busy) return then(error);
                        self->on_stall(*error);
@@ -91,18 +97,23 @@ struct Expander : std::enable_shared_from_this<Expander> {
 
   void read_next_type() {
     const auto type = std::make_shared<std::shared_ptr<const Type>>();
-    compute([type, bytes = missing.types.begin()->second] { *type = read_stored_type(bytes); },
-            [this, type](const MaybeError& error) {
-              missing.known.types[missing.types.begin()->first] = error ? nullptr : *type;
-              missing.types.erase(missing.types.begin());
-              advance();
-            });
+    compute(
+        "the type " + missing.types.begin()->first,
+        [type, bytes = missing.types.begin()->second] { *type = read_stored_type(bytes); },
+        [this, type](const MaybeError& error) {
+          missing.known.types[missing.types.begin()->first] = error ? nullptr : *type;
+          missing.types.erase(missing.types.begin());
+          advance();
+        });
   }
 
   void expand_next(const std::string& failure) {
     const auto made = std::make_shared<Expansion>();
     const ExpansionInput& input = missing.resources.back();
+    if (failure.empty() && input.name.value == crashed)
+      return expand_next("its expansion has crashed the agent");
     compute(
+        "the entry of " + input.name.value,
         [made, input, failure, types = missing.known.types, records = missing.disk_records] {
           *made = expand_stored(input, types, records, failure);
         },
@@ -118,6 +129,7 @@ struct Expander : std::enable_shared_from_this<Expander> {
 
   Executor& executor;
   MissingExpansions missing;
+  std::string crashed;
   std::function<void(const InternalError&)> on_stall;
   std::function<void(Expansions)> done;
 };
@@ -135,10 +147,11 @@ void plan_in_background(Executor& executor, ClusterState cluster, PlanDone done)
            });
 }
 
-void expand_in_background(Executor& executor, MissingExpansions missing,
+void expand_in_background(Executor& executor, MissingExpansions missing, std::string crashed,
                           std::function<void(const InternalError&)> on_stall,
                           std::function<void(Expansions)> done) {
   const auto expander = std::make_shared<Expander>(executor, std::move(missing));
+  expander->crashed = std::move(crashed);
   expander->on_stall = std::move(on_stall);
   expander->done = std::move(done);
   expander->advance();

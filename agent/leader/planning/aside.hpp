@@ -20,6 +20,7 @@ struct PlanRound {
   ClusterState cluster;
   Plan plan{};
   std::vector<ResourceStatus> status{};
+  std::optional<InternalError> status_error{};  // The status is missing, but the plan is valid.
 };
 // After an error, only the round's `cluster` may be read. The error's subject is the resource
 // without which planning succeeds, or is empty if there is no such resource.
@@ -28,7 +29,9 @@ void plan_in_background(Executor& executor, ClusterState cluster, PlanDone done)
 
 // Does the work that Desired::missing() has listed. If there is none, it calls `done` at once.
 // Otherwise `on_stall` is called whenever the work has got no CPU time and is tried again.
-void expand_in_background(Executor& executor, MissingExpansions missing,
+// `crashed` is the subject of the expansion that has ended the last agent, or is empty. That step
+// counts as failed, and is not run.
+void expand_in_background(Executor& executor, MissingExpansions missing, std::string crashed,
                           std::function<void(const InternalError&)> on_stall,
                           std::function<void(Expansions)> done);
 

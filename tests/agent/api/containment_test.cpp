@@ -113,16 +113,16 @@ TEST_F(HandlerTest, ASuspendedRouteDoesNotRun) {
   EXPECT_EQ(status_of({"POST", "/v1/resources/shop/stop", ""}), 200);
 }
 
-TEST_F(HandlerTest, OnlyACrashOfTheHandlerItselfSuspendsItsRoute) {
-  const auto crash_in = [this](WorkKind kind) {
-    watched_.error = InternalError{InternalError::Cause::crash, "SIGABRT", kind, "any"};
+TEST_F(HandlerTest, OnlyALoopOfTheHandlerItselfSuspendsItsRoute) {
+  const auto loop_in = [this](WorkKind kind) {
+    watched_.error = InternalError{InternalError::Cause::limit, "no result", kind, "any"};
     EXPECT_EQ(status_of(status_), 500);
     watched_.error.reset();
   };
-  crash_in(WorkKind::planning);
+  loop_in(WorkKind::planning);
   EXPECT_EQ(status_of(status_), 200);
   for (const Duration backoff : {10s, 20s}) {
-    crash_in(WorkKind::handler);
+    loop_in(WorkKind::handler);
     watched_.run_for(backoff - 1s);
     EXPECT_EQ(status_of(status_), 500);
     watched_.run_for(1s);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 #include <malloc.h>
+#include <sys/mman.h>
 
 #include <atomic>
 #include <list>
@@ -9,6 +10,7 @@
 #include "agent/runtime/asio.hpp"
 #include "agent/runtime/asio_executor.hpp"
 #include "agent/runtime/crash_handler.hpp"
+#include "resources/os/files.hpp"
 
 namespace cierzo::compute_lanes_test {
 namespace {
@@ -47,30 +49,39 @@ TEST_F(Lanes, BlameAnExceptionOnItsScope) {
   EXPECT_EQ(error.subject, "shop");
 }
 
-TEST_F(Lanes, SurviveRepeatedAborts) {
-  for (int i = 0; i < 3; ++i) {
-    const InternalError error = fail(std::abort);
-    EXPECT_EQ(error.text, "SIGABRT");
-    EXPECT_EQ(error.subject, "shop");
-  }
+// A process with a damaged heap must not go on.
+TEST_F(Lanes, EndTheProcessAndLeaveANoteAfterAFatalSignal) {
+  const auto crash = [this](const std::function<void()>& bug) {
+    const int note = ::memfd_create("note", 0);
+    EXPECT_DEATH(
+        {
+          install_crash_handler(note);
+          (void)fail(
+              [bug] {
+                const WorkScope scope(WorkKind::planning, "farm");
+                bug();
+              },
+              1min);
+        },
+        "stack trace");
+    return file_text("/proc/self/fd/" + std::to_string(note));
+  };
+  EXPECT_EQ(crash(std::abort), "SIGABRT\nplanning\nfarm\nshop\n");
+  static const std::function<void()> recurse = [] { recurse(); };
+  EXPECT_EQ(crash(recurse), "SIGSEGV\nplanning\nfarm\nshop\n");
 }
 
 TEST_F(Lanes, RefuseTheRequestsThatWaitBehindAFailedPlan) {
   const auto plan = [] {
     const WorkScope scope(WorkKind::planning, "shop");
-    std::abort();
+    for (std::atomic<std::uint64_t> rounds = 0;;) ++rounds;
   };
   std::vector<Cause> causes;
   for (int i = 0; i < 2; ++i)
-    lanes.compute(Lane::status, 1min, plan,
+    lanes.compute(Lane::status, i == 0 ? 300ms : 1min, plan,
                   [&](const auto& error) { causes.push_back(error->cause); });
   io.run();
-  EXPECT_EQ(causes, (std::vector{Cause::crash, Cause::busy}));
-}
-
-TEST_F(Lanes, SurviveAStackOverflow) {
-  static const std::function<void()> recurse = [] { recurse(); };
-  EXPECT_EQ(fail(recurse, 1min).text, "SIGSEGV");
+  EXPECT_EQ(causes, (std::vector{Cause::limit, Cause::busy}));
 }
 
 TEST_F(Lanes, HaltAnEndlessLoop) {
@@ -81,8 +92,8 @@ TEST_F(Lanes, HaltAnEndlessLoop) {
   EXPECT_EQ(error.cause, Cause::limit);
   EXPECT_EQ(error.subject, "shop");
   const std::uint64_t at_halt = rounds;
-  ::malloc_trim(0);  // It would hang if the thread had kept the lock of its arena.
-  (void)fail(std::abort);
+  ::malloc_trim(0);           // It would hang if the thread had kept the lock of its arena.
+  (void)fail(::pause, 20ms);  // Some time passes.
   EXPECT_EQ(rounds, at_halt);
 }
 

@@ -1,7 +1,12 @@
 """Clusters that run the test build, into which injected_bugs.cpp injects bugs."""
 
+import contextlib
+import threading
+
 from . import enclosure
 from .cluster import PROGRAMS, Cluster
+
+RESTART_SECONDS = 0.1  # RestartSec of agentd.service
 
 
 def inject(*lines):
@@ -28,3 +33,28 @@ class ClusterWithBugs(Cluster):
         super().__init__(programs=programs, **options)
         for host in self.hosts:
             host.clock = ["env", f"CIERZO_BUGS={enclosure.scratch()}/bugs"]
+
+
+class SupervisedCluster(ClusterWithBugs):
+    """Restarts agents as systemd does, and counts their deaths."""
+
+    deaths = 0
+    power = threading.Lock()  # Hold it to cut a host's power.
+
+    @contextlib.contextmanager
+    def supervised(self):
+        def supervise():
+            while not done.wait(RESTART_SECONDS):
+                with self.power:
+                    for host in self.hosts:
+                        if host.powered and host.daemons["agentd"].ended():
+                            self.deaths += 1
+                            self.restart_agent(host)
+
+        done, supervisor = threading.Event(), threading.Thread(target=supervise)
+        supervisor.start()
+        try:
+            yield
+        finally:
+            done.set()
+            supervisor.join()

@@ -1,18 +1,18 @@
 """A bug harms only the resource or the request that triggers it.
 
 A client writes to the VM of the resource `bystander` throughout. The bugs are tied to `culprit`.
+test_crashes.py has the bugs that crash a leader.
 """
 
 import contextlib
 import signal
 import subprocess
-import threading
 import time
 
 import pytest
 
 from harness import samples
-from harness.bugs import ClusterWithBugs, inject, log_of
+from harness.bugs import SupervisedCluster, inject, log_of
 from harness.cluster import CommandFailed
 from harness.replication import Instance
 from harness.security import fencings, undisturbed
@@ -20,37 +20,19 @@ from harness.writers import RecordWriter, recorder_images, recorder_manifest
 
 ADDRESS, PORT = "10.77.9.1", 7480
 BUGS = ("exception", "abort", "loop")
-RESTART_SECONDS = 0.1  # RestartSec of agentd.service
 
 
-class SupervisedCluster(ClusterWithBugs):
-    """Restarts agents as systemd does, and counts their deaths."""
-
-    deaths = 0
-    power = threading.Lock()  # Hold it to cut a host's power.
-
+class ClusterWithHttp(SupervisedCluster):
     def configuration(self, host):
         return super().configuration(host) + f'http: {{listen: "127.0.0.1:{PORT}"}}\n'
-
-    def supervise(self, done):
-        while not done.wait(RESTART_SECONDS):
-            with self.power:
-                for host in self.hosts:
-                    if host.powered and host.daemons["agentd"].ended():
-                        self.deaths += 1
-                        self.restart_agent(host)
 
 
 @pytest.fixture(scope="module", name="cluster")
 def cluster_fixture():
-    with SupervisedCluster(images=recorder_images()) as cluster:
+    with ClusterWithHttp(images=recorder_images()) as cluster:
         cluster.start_agents()
-        done = threading.Event()
-        supervisor = threading.Thread(target=cluster.supervise, args=[done], daemon=True)
-        supervisor.start()
-        yield cluster
-        done.set()
-        supervisor.join()
+        with cluster.supervised():
+            yield cluster
 
 
 @pytest.fixture(scope="module", name="client")
@@ -97,7 +79,7 @@ def retry(cluster):
     samples.wait_for_state(cluster, "culprit", "running")
 
 
-@pytest.mark.parametrize("bug, cause", zip(BUGS, ("injected bug", "SIGABRT", "CPU time")))
+@pytest.mark.parametrize("bug, cause", [("exception", "injected bug"), ("loop", "CPU time")])
 @pytest.mark.parametrize("work", ["expansion", "planning"])
 def test_a_bug_of_the_leader_quarantines_its_resource(cluster, client, culprit, work, bug, cause):
     pid, leader = culprit.pid(), cluster.leader()
@@ -107,7 +89,7 @@ def test_a_bug_of_the_leader_quarantines_its_resource(cluster, client, culprit, 
         with contextlib.suppress(CommandFailed):
             cluster.agentctl(leader, "leader", "handover")
         wait_for_quarantine(cluster, cause)
-        if bug == "abort":
+        if bug == "exception":
             assert "quarantined again" in str(
                 samples.expect_failure(cluster, leader, "retry", "culprit"))
             assert "culprit is quarantined" in subprocess.run(
@@ -186,7 +168,7 @@ def test_the_bystander_fails_over_beside_a_quarantine(cluster, client):
     samples.apply(cluster, cluster.leader(),
                   recorder_manifest("late", "10.77.9.4", pool=[replica.name]))
     cluster.make_leader(primary)
-    inject("expansion abort late", "planning loop late")
+    inject("expansion exception late", "planning loop late")
     with cluster.power:
         primary.power_cut()
     assert client.missing() == [] and bystander.primary() == replica
