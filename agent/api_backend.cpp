@@ -86,6 +86,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add(api::HostReason::certificate, report->certificate_problem);
       add(api::HostReason::http_unavailable, report->http_problem);
     };
+    if (leader && !error.is_outdated && leader->misses_shared_state(facts.id)) {
+      add(api::HostReason::no_report,
+          "it has not confirmed the current tokens, networks and notification targets; on that "
+          "host, run: journalctl -u agentd");
+    }
     if (row.witness() && facts.state == HostState::online) {
       clear_reason(row);  // A witness needs no hypervisor.
       add_http_problems();

@@ -33,6 +33,8 @@ constexpr Duration coalesce_per_instance = 20us;
 constexpr Duration rest_after_plan_max = 250ms;
 // How long placement waits for all hosts to report whether they have an image.
 constexpr Duration image_report_timeout = 3s;
+// A host answers a request for its report at once, and the request is repeated twice a second.
+constexpr Duration silence_limit = 15s;
 // A leader that has carried out no plan for this long enters safe mode, and so gives up its term.
 constexpr Duration stall_limit = 60s;
 constexpr Duration retry_in_safe_mode = 10s;  // After even the plan of safe mode has failed.
@@ -108,6 +110,7 @@ void Leader::tick() {
   if (unplanned_since_ && now() > *unplanned_since_ + stall_limit)
     enter_safe_mode("its planning has made no progress for " + format_duration(stall_limit));
   if (planned_in_safe_mode_ != is_in_safe_mode()) converge_soon();
+  if (!unreported_since_.empty() || !unshared_since_.empty()) mark_silent_hosts();
   call_controllers(
       [this](Controller& one) {
         if (!ended_) one.tick();
@@ -207,7 +210,7 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   for (const HostFacts& host : deps_.election.all_hosts()) names_[host.id] = host.name;
   for (const HostFacts& host : deps_.election.usable_hosts())
-    request_report_if_outdated(host.id, inventory_.digest(host.id));
+    request_report_unless_current(host.id, inventory_.digest(host.id));
   converge_soon();
 }
 
@@ -239,11 +242,12 @@ void Leader::handle_report(const Report& report) {
   NewestReport& newest = newest_[report.host];
   if (newest.process == report.process && report.number < newest.number) return;
   const bool is_new_run = newest.process != report.process;
-  newest = {report.process, report.number};
+  newest = {report.process, report.number, report.shared_digest};
   const Report* before = inventory_.of(report.host);
   if (before == nullptr || before->contents != report.contents) recorder_->images_changed();
   if (planning_) planning_->note_report(before, report);
   inventory_.take(report, now());
+  unreported_since_.erase(report.host);
   if (const auto& addresses = report.filter.addresses;
       !addresses.empty() && std::exchange(shared_.addresses[report.host], addresses) != addresses) {
     publish_shared_state();
@@ -270,6 +274,20 @@ void Leader::contain_crash(const Report& report) {
 }
 
 void Leader::request_report_if_outdated(HostId host, const std::string& digest) {
+  if (inventory_.of(host) != nullptr && inventory_.digest(host) == digest) {
+    unreported_since_.erase(host);
+  } else {
+    unreported_since_.try_emplace(host, now());
+  }
+  if (has_shared_state(host)) {
+    unshared_since_.erase(host);
+  } else {
+    unshared_since_.try_emplace(host, now());
+  }
+  request_report_unless_current(host, digest);
+}
+
+void Leader::request_report_unless_current(HostId host, const std::string& digest) {
   const Report* report = inventory_.of(host);
   // The request that follows a refused command may have been lost, so it is repeated here.
   const bool current =
@@ -278,6 +296,26 @@ void Leader::request_report_if_outdated(HostId host, const std::string& digest) 
       std::ranges::equal(report->originals, originals_wanted_, {}, &OriginalVm::uuid) &&
       has_shared_state(host) && !dispatcher_.awaits_report(host);
   if (!current) request_report(host);
+}
+
+// A report that is too large or malformed is dropped, while the heartbeats go on.
+void Leader::mark_silent_hosts() {
+  for (const HostFacts& host : deps_.election.all_hosts()) {
+    if (host.state != HostState::online) {
+      unreported_since_.erase(host.id);
+      unshared_since_.erase(host.id);
+    }
+    if (now() < value_or(unreported_since_, host.id, now()) + silence_limit ||
+        inventory_.poll_error(host.id).is_outdated)
+      continue;
+    inventory_.mark_outdated(host.id);
+    if (planning_) planning_->is_void = true;
+    converge_soon();
+  }
+}
+
+bool Leader::misses_shared_state(HostId host) const {
+  return !has_shared_state(host) && now() >= value_or(unshared_since_, host, now()) + silence_limit;
 }
 
 void Leader::request_report(HostId host) {
@@ -310,6 +348,11 @@ void Leader::handle_command_result(HostId host, const CommandResult& result) {
   converge_soon();
 }
 
+void Leader::forget_report(HostId host) {
+  inventory_.forget(host);
+  newest_[host].shared_digest.reset();
+}
+
 void Leader::host_changed(HostId host, HostState state) {
   if (planning_) planning_->is_void = true;
   if (state == HostState::lost) {
@@ -318,7 +361,7 @@ void Leader::host_changed(HostId host, HostState state) {
       converge_pending_ = false;  // A failover cannot wait.
   } else if (dispatcher_.is_lost(host)) {
     dispatcher_.host_returned(host);
-    inventory_.forget(host);
+    forget_report(host);
   }
   converge_soon();
 }
@@ -332,7 +375,7 @@ void Leader::host_acknowledged(HostId host, const std::string& boot, const std::
   if (same_boot && report->process == run) return;
   if (planning_) planning_->is_void = true;
   if (!same_boot) dispatcher_.host_rebooted(host);
-  inventory_.forget(host);
+  forget_report(host);
   request_report(host);
   converge_soon();
 }

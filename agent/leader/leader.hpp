@@ -127,8 +127,10 @@ class Leader {
   [[nodiscard]] const Report* report_of(HostId host) const { return inventory_.of(host); }
   // True if the host has confirmed the current SharedState.
   [[nodiscard]] bool has_shared_state(HostId host) const {
-    return report_of(host) != nullptr && report_of(host)->shared_digest == shared_digest_;
+    return value_or(newest_, host).shared_digest == shared_digest_;
   }
+  // True if the host has reported for some time without confirming it.
+  [[nodiscard]] bool misses_shared_state(HostId host) const;
   [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }
   // Returns the instances that may run on the host, including those of pending commands.
   // (rule 14: lost and stopped hosts)
@@ -179,11 +181,25 @@ class Leader {
   struct NewestReport {
     std::string process;
     std::uint64_t number = 0;
+    // Also known for a host without an inventory, such as a witness. None once that is forgotten.
+    std::optional<std::string> shared_digest{};
+  };
+
+  struct ControllerEntry {
+    std::unique_ptr<Controller> controller;
+    InSafeMode in_safe_mode;
+    std::string name;  // Empty unless it is optional.
+    Time rests_until{};
+    int failures = 0;  // Consecutive ones.
+    std::string error{};
   };
 
   void update_images_wanted();
   void publish_shared_state();
   void request_report(HostId host);
+  void request_report_unless_current(HostId host, const std::string& digest);
+  void mark_silent_hosts();
+  void forget_report(HostId host);
   void fill_cluster_state(ClusterState& cluster) const;
   void converge();
   void finish_plan(PlanRound& round, const std::optional<InternalError>& error);
@@ -209,6 +225,8 @@ class Leader {
   ClusterClock clock_{now()};
   std::map<HostId, NewestReport> newest_;  // Stays when the inventory forgets a report.
   std::map<HostId, std::string> names_;
+  // Since when each online host has been asked in vain for a report, or to confirm the SharedState.
+  std::map<HostId, Time> unreported_since_, unshared_since_;
   std::vector<std::string> images_wanted_;      // Absolute paths, sorted.
   std::map<std::string, Time> images_awaited_;  // ClusterState::images_awaited
   std::vector<std::string> originals_wanted_;   // UUIDs, sorted.

@@ -36,6 +36,7 @@ void ages_to_times(Observed& seen, Time now) {
 }  // namespace
 
 void Inventory::take(const Report& report, Time now) {
+  outdated_.erase(report.host);
   if (!report.polled) {
     poll_errors_[report.host] = report.poll_error();
     return;
@@ -53,9 +54,19 @@ void Inventory::take(const Report& report, Time now) {
 void Inventory::forget(HostId host) {
   known_.erase(host);
   poll_errors_.erase(host);
+  outdated_.erase(host);
+}
+
+void Inventory::mark_outdated(HostId host) {
+  outdated_.insert(host);
+  if (const auto found = known_.find(host); found != known_.end()) {
+    found->second.hypervisor_answers = false;
+    found->second.digest.clear();  // The host may return to the state of that report.
+  }
 }
 
 PollError Inventory::poll_error(HostId host) const {
+  if (outdated_.contains(host)) return {"its reports do not reach the leader", false, true};
   if (const Report* report = of(host)) return report->poll_error();
   return value_or(poll_errors_, host);
 }

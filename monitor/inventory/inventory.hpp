@@ -22,6 +22,10 @@ class Inventory {
   // Discards the report of a lost host that has returned.
   void forget(HostId host);
 
+  // Notes that the host has newer reports that do not arrive. Until the next one, it counts like a
+  // host whose hypervisor does not respond. (rule 18: unknown is not down)
+  void mark_outdated(HostId host);
+
   [[nodiscard]] const Report* of(HostId host) const;
 
   // Returns why the host's hypervisor does not respond; empty if it does or there is no report.
@@ -43,6 +47,7 @@ class Inventory {
  private:
   std::map<HostId, Report> known_;           // Their ages are converted to the leader's clock.
   std::map<HostId, PollError> poll_errors_;  // The errors of hosts without an inventory.
+  std::set<HostId> outdated_;
 };
 
 }  // namespace cierzo

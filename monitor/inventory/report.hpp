@@ -22,6 +22,7 @@ struct Unfinished {
 struct PollError {
   std::string text;
   bool disks_unreadable = false;
+  bool is_outdated = false;  // The poll may have worked, but the host's reports do not arrive.
 };
 
 struct Report : HostInventory {
@@ -62,7 +63,7 @@ struct Report : HostInventory {
   // The resource or route whose work has ended the last run of the agent; usually empty.
   // (rule 31: quarantine)
   std::string crashed_for{};
-  bool crashed_again = false;  // It has ended the run before that too.
+  bool crashed_again = false;  // It may have been work for a quarantined resource.
   std::string console_url{};   // Empty unless other computers can open its web console.
   std::string http_problem{};  // Why its HTTP port is closed, with advice; usually empty.
 

@@ -156,6 +156,12 @@ void clear_reason(api::HostRow& row) {
 }
 
 void add_hypervisor_error(api::HostRow& row, const PollError& error) {
+  if (error.is_outdated) {
+    return add_reason(
+        row, api::HostReason::no_report,
+        error.text +
+            ", so the state of its VMs is unknown; on that host, run: journalctl -u agentd");
+  }
   if (error.disks_unreadable) {
     return add_reason(row, api::HostReason::storage_unavailable,
                       "its storage is unavailable: " + error.text);

@@ -1,5 +1,10 @@
 // Tests what happens between the snapshot of a plan and its commands, and after its failure.
+#include <fmt/core.h>
+
+#include "agent/leader/controllers/storage.hpp"
 #include "agent/leader/planning/aside.hpp"
+#include "monitor/inventory/report_shares.hpp"
+#include "resources/guest/scripts.hpp"
 #include "tests/agent/leader/fixture.hpp"
 #include "tests/support/throwing_scopes.hpp"
 
@@ -89,6 +94,90 @@ TEST_F(LeaderTest, FindsTheCulpritOfAnErrorOutsideAnyScope) {
   };
   for (const std::string name : {"a", "c", "e"}) EXPECT_EQ(culprit_of({"planning/" + name}), name);
   EXPECT_EQ(culprit_of({"planning/b", "planning/d"}), "");
+}
+
+TEST_F(LeaderTest, AnOptionalControllerRestsByItself) {
+  struct Failing : Controller {
+    void before_plan() override { tick(); }
+    void tick() override {
+      const WorkScope scope(WorkKind::planning, "shop");
+      ++calls;
+      throw std::out_of_range("map::at");
+    }
+    int calls = 0;
+  };
+  const Failing* failing = leader_->add_optional("tests", std::make_unique<Failing>());
+  all_report_nothing();
+  executor_.run_for(1s);
+  commit_writes();
+  EXPECT_EQ(starts().size(), 1U);
+  EXPECT_TRUE(leader_->desired().quarantined().empty());
+  EXPECT_EQ(leader_->failing_controllers().at("the controller for tests"),
+            "exception: map::at, for shop");
+  for (int second = 1; second < 60; ++second) {
+    executor_.run_for(1s);
+    leader_->tick();
+  }
+  EXPECT_EQ(failing->calls, 3);  // After 0, 15 and 45 s.
+}
+
+TEST_F(LeaderTest, TheVmsOfAHostWhoseReportsDoNotArriveAreUnknown) {
+  all_report_nothing();
+  const Report report = report_with(3, {term, 1});
+  leader_->handle_report(report);
+  const auto ask_for = [&](int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+      leader_->request_report_if_outdated(report.host, "a newer digest");
+      executor_.run_for(1s);
+      leader_->tick();
+    }
+    return leader_->cluster().observed.at(0).presence;
+  };
+  EXPECT_EQ(ask_for(14), Presence::present);
+  EXPECT_EQ(ask_for(2), Presence::unknown);
+  EXPECT_TRUE(leader_->poll_error(report.host).is_outdated);
+  EXPECT_TRUE(starts().empty());
+  leader_->handle_report(report);
+  EXPECT_EQ(ask_for(1), Presence::present);
+}
+
+TEST_F(LeaderTest, HostileGuestsCostOnlyTheirOwnFacts) {
+  std::string probe;
+  for (int i = 0; i < 1024; ++i) probe += fmt::format("start r{0} d\nmember a - m{0} b c 1\n", i);
+  const ProbeResult facts = read_probe(probe + "boot 1\n");
+  EXPECT_EQ(facts.configured.size(), 64U);
+  Report report = report_with(3, {term, 1});
+  report.instances[0].host = report.host;
+  report.instances[0].roles[{"app"}].configured_digest = "started";
+  Observed hostile = report.instances[0];
+  hostile.resource = {"lab"};
+  hostile.joined = facts.joined;
+  report.instances.insert(report.instances.end(), 100, hostile);
+  std::string error;
+  ASSERT_FALSE(decode(encode(report), error));
+  EXPECT_EQ(error, "too many fields");
+  limit_guest_facts(report);
+  const Report received = std::get<Report>(decode(encode(report), error).value());
+  ASSERT_EQ(received.instances.size(), 101U);
+  EXPECT_EQ(received.instances[0].roles.at({"app"}).configured_digest, "started");
+  EXPECT_EQ(received.instances[1].presence, Presence::present);
+  EXPECT_FALSE(received.instances[1].is_up());
+}
+
+TEST(StorageQuestions, OfManyPlansFitIntoAMessage) {
+  const Desired desired;
+  VirtualExecutor executor;
+  StorageController storage(desired, executor);
+  std::string newest;
+  for (int plan = 0; plan < 3000; plan += 100) {
+    HostQuestions questions;
+    for (int i = plan; i < plan + 100; ++i)
+      questions.sources.insert(newest = std::string(1500, '/') + std::to_string(i));
+    executor.run_for(100ms);
+    storage.add_temporary_questions(questions);
+  }
+  EXPECT_LT(encode(storage.make_request()).size(), resource_questions_bytes_max);
+  EXPECT_EQ(std::ranges::count(storage.make_request().storage, newest), 1);
 }
 
 TEST(CrashHistories, LeadToSafeModeWithABackoff) {
