@@ -178,6 +178,7 @@ void Agent::start() {
   });
   deps_.network.set_members(node_.members());
   shared_.tokens = api_tokens(node_.local_view());  // Until a leader sends them.
+  shared_.login_epoch = value_or(node_.local_view().entries, login_epoch_key);
   shared_.notify_targets = notifier_.stored_targets();
   if (!shared_.tokens.empty() || !shared_.notify_targets.empty())
     worker_.set_shared_digest("unconfirmed");
@@ -337,7 +338,8 @@ void Agent::received(HostId from, PeerMessage message) {
 void Agent::take_shared_state(const std::string& text) {
   if (shared_text_ == text) return;
   shared_text_ = text;
-  shared_ = decode_shared_state(text);
+  const SharedState before = std::exchange(shared_, decode_shared_state(text));
+  if (deps_.logins && shared_.login_epoch != before.login_epoch) deps_.logins->sessions.end_all();
   worker_.set_shared_digest(shared_state_digest(text));
   use_shared_state();
   if (shared_.networks == networks_record_ || !decode_networks(shared_.networks)) return;

@@ -63,6 +63,7 @@ std::string encode_shared_state(const SharedState& state) {
   for (const ApiToken& token : state.tokens) *message.add_tokens() = token_record(token);
   for (const std::string& target : state.notify_targets) message.add_notify_targets(target);
   message.set_networks(state.networks);
+  message.set_login_epoch(state.login_epoch);
   return message.SerializeAsString();
 }
 
@@ -76,6 +77,7 @@ SharedState decode_shared_state(const std::string& text) {
     state.tokens.push_back(token_of_record(record));
   state.notify_targets.assign(message.notify_targets().begin(), message.notify_targets().end());
   state.networks = message.networks();
+  state.login_epoch = message.login_epoch();
   return state;
 }
 

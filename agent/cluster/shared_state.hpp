@@ -39,11 +39,16 @@ inline constexpr const char* notify_target_prefix = "notify/";
 // agent/notify/records.hpp.
 [[nodiscard]] std::vector<std::string> notify_target_records(const election::Catalog& catalog);
 
+// The catalog's key of a random text. A host ends all of its login sessions when that changes.
+inline constexpr const char* login_epoch_key = "login-epoch";
+
 struct SharedState {
   std::map<HostId, std::vector<std::string>> addresses{};  // HostAddresses::reported
   std::vector<ApiToken> tokens{};
   std::vector<std::string> notify_targets{};  // They contain secrets.
   std::string networks{};                     // The record of networks.hpp, if there is one.
+  std::string login_epoch{};
+  bool operator==(const SharedState&) const = default;
 };
 
 // Equal states have equal texts. The text and the digest of an empty state are empty.

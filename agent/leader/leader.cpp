@@ -195,16 +195,11 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
   for (ControllerEntry& entry : controllers_)
     call_controller(entry, [&](Controller& one) { one.catalog_changed(catalog); });
   update_images_wanted();
-  if (std::vector<ApiToken> tokens = api_tokens(catalog); tokens != shared_.tokens) {
-    shared_.tokens = std::move(tokens);
-    publish_shared_state();
-  }
-  if (auto targets = notify_target_records(catalog); targets != shared_.notify_targets) {
-    shared_.notify_targets = std::move(targets);
-    publish_shared_state();
-  }
-  if (auto networks = value_or(catalog.entries, networks_key); networks != shared_.networks) {
-    shared_.networks = std::move(networks);
+  SharedState shared{shared_.addresses, api_tokens(catalog), notify_target_records(catalog),
+                     value_or(catalog.entries, networks_key),
+                     value_or(catalog.entries, login_epoch_key)};
+  if (shared != shared_) {
+    shared_ = std::move(shared);
     publish_shared_state();
   }
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);

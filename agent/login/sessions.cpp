@@ -59,4 +59,9 @@ void SessionTable::end(const std::string& key) {
   entries_.remove_if([&key](const Entry& one) { return one.identity.session == key; });
 }
 
+void SessionTable::end_all() {
+  const std::lock_guard lock(mutex_);
+  entries_.clear();
+}
+
 }  // namespace cierzo::login

@@ -34,6 +34,7 @@ class SessionTable {
   [[nodiscard]] std::optional<api::Identity> redeem(std::string_view secret);
   // Does nothing for an unknown key.
   void end(const std::string& key);
+  void end_all();  // Also invalidates the codes.
 
  private:
   enum class Kind { session, code };

@@ -47,6 +47,9 @@ void list_tokens(const Call& call, Leader& leader) {
   ApiTokensView view;
   for (const ApiToken& token : leader.tokens())
     *view.add_tokens() = token_row(token, leader.wall_seconds());
+  for (const HostFacts& host : call.cluster.hosts()) {
+    if (!leader.has_shared_state(host.id)) view.add_pending_hosts(host.name);
+  }
   call.reply(view);
 }
 

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "agent/api/access/compromise.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/join_tokens.hpp"
@@ -160,6 +161,22 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
   append(*accepted.mutable_warnings(), judged.warnings);
   if (tested != nullptr) append(*accepted.mutable_warnings(), tested->warnings);
   if (judged.unchanged) return call.reply(accepted);
+  if (change.compromised()) {
+    append(*accepted.mutable_warnings(), describe_exposed_secrets(call, leader, change.name()));
+    // No request runs between the two writes. If only the first is stored, the host is still a
+    // member, so the request can be repeated.
+    const WriteDone answer = answer_when_stored(to_json(accepted), call.answer);
+    return call.catalog.write(revoke_all_access(call), [&catalog = call.catalog, judged, answer](
+                                                           WriteOutcome outcome,
+                                                           const std::string& why) {
+      if (outcome != WriteOutcome::committed) return answer(outcome, why);
+      catalog.change_members(
+          judged.members, judged.leaving,
+          [answer](WriteOutcome removal, const std::string& reason) {
+            answer(removal, reason + "; the tokens, invitations and logins are already revoked");
+          });
+    });
+  }
   call.catalog.change_members(std::move(judged.members), judged.leaving,
                               answer_when_stored(to_json(accepted), call.answer));
 }
@@ -167,6 +184,8 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
 }  // namespace
 
 void change_host(const Call& call, Leader& leader, const HostChange& change) {
+  if (change.compromised() && change.action() != "remove")
+    return call.answer(usage("`compromised` needs the action remove"));
   make_host_change(call, leader, change, nullptr);
 }
 

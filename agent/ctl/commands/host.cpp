@@ -2,6 +2,7 @@
 // change runs at a time. It is done when both the old and the new quorum have stored it.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/revocation.hpp"
 #include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
@@ -10,7 +11,7 @@ namespace {
 struct HostOptions {
   api::HostChange change;  // Its action is the subcommand: add, set, replace or remove.
   std::uint32_t id = 0;
-  bool witness = false, force = false, yes = false;
+  bool witness = false, force = false, compromised = false, yes = false;
 };
 
 // Confirmation is asked only on a terminal. The leader refuses an unsafe removal in any case.
@@ -18,19 +19,29 @@ int run_host_change(Context& context, const HostOptions& options) {
   api::HostChange change = options.change;
   const bool removes_host = change.action() == "remove" || change.action() == "replace";
   if (removes_host && !options.yes && context.interactive) {
-    require_confirmation(context, change.action() == "remove"
-                                      ? "Remove " + change.name() + " from the cluster?"
-                                      : "Replace " + change.name() + " with a new host?");
+    require_confirmation(
+        context,
+        change.action() == "remove"
+            ? "Remove " + change.name() + " from the cluster" +
+                  (options.compromised ? ", and revoke all tokens, invitations and logins?" : "?")
+            : "Replace " + change.name() + " with a new host?");
   }
   change.set_id(options.id);
   change.set_witness(options.witness);
   change.set_force(options.force);
+  change.set_compromised(options.compromised);
 
   if (change.action() == "set" && !change.address().empty() && !options.force &&
       context.interactive)
     context.err << "testing " << change.address() << " from the other hosts\n";
-  const auto answer = api_post(context, "/v1/hosts/change", change);
-  return print_answer(context, answer, show_changes);
+  auto answer = api_post(context, "/v1/hosts/change", change);
+  if (!options.compromised) return print_answer(context, answer, show_changes);
+  confirm_revocation(context, answer);
+  return print_answer(
+      context, answer,
+      show_changes(answer) +
+          "All API tokens, invitations and logins are revoked. For the next steps, see "
+          "docs/guides/compromised-hosts.md\n");
 }
 
 Option host_name_argument(HostOptions& options) {
@@ -121,7 +132,12 @@ The new host takes over the ID and name. The conditions of
 
 std::vector<Option> declare_host_remove(HostOptions& options) {
   options.change.set_action("remove");
-  return {host_name_argument(options), force_removal_option(options), yes_option(options.yes)};
+  return {
+      host_name_argument(options), force_removal_option(options),
+      Option("--compromised", &options.compromised,
+             "The host was stolen: also revoke all tokens, invitations and logins, and list the "
+             "exposed secrets"),
+      yes_option(options.yes)};
 }
 
 const Registration host_remove_subcommand({.name = "host remove",

@@ -2,6 +2,7 @@
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/table.hpp"
+#include "agent/ctl/revocation.hpp"
 #include "agent/ctl/subcommand.hpp"
 #include "manifests/join.hpp"
 
@@ -30,6 +31,9 @@ int run_token_create(Context& context, const TokenOptions& options) {
 
 int run_token_list(Context& context) {
   const auto view = api_get<api::ApiTokensView>(context, "/v1/tokens");
+  if (!view.pending_hosts().empty())
+    context.err << "warning: not confirmed by " << manifests::join(view.pending_hosts(), ", ")
+                << "\n";
   std::vector<Row> rows;
   for (const api::ApiTokenRow& token : view.tokens()) {
     rows.push_back({{token.name()},
@@ -48,9 +52,11 @@ int run_token_list(Context& context) {
 }
 
 int run_token_revoke(Context& context, const TokenOptions& options) {
-  const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
+  auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
       context, "DELETE", "/v1/tokens/" + encode_path_segment(options.name)));
-  return print_answer(context, answer, "token " + options.name + " is revoked\n");
+  confirm_revocation(context, answer);
+  return print_answer(context, answer,
+                      warning_lines(answer.warnings()) + "token " + options.name + " is revoked\n");
 }
 
 std::vector<Option> declare_token_name(TokenOptions& options) {
