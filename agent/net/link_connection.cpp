@@ -18,8 +18,10 @@ using std::chrono::milliseconds;
 constexpr Backoff hello_backoff{milliseconds(1000), milliseconds(8000)};
 // The minimum time between reconnects that a peer's Hello triggers.
 constexpr milliseconds pause_after_hello{300};
-constexpr milliseconds hello_every{5000};    // While the link is up.
-constexpr milliseconds answer_within{2000};  // After this, the link is down.
+constexpr milliseconds hello_every{5000};  // While the link is up and carries messages.
+// In multiples of the link timeout: when an unused link sends Hello, and when a link without an
+// answer is down.
+constexpr int timeouts_until_hello = 2, timeouts_until_down = 2;
 constexpr int ticks_until_down = 2;
 // When a connection breaks, half of the host lease is already over. Its next socket therefore
 // repeats its SYN quickly. A peer with a longer round trip is reached by the socket after that one.
@@ -45,6 +47,7 @@ LinkConnection::LinkConnection(TransportContext& shared, const Peer& peer, std::
 }
 
 bool LinkConnection::send(const std::string& bytes, Instant now) {
+  used_at_ = now;
   if (socket_ && try_send(*socket_, bytes)) return true;
   if (up_) {
     next_hello_ = std::min(next_hello_, now);  // Probe the peer soon.
@@ -62,14 +65,17 @@ void LinkConnection::tick(Instant now) {
   broken_ = false;
   const bool open = socket_ && is_writable(*socket_);
   ticks_unconnected_ = open ? 0 : ticks_unconnected_ + 1;
-  const bool silent = asked_ && now - *asked_ >= answer_within;
+  const Duration timeout = shared_.config.link_timeout;
+  const bool silent = asked_ && now - *asked_ >= timeouts_until_down * timeout;
   if (up_ && (ticks_unconnected_ >= ticks_until_down || silent)) {
     set_up(false);
     connects_ = 0;
     connect(now, !open);
   }
   if (!up_ && now >= next_connect_) connect(now);
-  if (now >= next_hello_ && send_hello(false, number_)) {
+  const bool is_unused = now - used_at_ >= timeouts_until_hello * timeout;
+  if ((is_unused || now >= next_hello_) && send_hello(false, number_)) {
+    used_at_ = now;
     if (!asked_) asked_ = now;
     next_hello_ = now + repeat_hello_after;
   }

@@ -84,6 +84,7 @@ class LinkConnection {
   std::shared_ptr<Endpoint> monitor_;    // Receives libzmq's events for socket_.
   bool broken_ = false;                  // The connection broke since the last tick.
   Instant connected_at_{};               // When the socket was created.
+  Instant used_at_{};  // When it last got a message to send, other than an answer.
   Instant next_hello_{};
   Instant next_connect_{};        // Used while the link is down.
   std::optional<Instant> asked_;  // When the first unanswered Hello was sent.

@@ -38,7 +38,7 @@ class PeerConnection {
   // Returns the link that images and live migrations take now.
   [[nodiscard]] std::uint32_t data_link() const;
   // Sends Hello, detects timeouts and reconnects. Call it every tick_every, or every
-  // tick_every_idle while is_idle().
+  // link timeout while is_idle().
   void tick(Instant now);
   // True if all links are up and nothing is pending. libzmq or a failed send reports any change.
   [[nodiscard]] bool is_idle() const;
@@ -56,7 +56,6 @@ class PeerConnection {
   [[nodiscard]] PeerLinks links() const;
 
   static constexpr std::chrono::milliseconds tick_every{100};
-  static constexpr std::chrono::milliseconds tick_every_idle{2000};
 
  private:
   // A connection for bulk data, which stays on the link where it began.

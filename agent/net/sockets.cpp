@@ -14,6 +14,8 @@ using std::chrono::milliseconds;
 constexpr int sockets_max = 8192;  // Per context: two for each of 1,000 peers, with headroom.
 // The handshake timeout in milliseconds.
 constexpr int handshake_within = 5000;
+// A sender that is gone is noticed after this many seconds of silence, and as many probes.
+constexpr int keepalive_seconds = 6;
 // The kernel's listen backlog.
 constexpr int connections_waiting = 512;
 // ZMQ_ZAP_ENFORCE_DOMAIN: Debian's zmq.h hides it, the library has it.
@@ -48,6 +50,10 @@ zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpo
   socket.set(zmq::sockopt::rcvhwm, received_messages_max);
   // See pitfall S10 (unlimited message size).
   socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(message_bytes_max));
+  socket.set(zmq::sockopt::tcp_keepalive, 1);
+  socket.set(zmq::sockopt::tcp_keepalive_idle, keepalive_seconds);
+  socket.set(zmq::sockopt::tcp_keepalive_intvl, 1);
+  socket.set(zmq::sockopt::tcp_keepalive_cnt, keepalive_seconds);
   socket.set(zmq::sockopt::backlog, connections_waiting);
   socket.set(zmq::sockopt::handshake_ivl, handshake_within);
   socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
@@ -80,13 +86,8 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   socket.set(zmq::sockopt::connect_timeout, count(connect_timeout));
   socket.set(zmq::sockopt::reconnect_ivl, count(reconnect_first));
   socket.set(zmq::sockopt::reconnect_ivl_max, count(reconnect_max));
-  // Pings are infrequent, because each wakes a thread on both sides. They detect a frozen agent, or
-  // the loss of an idle connection, within 8/3 of the timeout. A connection whose messages TCP
-  // cannot deliver ends after the timeout (tcp_maxrt).
-  socket.set(zmq::sockopt::heartbeat_ivl, count(timeout * 2));
-  socket.set(zmq::sockopt::heartbeat_timeout, count(timeout * 2 / 3));
-  // The other side also closes the connection after two missed pings.
-  socket.set(zmq::sockopt::heartbeat_ttl, count(timeout * 4));
+  // A connection whose messages TCP cannot deliver ends after the timeout. An idle one is tested
+  // with Hello, and not with libzmq's pings. (pitfall Z11: heartbeats abort a slow receiver)
   socket.set(zmq::sockopt::tcp_maxrt, count(timeout));
   socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
   socket.set(zmq::sockopt::curve_serverkey, server_key);

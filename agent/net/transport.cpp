@@ -270,7 +270,7 @@ void Transport::Impl::schedule_tick() {
                        std::all_of(peers_.begin(), peers_.end(),
                                    [](const auto& entry) { return entry.second.is_idle(); });
   const Instant next =
-      instant_now() + (is_idle ? PeerConnection::tick_every_idle : PeerConnection::tick_every);
+      instant_now() + (is_idle ? shared_.config.link_timeout : PeerConnection::tick_every);
   if (next >= tick_at_) return;  // An earlier tick is already scheduled.
   tick_at_ = next;
   tick_.expires_at(next);

@@ -52,7 +52,7 @@ struct Host {
     config.secret_key = keys.secret_key;
     config.peers = std::move(peers);
     config.software = "test";
-    config.link_timeout = 300ms;  // Shorter than the timeout of an unanswered Hello.
+    config.link_timeout = 300ms;
     config.idle_timeout = 3s;
     Transport::Events events;
     events.message = [this](HostId from, PeerMessage message) {

@@ -11,6 +11,8 @@
 
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/net/endpoint.hpp"
+#include "agent/net/sockets.hpp"
+#include "agent/net/zap.hpp"
 #include "tests/agent/net/transport_fixture.hpp"
 
 namespace cierzo::transport_test {
@@ -223,7 +225,7 @@ TEST_F(TransportTest, an_oversized_message_is_not_received) {
 TEST_F(TransportTest, an_oversized_message_is_not_sent_and_is_logged_once) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   // The encoding adds some bytes.
-  const CommandResult oversized = result(std::string(message_bytes_max, 'x'));
+  const JobMessage oversized{std::string(message_bytes_max, 'x')};
   EXPECT_FALSE(host.transport->send(two, oversized));
   EXPECT_FALSE(host.transport->send(two, oversized));
   EXPECT_EQ(host.link().sent, 0U);
@@ -668,6 +670,33 @@ TEST_F(TransportTest, an_address_in_use_is_reported) {
     EXPECT_EQ(std::string(error.what()),
               "cannot listen on " + endpoint + ": Address already in use");
   }
+}
+
+// With ZMTP heartbeats, this aborts the process. (pitfall Z11: heartbeats abort a slow receiver)
+TEST_F(TransportTest, a_slow_receiver_survives_the_end_of_a_stalled_connection) {
+  Zap zap(io_, context_, [](const std::string&, const std::string&) {});
+  zap.allow({keys_two_.public_key});
+  zmq::socket_t receiver = receiving_socket(context_, "", keys_one_.secret_key);
+  receiver.set(zmq::sockopt::rcvtimeo, 5000);
+  receiver.bind("tcp://127.0.0.1:*");
+  const std::string endpoint = receiver.get(zmq::sockopt::last_endpoint);
+  zmq::socket_t sender = sending_socket(context_, endpoint, keys_one_.public_key, keys_two_, 500ms);
+  sender.connect(endpoint);
+  ASSERT_TRUE(eventually(io_, [&] { return is_writable(sender); }));
+  for (const auto pause : {200ms, 1500ms}) {  // The second batch waits in the kernel.
+    for (int i = 0; i <= received_messages_max; ++i) ASSERT_TRUE(try_send(sender, "x"));
+    run_for(io_, pause);
+  }
+  // libzmq now reads that batch into its buffer, and finds the queue full again.
+  zmq::message_t message;
+  int received = 0;
+  for (; received < received_messages_max / 2; ++received) ASSERT_TRUE(receiver.recv(message));
+  run_for(io_, 200ms);
+  ::shutdown(zmq_msg_get(message.handle(), ZMQ_SRCFD), SHUT_RDWR);
+  run_for(io_, 200ms);
+  for (; received < 2 * (received_messages_max + 1); ++received)
+    ASSERT_TRUE(receiver.recv(message));
+  zap.stop();
 }
 
 }  // namespace
