@@ -51,16 +51,13 @@ bool is_harmless(pugi::xml_node device, const Isolation& isolation) {
   return is_agent_channel(device);
 }
 
-void connect_to_switch(pugi::xml_node devices, pugi::xml_node original, std::uint16_t own_port,
-                       std::uint16_t switch_port) {
-  pugi::xml_node interface = add_child(devices, "interface", {{"type", "udp"}});
+void add_bare_tap(pugi::xml_node devices, pugi::xml_node original, const std::string& tap) {
+  pugi::xml_node interface = add_child(devices, "interface", {{"type", "ethernet"}});
   // The guest names its interface by these.
   for (const char* name : {"mac", "model", "address", "rom"}) {
     if (original.child(name)) interface.append_copy(original.child(name));
   }
-  pugi::xml_node source = add_child(
-      interface, "source", {{"address", "127.0.0.1"}, {"port", std::to_string(switch_port)}});
-  add_child(source, "local", {{"address", "127.0.0.1"}, {"port", std::to_string(own_port)}});
+  add_child(interface, "target", {{"dev", tap}});
 }
 
 }  // namespace
@@ -122,14 +119,24 @@ std::string isolated_xml(const std::string& xml, const Isolation& isolation) {
     if (!isolation.mac.empty() && has_value(interface.child("mac"), "address", isolation.mac))
       primary = interface;
   }
-  // An appliance waits for all of its interfaces. The switch ignores those without a known port.
+  int further_taps = 0;  // An appliance waits for all of its interfaces.
   for (const pugi::xml_node node : unwanted) {
-    if (std::string_view(node.name()) == "interface")
-      connect_to_switch(devices, node, node == primary ? isolation.own_port : 0,
-                        isolation.switch_port);
+    if (std::string_view(node.name()) != "interface") continue;
+    add_bare_tap(devices, node,
+                 isolation.tap_prefix + std::to_string(node == primary ? 0 : ++further_taps));
   }
   for (pugi::xml_node node : unwanted) node.parent().remove_child(node);
   return printed(domain);
+}
+
+std::vector<std::string> isolated_taps(const std::string& xml) {
+  const pugi::xml_document document = parse_domain(xml);
+  std::vector<std::string> taps;
+  for (const pugi::xml_node interface :
+       document.document_element().child("devices").children("interface"))
+    taps.emplace_back(value_of(interface.child("target"), "dev"));
+  std::ranges::sort(taps);
+  return taps;
 }
 
 }  // namespace cierzo

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "resources/model/vm_metadata.hpp"
 
@@ -46,14 +47,15 @@ inline constexpr std::string_view scratch_file_prefix = "/cierzo@scratch-";
 struct Isolation {
   std::string name;             // Of the test VM's domain.
   std::set<std::string> disks;  // The files of its own writable disks.
-  // The test VM's interface exchanges Ethernet frames as UDP datagrams between these ports of
-  // 127.0.0.1.
-  std::uint16_t own_port = 0, switch_port = 0;
-  std::string mac{};  // Selects that interface; by default the first. The others lead nowhere.
+  std::string tap_prefix;       // Its tap devices have this name and a number. At most 12 bytes.
+  std::string mac{};            // Selects the interface with the number 0; by default the first.
 };
 
 // Turns the result of domain_xml() into a domain without Cierzo's metadata, and without any device
 // through which it could reach the host, the network or the data of another VM.
 [[nodiscard]] std::string isolated_xml(const std::string& xml, const Isolation& isolation);
+// Returns the tap devices of such a domain, beginning with that of Isolation::mac. libvirt creates
+// them on the host, and they must be taken from there before the guest runs.
+[[nodiscard]] std::vector<std::string> isolated_taps(const std::string& xml);
 
 }  // namespace cierzo

@@ -88,13 +88,8 @@ void remove_own_connections(xml_node devices, const DomainInput& input, XmlKind 
   for (xml_node interface : devices.children("interface")) {
     if (std::ranges::any_of(input.attachments, &Attachment::open_vswitch))
       remove_exactly(interface, "virtualport", {{"type", "openvswitch"}});
-    const xml_node source = interface.child("source");
-    if (kind == XmlKind::sandbox && has_value(interface, "type", "udp") &&
-        has_value(source, "address", "127.0.0.1") &&
-        has_value(source.child("local"), "address", "127.0.0.1")) {
-      interface.remove_child(source);
+    if (kind == XmlKind::sandbox && has_value(interface, "type", "ethernet"))
       set_attribute(interface, "type", "bridge");
-    }
   }
   // A host without a network for the VM leaves the choice to the template.
   if (input.attachments.empty()) disconnect_only_interface(devices.parent());

@@ -26,14 +26,14 @@ constexpr const char* production = R"(<domain xmlns:qemu="q"><name>db</name>
   <qemu:commandline><qemu:arg value="-netdev"/></qemu:commandline></domain>)";
 
 TEST(IsolatedDomain, KeepsOnlyItsOwnDisksAndTheSandboxNetwork) {
-  const std::string xml = isolated_xml(production, {"verify.db", {"/copy.raw"}, 4001, 4000});
+  const std::string xml = isolated_xml(production, {"verify.db", {"/copy.raw"}, "tap"});
   for (const char* gone :
        {"cierzo:instance", "/san", "/snap", "vms/live", "br0", "eth0", "/srv", "hostdev", "vsock",
         "vnc", "other", "later", "netdev", ">db<", "hugepages"}) {
     EXPECT_EQ(xml.find(gone), xml.npos) << gone << " in " << xml;
   }
   for (const char* kept : {"verify.db", "/copy.raw", "/seed.img", "52:54:00:00:00:01",
-                           "guest_agent", R"(<local address="127.0.0.1" port="4001")"}) {
+                           "guest_agent", R"(<target dev="tap0")"}) {
     EXPECT_NE(xml.find(kept), xml.npos) << kept << " not in " << xml;
   }
 }
@@ -56,10 +56,11 @@ TEST(IsolatedDomain, ConnectsOnlyTheInterfaceThatHasTheAddress) {
     <interface><mac address="52:54:00:00:00:01"/><address slot="0x03"/></interface>
     <interface><mac address="52:54:00:00:00:02"/><address slot="0x04"/></interface>
     </devices></domain>)";
-  const std::string xml = isolated_xml(original, {"verify.db", {}, 1, 2, "52:54:00:00:00:02"});
-  EXPECT_LT(xml.find("0x03"), xml.find(R"(port="0")")) << xml;
-  EXPECT_LT(xml.find(R"(port="0")"), xml.find("0x04")) << xml;
-  EXPECT_NE(xml.find(R"(port="1")", xml.find("0x04")), xml.npos) << xml;
+  const std::string xml = isolated_xml(original, {"verify.db", {}, "tap", "52:54:00:00:00:02"});
+  EXPECT_LT(xml.find("0x03"), xml.find("tap1")) << xml;
+  EXPECT_LT(xml.find("tap1"), xml.find("0x04")) << xml;
+  EXPECT_NE(xml.find("tap0", xml.find("0x04")), xml.npos) << xml;
+  EXPECT_EQ(isolated_taps(xml), (std::vector<std::string>{"tap0", "tap1"}));
 }
 
 }  // namespace

@@ -124,7 +124,7 @@ TEST_F(FirmwareXml, the_volume_shares_no_controller_with_the_guests_devices) {
 
 TEST_F(FirmwareXml, a_test_vm_has_neither_the_volume_nor_its_monitor) {
   vm_.tpm = true;
-  const std::string isolated = isolated_xml(xml(), {"verify", {input_.disk_path}, 1, 2});
+  const std::string isolated = isolated_xml(xml(), {"verify", {input_.disk_path}, "tap"});
   for (const char* gone : {"fw.qcow2", "/run/qmp"})
     EXPECT_EQ(isolated.find(gone), isolated.npos) << gone;
 }

@@ -116,7 +116,7 @@ TEST(Grants, AHostAcceptsEveryKindOfVmThatTheLeaderHasAdmitted) {
     for (const std::string& disk : volume_devices(xml, volumes))
       ASSERT_EQ(refusal_of(disk, input, XmlKind::device), "") << disk;
     const std::string isolated =
-        isolated_xml(xml, {"verify", {input.disk_path, "/disks/data"}, 1, 2});
+        isolated_xml(xml, {"verify", {input.disk_path, "/disks/data"}, "tap"});
     ASSERT_EQ(refusal_of(isolated, input, XmlKind::sandbox), "") << isolated;
   }
 }

@@ -247,11 +247,11 @@ TEST(Interfaces, ARestartedAgentFindsThemInTheMetadata) {
 TEST(Interfaces, ATestVmKeepsThemAllAndOnlyTheMainOneIsConnected) {
   const DomainInput input = firewall_domain(0);
   const std::string xml =
-      isolated_xml(domain_xml(input), {"verify.r", {}, 4001, 4000, input.instance.mac});
+      isolated_xml(domain_xml(input), {"verify.r", {}, "tap", input.instance.mac});
   for (const Interface& one : input.instance.interfaces) EXPECT_TRUE(has_text(xml, one.mac));
   EXPECT_FALSE(has_text(xml, "bridge")) << xml;
-  const std::size_t connected = xml.find("port=\"4001\"");
-  EXPECT_EQ(xml.rfind("port=\"4001\""), connected);
+  const std::size_t connected = xml.find("tap0");
+  EXPECT_EQ(xml.rfind("tap0"), connected);
   EXPECT_EQ(xml.rfind("52:", connected), xml.find(input.instance.mac));
 }
 

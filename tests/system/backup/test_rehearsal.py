@@ -92,7 +92,10 @@ def test_an_image_that_cannot_read_the_data_is_refused_and_no_client_notices(clu
 
 
 def test_ctrl_c_cancels_the_job_and_removes_the_copy(cluster):
-    with rehearsal(cluster, "apply --yes", "good.qcow2", "sleep 200") as (client, _):
+    with rehearsal(cluster, "apply --yes", "good.qcow2", "sleep 200") as (client, host):
+        # The host's users have no socket and no interface through which to send frames to a test VM.
+        cluster.wait_until(lambda: host.virsh("list", "--state-running").count("verify.") == 2, 60, "both test VMs run")
+        assert "qemu" not in host.run("ss", "-Huanp") and "czt" not in host.run("ip", "link")
         os.killpg(client.pid, signal.SIGINT)
         assert "the rehearsal was canceled" in client.communicate(timeout=60)[1]
     assert not backups.leftovers(cluster)

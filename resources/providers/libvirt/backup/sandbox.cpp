@@ -10,8 +10,7 @@
 #include "resources/os/routes.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/backup/capture.hpp"
-#include "resources/providers/libvirt/backup/frame_switch.hpp"
-#include "resources/providers/libvirt/backup/sandbox_host.hpp"
+#include "resources/providers/libvirt/backup/sandbox_network.hpp"
 #include "resources/providers/libvirt/firmware/keepers.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/guest/vm_logs.hpp"
@@ -48,7 +47,7 @@ class LibvirtSandbox final : public Sandbox {
     input.instance.disk = Disk::local;
     input.identity = random_hex(32);  // libvirt refuses a second VM with the same UUID.
     input.machine_types = machine_types(connection_);
-    input.instance.isolation = {};  // It gets no tap device.
+    input.instance.isolation = {};  // The packet filter does not see it.
     // The bridge only selects the interface that has the address. isolated_xml() removes it.
     const std::vector<NetworkConfig> networks = config_.networks.list();
     const NetworkConfig* network = cierzo::network_of(networks, instance.address);
@@ -65,8 +64,7 @@ class LibvirtSandbox final : public Sandbox {
       input.seed_path = file_of(instance.name, "seed.img");
       make_seed_image(input.seed_path, seed_files(instance, network_of(instance), id, ""));
     }
-    Isolation isolation{
-        domain_of(instance.name).value, {input.disk_path}, switch_.add_port(), switch_.port()};
+    Isolation isolation{domain_of(instance.name).value, {input.disk_path}, "czt" + random_hex(8)};
     isolation.mac = instance.mac;
     for (const VolumeDisk& volume : input.volumes) {
       if (volume.name != firmware_volume) isolation.disks.insert(volume.path);
@@ -78,11 +76,17 @@ class LibvirtSandbox final : public Sandbox {
     assign_address(instance);
     limit_vm_logs(domain_of(instance.name).value, config_.pid_directory);
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
-    Domain made(virDomainCreateXML(connection_.get(), xml.c_str(), VIR_DOMAIN_START_AUTODESTROY));
+    Domain made(virDomainCreateXML(connection_.get(), xml.c_str(),
+                                   VIR_DOMAIN_START_AUTODESTROY | VIR_DOMAIN_START_PAUSED));
     if (!made)
       hypervisor_.throw_last_libvirt_error(connection_,
                                            "starting the test VM of " + instance.name.value);
     domains_.push_back(std::move(made));
+    // The guest must not run while its tap devices belong to the host.
+    network_.adopt_taps(isolated_taps(xml));
+    if (virDomainResume(domains_.back().get()) != 0)
+      hypervisor_.throw_last_libvirt_error(connection_,
+                                           "resuming the test VM of " + instance.name.value);
   }
 
   bool answers(const InstanceName& name) override {
@@ -103,7 +107,7 @@ class LibvirtSandbox final : public Sandbox {
                       const std::function<void(const std::string&)>& work) override {
     const TestAddress& assigned = addresses_.at(instance.name);
     connect(assigned);
-    host_->enter([&] { work(assigned.address); });
+    network_.enter([&] { work(assigned.address); });
   }
 
   std::string console(const InstanceName& name) const override {
@@ -135,16 +139,15 @@ class LibvirtSandbox final : public Sandbox {
     addresses_[instance.name] = assigned;
     if (main->addressing != Addressing::dhcp) return;
     const std::string server = connect(assigned);
-    host_->offer({instance.mac, assigned.address, server, assigned.prefix});
+    network_.offer({instance.mac, assigned.address, server, assigned.prefix});
   }
 
-  // Returns the address that the sandbox's host has for a test VM. It is created on first use.
+  // Returns the address that the sandbox's bridge has for a test VM. It is created on first use.
   std::string connect(const TestAddress& to) {
-    if (!host_) host_.emplace(switch_.add_port(), switch_.port());
     std::string& source = sources_[to.address];
     if (source.empty()) {
       source = choose_source(to);
-      host_->add_route(to.address, source);
+      network_.add_route(to.address, source);
     }
     return source;
   }
@@ -202,8 +205,7 @@ class LibvirtSandbox final : public Sandbox {
   const std::string directory_, id_ = random_hex(4);
   TaskControl& control_;
   const Connection connection_;
-  FrameSwitch switch_;
-  std::optional<SandboxHost> host_;
+  SandboxNetwork network_;
   std::map<InstanceName, TestAddress> addresses_;
   std::map<std::string, std::string> sources_;  // By the address of a test VM.
   AgentChannel guests_{hypervisor_, AgentChannel::Reach::any_domain};

@@ -1,11 +1,11 @@
-// What replaces the host in the network of a sandbox: a network namespace whose only interface is a
-// port of the FrameSwitch. Health checks that are sent from there cannot reach the production VM,
-// although it has the address of its test VM. It also is the DHCP server of the test VMs.
+// The network of a sandbox: a bridge in a network namespace that has no other way in or out, so
+// neither the host's users nor its routes reach the test VMs. Health checks that are sent from
+// there cannot reach the production VM, although it has the address of its test VM. It also is the
+// DHCP server of the test VMs.
 //
 // It has a thread of its own, and ends with its descriptors. All functions throw Refused.
 #pragma once
 #include <atomic>
-#include <cstdint>
 #include <functional>
 #include <mutex>
 #include <string>
@@ -17,14 +17,15 @@
 
 namespace cierzo::libvirt {
 
-class SandboxHost {
+class SandboxNetwork {
  public:
-  // The UDP ports are those of FrameSwitch::add_port() and FrameSwitch::port().
-  SandboxHost(std::uint16_t own_port, std::uint16_t switch_port);
-  SandboxHost(const SandboxHost&) = delete;
-  SandboxHost& operator=(const SandboxHost&) = delete;
-  ~SandboxHost();
+  SandboxNetwork();
+  SandboxNetwork(const SandboxNetwork&) = delete;
+  SandboxNetwork& operator=(const SandboxNetwork&) = delete;
+  ~SandboxNetwork();
 
+  // Takes the tap devices of a paused test VM from the host. Only the first joins the bridge.
+  void adopt_taps(const std::vector<std::string>& taps);
   // Makes a test VM's address reachable from the address `source`.
   void add_route(const std::string& address, const std::string& source);
   void offer(DhcpOffer lease);
@@ -33,9 +34,9 @@ class SandboxHost {
 
  private:
   void open_namespace();
-  void relay();
+  void serve_dhcp();
 
-  UniqueFd namespace_, tap_, dhcp_, switch_;
+  UniqueFd namespace_, dhcp_;
   std::mutex mutex_;
   std::vector<DhcpOffer> offers_;
   std::atomic<bool> stopped_ = false;
