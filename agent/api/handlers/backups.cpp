@@ -171,6 +171,7 @@ jobs::Job job_of(const Call& call, const Leader& leader, jobs::Kind kind,
   jobs::Job job = leader.backups().make_job(sha256_of({seed, kind_name(kind), request.resource()}),
                                             kind, request.resource(), repository);
   job.set_user(call.request.user);
+  job.set_is_by_limited_token(!call.request.identity.resources.empty());
   job.set_only_instance(request.instance());
   return job;
 }

@@ -58,6 +58,7 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
 jobs::Job make_user_job(const Call& call, const Leader& leader, jobs::Kind kind) {
   jobs::Job job = leader.jobs().make_job(sha256(call.host.random_id()), kind);
   job.set_user(call.request.user);
+  job.set_is_by_limited_token(!call.request.identity.resources.empty());
   return job;
 }
 

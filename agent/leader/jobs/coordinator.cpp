@@ -25,6 +25,22 @@ constexpr std::size_t ended_jobs_max = 32;
 constexpr std::size_t just_ended_jobs_max = 256;
 constexpr std::int64_t just_ended_seconds = 60;
 constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
+constexpr std::int64_t test_slot_wait_seconds = 600;
+
+// One job at a time boots test VMs, and a limited token chooses how long the scripts of its own
+// take. Returns a job of the schedule or of an unlimited user that has waited too long, or null.
+const jobs::Job* find_starved_test(const JobRecords& records, const jobs::Job& running,
+                                   std::int64_t now) {
+  if (!running.is_by_limited_token() || !boots_test_vms(running) ||
+      running.state() != jobs::RUNNING)
+    return nullptr;
+  for (const auto& [id, other] : records) {
+    if (boots_test_vms(other) && !other.is_by_limited_token() && other.state() == jobs::WAITING &&
+        now - std::max(other.created_at(), running.started_at()) >= test_slot_wait_seconds)
+      return &other;
+  }
+  return nullptr;
+}
 
 }  // namespace
 
@@ -288,6 +304,10 @@ void JobCoordinator::run_round() {
   for (const auto& [details, kind] : kinds_) kind->begin_round(round);
   for (const std::string& id : ordered_ids()) {
     const jobs::Job& job = records_.at(id);
+    if (const jobs::Job* starved = find_starved_test(records_, job, deps_.wall_seconds())) {
+      transient_state(job).canceled = "it was canceled because a " + kind_name(starved->kind()) +
+                                      " job has waited too long for its turn; try again later";
+    }
     if (!has_ended(job.state()) && !take_step(round, job)) return advance_soon();
   }
   for (const auto& [details, kind] : kinds_) kind->end_round(round);

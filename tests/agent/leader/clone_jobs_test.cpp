@@ -398,5 +398,24 @@ TEST_F(RehearsalJobs, NamesWhatCannotBeCopiedOrIsolated) {
             "shop-db-1 has the external disk /dev/sdb, which cannot be copied");
 }
 
+TEST_F(RehearsalJobs, OfALimitedTokenYieldToATestThatHasWaitedTooLong) {
+  rehearse(jobs::RUNNING);
+  jobs::Job waiting = leader_->make_job("0000000b", jobs::REHEARSAL);
+  waiting.set_resource("shop");
+  *waiting.mutable_rehearsal() = make_rehearsal(cluster(), expanded());
+  const auto state_after = [&](int seconds, bool is_limited) {
+    waiting.set_created_at(job_.created_at() - seconds);
+    commit({{job_key(waiting.id()), waiting.SerializeAsString()}});
+    job_.set_started_at(waiting.created_at());
+    job_.set_is_by_limited_token(is_limited);
+    run();
+    return job_.state();
+  };
+  EXPECT_EQ(state_after(600, false), jobs::RUNNING);
+  EXPECT_EQ(state_after(599, true), jobs::RUNNING);
+  state_after(600, true);
+  expect_failure("has waited too long");
+}
+
 }  // namespace
 }  // namespace cierzo::clone_jobs_test
