@@ -44,7 +44,7 @@ Report ReportPublisher::current_report() const {
   report.certificate_problem = health_.certificate_problem;
   report.safe_mode = health_.safe_mode;
   report.crashed_for = health_.crashed_for;
-  report.crashed_again = health_.crashed_again;
+  report.crashed_despite_quarantine = health_.crashed_despite_quarantine;
   report.console_url = health_.console_url;
   report.http_problem = health_.http_problem;
   report.digest = report_digest(report);

@@ -33,7 +33,7 @@ class ReportPublisher {
   // The members of Report that describe the agent itself.
   struct AgentHealth {
     std::string certificate_problem, safe_mode, crashed_for;
-    bool crashed_again = false;
+    bool crashed_despite_quarantine = false;
     std::string console_url{}, http_problem{};
     bool operator==(const AgentHealth&) const = default;
   };

@@ -5,6 +5,7 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/election_driver.hpp"
+#include "agent/proto/codec.hpp"
 #include "agent/runtime/log.hpp"
 #include "manifests/join.hpp"
 #include "monitor/events/event_sink.hpp"
@@ -63,6 +64,12 @@ ReplicatedCatalogWriter::ReplicatedCatalogWriter(const Executor& executor, Elect
       host_name_(std::move(host_name)) {}
 
 void ReplicatedCatalogWriter::write(std::vector<election::CatalogChange> changes, WriteDone done) {
+  if (!std::ranges::all_of(changes, is_valid_catalog_key, &election::CatalogChange::key)) {
+    const std::string why = "a name is too long for the catalog, or is not UTF-8";
+    log::error("a change was not stored: " + why);
+    if (done) done(WriteOutcome::rejected, why);
+    return;
+  }
   // A whole catalog must fit into one message, or no new leader could ever recover it.
   // (rule 5: taking office)
   const auto growth = static_cast<std::size_t>(

@@ -23,6 +23,11 @@ class EventSink;
 inline constexpr std::size_t catalog_bytes_max = 6 * 1024 * 1024;
 // Requests cannot enlarge the catalog beyond this. The rest is for failovers and deletions.
 inline constexpr std::size_t requested_catalog_bytes_max = 5 * 1024 * 1024;
+// Limited tokens and the large outputs of guests stop here, and so leave room for other requests.
+inline constexpr std::size_t untrusted_catalog_bytes_max = 4 * 1024 * 1024;
+// A failover may need small outputs, so those can take half of the reserve.
+inline constexpr std::size_t small_outputs_catalog_bytes_max =
+    (requested_catalog_bytes_max + catalog_bytes_max) / 2;
 
 enum class WriteOutcome {
   committed,  // A quorum has stored the change, and this host still leads.
@@ -31,7 +36,8 @@ enum class WriteOutcome {
   unknown,
   refused,  // This host does not lead. Nothing was stored.
   busy,     // Too many writes are pending. Nothing was stored.
-  // The membership change is not possible now. Nothing was stored. (rule 23: membership changes)
+  // The membership change is not possible now, or a key is invalid. Nothing was stored.
+  // (rule 23: membership changes)
   rejected,
   full,  // The catalog would exceed catalog_bytes_max. Nothing was stored.
 };

@@ -264,7 +264,8 @@ void Leader::contain_crash(const Report& report) {
   using Level = QuarantineRecord::Level;
   const ResourceName name{report.crashed_for};
   const DesiredResource* active = desired_.find(name);
-  const bool despite_quarantine = report.crashed_again && (!active || active->is_outline);
+  const bool despite_quarantine =
+      report.crashed_despite_quarantine && (!active || active->is_outline);
   quarantine(name, {despite_quarantine ? Level::inert : Level::expanded, "work on it " + crashed});
 }
 

@@ -119,9 +119,12 @@ bool PeerConnection::send(const PeerMessage& message, Instant now) {
   if (std::holds_alternative<ImageRequest>(message) || (job != nullptr && job->may_request_bulk))
     rate_limit_.expect(image_bytes_max + image_header_bytes);
   const std::uint64_t copy_id = links_.size() > 1 ? redundancy_.on_send(message) : 0;
-  const std::string bytes = encode(message, copy_id);
-  if (bytes.size() > message_bytes_max) {
-    refuse_oversized(bytes.size());
+  std::string excess;
+  const std::string bytes = encode(message, copy_id, &excess);
+  if (bytes.size() > message_bytes_max)
+    excess = "the limit is " + std::to_string(message_bytes_max) + " bytes";
+  if (!excess.empty()) {
+    refuse_oversized(bytes.size(), excess);
     return false;
   }
   send_held(now);
@@ -199,12 +202,11 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
 
 // An oversized message is a bug that retries cannot fix, so it must not look like a slow peer. It
 // is logged once and then only counted.
-void PeerConnection::refuse_oversized(std::size_t bytes) {
+void PeerConnection::refuse_oversized(std::size_t bytes, const std::string& excess) {
   ++status_.unsent;
   if (std::exchange(oversized_logged_, true)) return;
   shared_.log("a message of " + std::to_string(bytes) + " bytes to " + peer_.name +
-              " was not sent: the limit is " + std::to_string(message_bytes_max) +
-              " bytes; further cases are not logged");
+              " was not sent: " + excess + "; further cases are not logged");
 }
 
 void PeerConnection::tick(Instant now) {

@@ -80,7 +80,7 @@ class PeerConnection {
   void update_status();
   void send_answers();
   [[nodiscard]] std::optional<DataConnection> connect_data() const;
-  void refuse_oversized(std::size_t bytes);
+  void refuse_oversized(std::size_t bytes, const std::string& excess);
   void refuse_version(const Hello& hello, Instant now);
   void set_version_refusal(std::string reason);
 

@@ -7,6 +7,8 @@
 #include <climits>
 
 #include "agent/proto/codec_parts.hpp"
+#include "manifests/utf8.hpp"
+#include "monitor/inventory/report_shares.hpp"
 
 namespace cierzo::codec {
 
@@ -23,7 +25,7 @@ void describe(Table<FailedLink>& table) {
   table.add("link", &FailedLink::link);
 }
 
-void describe(Table<LinkReport>& table) { table.add("failed", &LinkReport::failed); }
+void describe(Table<LinkReport>& table) { table.add("failed", &LinkReport::failed, long_list); }
 
 void describe(Table<PathQuality>& table) {
   table.add("loss_percent", &PathQuality::loss_percent);
@@ -71,7 +73,7 @@ void describe(Table<UsageQuestion>& table) {
 
 void describe(Table<UsageAnswer>& table) {
   table.add("id", &UsageAnswer::id);
-  table.add("view", &UsageAnswer::view);
+  table.add("view", &UsageAnswer::view, long_text);
 }
 
 void describe(Table<CommandResult>& table) {
@@ -84,19 +86,19 @@ void describe(Table<CommandResult>& table) {
 }
 
 void describe(Table<ReportRequest>& table) {
-  table.add("images", &ReportRequest::images);
-  table.add("storage", &ReportRequest::storage);
-  table.add("marked", &ReportRequest::marked);
-  table.add("requirements", &ReportRequest::requirements);
-  table.add("originals", &ReportRequest::originals);
-  table.add("shared", &ReportRequest::shared);
+  table.add("images", &ReportRequest::images, long_list);
+  table.add("storage", &ReportRequest::storage, long_list);
+  table.add("marked", &ReportRequest::marked, long_list);
+  table.add("requirements", &ReportRequest::requirements, long_list);
+  table.add("originals", &ReportRequest::originals, long_list);
+  table.add("shared", &ReportRequest::shared, long_text);
 }
 
 void describe(Table<Forward>& table) {
   table.add("id", &Forward::id, required);
   table.add("method", &Forward::method, required);
-  table.add("target", &Forward::target, required);
-  table.add("body", &Forward::body);
+  table.add("target", &Forward::target, required | long_text);
+  table.add("body", &Forward::body, long_text);
   table.add("term", &Forward::term);
   table.add("heartbeat_at", &Forward::heartbeat_at);
   table.add("valid", &Forward::valid);
@@ -108,7 +110,7 @@ void describe(Table<Forward>& table) {
 void describe(Table<ForwardAnswer>& table) {
   table.add("id", &ForwardAnswer::id, required);
   table.add("status", &ForwardAnswer::status, at_least(100) | at_most(599));
-  table.add("body", &ForwardAnswer::body);
+  table.add("body", &ForwardAnswer::body, long_text);
   table.add("part", &ForwardAnswer::part);
   table.add("more", &ForwardAnswer::more);
 }
@@ -123,7 +125,7 @@ void describe(Table<ImageBytes>& table) {
   table.add("image", &ImageBytes::image, short_text);
   table.add("digest", &ImageBytes::digest);
   table.add("offset", &ImageBytes::offset);
-  table.add("bytes", &ImageBytes::bytes, at_most(image_bytes_max));
+  table.add("bytes", &ImageBytes::bytes, at_most(image_bytes_max) | long_text);
   table.add("error", &ImageBytes::error);
 }
 
@@ -142,14 +144,14 @@ void describe(Table<TunnelTicket>& table) {
 void describe(Table<VmExpected>& table) {
   table.add("id", &VmExpected::id, required);
   table.add("instance", &VmExpected::instance, required);
-  table.add("error", &VmExpected::error);
-  table.add("there", &VmExpected::there);
+  table.add("error", &VmExpected::error, note);
+  table.add("there", &VmExpected::there, long_text);
   table.add("ticket", &VmExpected::ticket);
 }
 
 void describe(Table<BackupChains>& table) {
   table.add("instance", &BackupChains::instance, required);
-  table.add("chains", &BackupChains::chains);
+  table.add("chains", &BackupChains::chains, long_text);
 }
 
 void describe(Table<Event>& table) {
@@ -174,9 +176,9 @@ void describe(Table<ReplicatedEvents>& table) {
   table.add("audit", &ReplicatedEvents::audit);
 }
 
-void describe(Table<JobMessage>& table) { table.add("bytes", &JobMessage::bytes); }
+void describe(Table<JobMessage>& table) { table.add("bytes", &JobMessage::bytes, long_text); }
 
-void describe(Table<DoctorMessage>& table) { table.add("bytes", &DoctorMessage::bytes); }
+void describe(Table<DoctorMessage>& table) { table.add("bytes", &DoctorMessage::bytes, long_text); }
 
 }  // namespace cierzo::codec
 
@@ -228,16 +230,28 @@ const pb::OneofDescriptor& kinds() { return *wire::Envelope::descriptor()->oneof
 
 }  // namespace
 
-std::string encode(const PeerMessage& message, std::uint64_t copy_id) {
+std::string encode(const PeerMessage& message, std::uint64_t copy_id, std::string* excess) {
   wire::Envelope envelope;
   envelope.set_version(wire_version);
   envelope.set_copy_id(copy_id);
   const bool needs_secrets = std::holds_alternative<Command>(message) ||
                              std::holds_alternative<ExpectVm>(message) ||
                              std::holds_alternative<VmExpected>(message);
-  codec::write_oneof(message, envelope, kinds(),
-                     needs_secrets ? codec::Purpose::with_secrets : codec::Purpose::message);
+  codec::Encoding encoding{needs_secrets ? codec::Purpose::with_secrets : codec::Purpose::message};
+  codec::write_oneof(message, envelope, kinds(), encoding);
+  if (excess != nullptr) *excess = encoding.excess;
   return envelope.SerializeAsString();
+}
+
+std::size_t message_weight(const PeerMessage& message) {
+  const std::string bytes = encode(message);
+  std::size_t left = message_parts_max;
+  (void)count_fields(bytes, wire::Envelope::descriptor(), 0, left);
+  return bytes.size() + (message_parts_max - left) * field_weight;
+}
+
+bool is_valid_catalog_key(std::string_view key) {
+  return !key.empty() && key.size() <= codec::name_bytes_max && manifests::is_utf8(key);
 }
 
 // Fields are written in the order of their numbers, so the kind follows the version.

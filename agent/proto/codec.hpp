@@ -2,7 +2,8 @@
 // types are confined to codec*.cpp. Pure.
 //
 // Decoders reject missing messages, unknown kinds and enumerators, a required host ID of 0, and
-// oversized names. They ignore unknown fields, so that hosts can be upgraded one at a time.
+// texts and lists beyond their bounds. They ignore unknown fields, so that hosts can be upgraded
+// one at a time.
 #pragma once
 #include <map>
 #include <optional>
@@ -20,14 +21,18 @@ namespace cierzo {
 
 // The protocol version. Agents of different protocol versions refuse each other's messages. Raise
 // it only when an older agent would misread a message; adding a field is no reason.
-inline constexpr std::uint32_t wire_version = 23;
+inline constexpr std::uint32_t wire_version = 24;
 
 // A message with more fields is rejected before parsing. An empty field has two bytes on the wire
 // but hundreds in memory. A full catalog (catalog_bytes_max) has 450,000 fields.
 inline constexpr std::size_t message_parts_max = 500'000;
 
 // `copy_id` identifies the copies of a message on redundant links, and is 0 for a single message.
-[[nodiscard]] std::string encode(const PeerMessage& message, std::uint64_t copy_id = 0);
+// `excess` gets the field that the decoder would refuse as too long, and is empty if there is none.
+[[nodiscard]] std::string encode(const PeerMessage& message, std::uint64_t copy_id = 0,
+                                 std::string* excess = nullptr);
+// Returns the size of the encoding in bytes, plus field_weight for each of its fields.
+[[nodiscard]] std::size_t message_weight(const PeerMessage& message);
 // On failure every decoder returns nothing and sets `error`, such as "unknown kind of message".
 [[nodiscard]] std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
                                                 std::uint64_t* copy_id = nullptr);
@@ -42,6 +47,9 @@ inline constexpr std::size_t message_parts_max = 500'000;
 [[nodiscard]] Action as_reported(const Action& action);
 
 // ---- Records in the catalog, which treats them as opaque bytes, and in the state database
+
+// True if the other voters can decode a catalog that has this key.
+[[nodiscard]] bool is_valid_catalog_key(std::string_view key);
 
 // codec_records.cpp instantiates this for each kind of record.
 template <class Record>

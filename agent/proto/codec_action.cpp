@@ -50,7 +50,7 @@ void describe(Table<ExternalDisk>& table) {
 
 void describe(Table<SeatIsolation>& table) {
   table.add("allowed", &SeatIsolation::allowed);
-  table.add("blocked", &SeatIsolation::blocked);
+  table.add("blocked", &SeatIsolation::blocked, payload | long_list);
 }
 
 void describe(Table<GuestCpu>& table) {
@@ -76,7 +76,7 @@ void describe(Table<Instance>& table) {
   table.add("seat", &Instance::seat);
   table.add("isolation", &Instance::isolation);
   table.add("interfaces", &Instance::interfaces);
-  table.add("grants", &Instance::grants);
+  table.add("grants", &Instance::grants, payload | long_list);
   table.add("pinned_machine_version", &Instance::pinned_machine_version);
   table.add("common_cpu", &Instance::common_cpu);
   table.require("a role has no position",
@@ -95,8 +95,9 @@ void describe(Table<Member>& table) {
 }
 
 void describe(Table<ScriptInput>& table) {
-  table.add("environment", &ScriptInput::environment, payload);
-  table.add("json", &ScriptInput::json);
+  table.add("environment", &ScriptInput::environment, payload | long_text);
+  table.add("secret_variables", &ScriptInput::secret_variables, payload);
+  table.add("json", &ScriptInput::json, long_text);
   table.add("digest", &ScriptInput::digest);
 }
 
@@ -129,7 +130,7 @@ void describe(Table<StartVm>& table) {
   table.add("last_rewind", &StartVm::last_rewind);
   table.add("existing_disk", &StartVm::existing_disk);
   table.add("replica", &StartVm::replica);
-  table.add("unsaved_variables", &StartVm::unsaved_variables);
+  table.add("unsaved_variables", &StartVm::unsaved_variables, payload | long_text);
   table.add("standby", &StartVm::standby);
 }
 
@@ -218,7 +219,7 @@ void describe(Table<Configure>& table) {
   table.add("address", &Configure::address);
   table.add("mac", &Configure::mac);
   table.add("hostname", &Configure::hostname);
-  table.add("hosts_file", &Configure::hosts_file);
+  table.add("hosts_file", &Configure::hosts_file, payload | long_text);
   table.add("digest", &Configure::digest);
   table.add("network", &Configure::network);
   table.add("interfaces", &Configure::interfaces);
@@ -229,12 +230,12 @@ void describe(Table<RunScript>& table) {
   table.add("incarnation", &RunScript::incarnation, required);
   table.add("role", &RunScript::role, required);
   table.add("kind", &RunScript::kind);
-  table.add("text", &RunScript::text, payload);
+  table.add("text", &RunScript::text, payload | long_text);
   table.add("input", &RunScript::input, required);
   table.add("timeout", &RunScript::timeout, duration);
   table.add("member", &RunScript::member);
   table.add("replaces_service", &RunScript::replaces_service);
-  table.add("stop_text", &RunScript::stop_text, payload);
+  table.add("stop_text", &RunScript::stop_text, payload | long_text);
   table.require("a member is missing or unexpected", [](const RunScript& it) {
     return (it.member != Member{}) == (it.kind == ScriptKind::join || it.kind == ScriptKind::leave);
   });
@@ -250,7 +251,7 @@ void describe(Table<HostCheck>& table) {
 void describe(Table<RoleCheck>& table) {
   table.add("role", &RoleCheck::role, required);
   table.add("input", &RoleCheck::input, required);
-  table.add("text", &RoleCheck::text);
+  table.add("text", &RoleCheck::text, long_text);
   table.add("every", &RoleCheck::every, at_least(1));
   table.add("timeout", &RoleCheck::timeout, at_least(1));
   table.add("failures", &RoleCheck::failures, at_least(1));
@@ -328,7 +329,7 @@ void describe(Table<Replicate>& table) {
   table.add("base", &Replicate::base);
   table.add("reuses", &Replicate::reuses);
   table.add("reuses_disk", &Replicate::reuses_disk);
-  table.add("reserved_disks", &Replicate::reserved_disks);
+  table.add("reserved_disks", &Replicate::reserved_disks, long_list);
   table.add("lacks_space", &Replicate::lacks_space);
   table.add("storage_class", &Replicate::storage_class);
   table.add("audit", &Replicate::audit);
@@ -350,14 +351,14 @@ void describe(Table<GatewayPeer>& table) {
 void describe(Table<SetGateway>& table) {
   table.add("open", &SetGateway::open);
   table.add("private_key", &SetGateway::private_key);
-  table.add("peers", &SetGateway::peers);
+  table.add("peers", &SetGateway::peers, long_list);
 }
 
 void describe(Table<Action>& table) {
   table.add("instance", &Action::instance, required);
   table.add("on", &Action::on, required);
   table.add("work", &Action::work);
-  table.add("reason", &Action::reason);
+  table.add("reason", &Action::reason, note);
   table.add("resource", &Action::resource);
 }
 
@@ -367,7 +368,7 @@ void describe(Table<Command>& table) {
   table.add("boot", &Command::boot);
   table.add("state_id", &Command::state_id);
   table.add("lease_epoch", &Command::lease_epoch);
-  table.add("failovers", &Command::failovers);
+  table.add("failovers", &Command::failovers, long_text);
 }
 
 }  // namespace cierzo::codec

@@ -23,13 +23,15 @@ static_assert(has_same_order(HostFault::Kind::hung_disk, wire::DegradedRecord::K
 static_assert(has_same_order(DegradedMoves::all, wire::DegradedRecord::Moves_MAX, 0));
 static_assert(has_same_order(RecoveryPart::start, wire::RecoveryRecord::Part_MAX, 0));
 
-void describe(Table<TypeRecord>& table) { table.add("files", &TypeRecord::files, required); }
+void describe(Table<TypeRecord>& table) {
+  table.add("files", &TypeRecord::files, required | long_text);
+}
 
 void describe(Table<DrainRecord>& table) {
   table.add("keep_disks", &DrainRecord::keep_disks);
   table.add("for_reboot", &DrainRecord::for_reboot);
   table.add("limits_restarts", &DrainRecord::limits_restarts);
-  table.add("restarts", &DrainRecord::restarts);
+  table.add("restarts", &DrainRecord::restarts, long_list);
 }
 
 void describe(Table<PlatformRecord::Group>& table) {
@@ -44,19 +46,21 @@ void describe(Table<RecordedTime>& table) {
   table.add("basis", &RecordedTime::basis);
 }
 
-void describe(Table<RecoveryRecord>& table) { table.add("times", &RecoveryRecord::times); }
+void describe(Table<RecoveryRecord>& table) {
+  table.add("times", &RecoveryRecord::times, long_list);
+}
 
 void describe(Table<Revision>& table) {
   table.add("number", &Revision::number, required);
   table.add("time", &Revision::time, required);
   table.add("resource", &Revision::resource, required);
-  table.add("who", &Revision::who);
-  table.add("what", &Revision::what);
-  table.add("details", &Revision::details);
+  table.add("who", &Revision::who, note);
+  table.add("what", &Revision::what, note);
+  table.add("details", &Revision::details, note);
 }
 
 void describe(Table<StoppedHostRecord>& table) {
-  table.add("instances", &StoppedHostRecord::instances);
+  table.add("instances", &StoppedHostRecord::instances, long_list);
   table.add("vacated", &StoppedHostRecord::vacated);
   table.require("an instance without a name", [](const StoppedHostRecord& it) {
     return std::ranges::count(it.instances, InstanceName{}) == 0;
@@ -70,7 +74,7 @@ void describe(Table<HostShutdownRecord>& table) {
 
 void describe(Table<ClusterShutdownRecord>& table) {
   table.add("boots", &ClusterShutdownRecord::boots);
-  table.add("revisions", &ClusterShutdownRecord::revisions);
+  table.add("revisions", &ClusterShutdownRecord::revisions, long_list);
 }
 
 void describe(Table<Move>& table) {
@@ -81,13 +85,13 @@ void describe(Table<Move>& table) {
 }
 
 void describe(Table<MaintenanceRecord>& table) {
-  table.add("instances", &MaintenanceRecord::instances);
+  table.add("instances", &MaintenanceRecord::instances, long_list);
   table.add("left", &MaintenanceRecord::left, not_negative);
 }
 
 void describe(Table<DegradedRecord>& table) {
   table.add("kind", &DegradedRecord::kind);
-  table.add("measurement", &DegradedRecord::measurement);
+  table.add("measurement", &DegradedRecord::measurement, note);
   table.add("relapses", &DegradedRecord::relapses);
   table.add("moves", &DegradedRecord::moves);
 }
@@ -95,7 +99,7 @@ void describe(Table<DegradedRecord>& table) {
 void describe(Table<BootRecord>& table) {
   table.add("boots", &BootRecord::boots);
   table.add("missing", &BootRecord::missing);
-  table.add("declared", &BootRecord::declared);
+  table.add("declared", &BootRecord::declared, long_list);
   table.add("left", &BootRecord::left, not_negative);
   table.require("a host without its ID",
                 [](const BootRecord& it) { return !it.boots.contains(HostId{}); });
@@ -158,11 +162,11 @@ void describe(Table<DiskRecord>& table) {
 void describe(Table<Deletion>& table) {
   table.add("resource", &Deletion::resource, required);
   table.add("id", &Deletion::id, required);
-  table.add("user", &Deletion::user);
+  table.add("user", &Deletion::user, note);
   table.add("deleted_at", &Deletion::deleted_at);
   table.add("until", &Deletion::until, required);
-  table.add("disk_records", &Deletion::disk_records);
-  table.add("entries", &Deletion::entries);
+  table.add("disk_records", &Deletion::disk_records, long_list);
+  table.add("entries", &Deletion::entries, long_text | long_list);
 }
 
 void describe(Table<ReleaseRecord>& table) {
@@ -176,7 +180,7 @@ void describe(Table<CircuitBreaker>& table) {
   table.add("role", &CircuitBreaker::role, required);
   table.add("incarnation", &CircuitBreaker::incarnation, required);
   table.add("inputs", &CircuitBreaker::inputs);
-  table.add("reason", &CircuitBreaker::reason);
+  table.add("reason", &CircuitBreaker::reason, note);
   table.add("reset", &CircuitBreaker::reset);
 }
 
@@ -186,8 +190,8 @@ void describe(Table<Cloud>& table) {
   table.add("provider", &Cloud::provider);
   table.add("endpoint", &Cloud::endpoint);
   table.add("location", &Cloud::location);
-  table.add("settings", &Cloud::settings);
-  table.add("credentials", &Cloud::credentials);
+  table.add("settings", &Cloud::settings, long_text);
+  table.add("credentials", &Cloud::credentials, long_text);
   table.add("gateways", &Cloud::gateways);
   table.add("timeout", &Cloud::timeout, required | duration);
 }
@@ -207,9 +211,9 @@ void describe(Table<LaunchRequest>& table) {
   table.add("image", &LaunchRequest::image);
   table.add("type", &LaunchRequest::type);
   table.add("placement", &LaunchRequest::placement);
-  table.add("settings", &LaunchRequest::settings);
+  table.add("settings", &LaunchRequest::settings, long_text);
   table.add("spot", &LaunchRequest::spot);
-  table.add("user_data", &LaunchRequest::user_data);
+  table.add("user_data", &LaunchRequest::user_data, long_text);
   table.add("tags", &LaunchRequest::tags);
 }
 
@@ -228,7 +232,7 @@ void describe(Table<CloudLaunch>& table) {
   table.add("replaces", &CloudLaunch::replaces);
   table.add("is_bound_to_id", &CloudLaunch::is_bound_to_id);
   table.add("id", &CloudLaunch::id);
-  table.add("zone", &CloudLaunch::zone);
+  table.add("zone", &CloudLaunch::zone, note);
   table.add("endpoint", &CloudLaunch::endpoint);
   table.add("launched_at", &CloudLaunch::launched_at, not_negative);
   table.add("terminated_at", &CloudLaunch::terminated_at, not_negative);

@@ -149,7 +149,7 @@ void describe(Table<Observed>& table) {
   table.add("network_digest", &Observed::network_digest);
   table.add("checks_digest", &Observed::checks_digest);
   table.add("roles", &Observed::roles);
-  table.add("joined", &Observed::joined);
+  table.add("joined", &Observed::joined, long_list);
   table.add("role_names", &Observed::role_names);
   table.add("on_isolation", &Observed::on_isolation);
   table.add("disk", &Observed::disk);
@@ -266,16 +266,16 @@ void describe(Table<Replica>& table) {
 }
 
 void describe(Table<PoolContents>& table) {
-  table.add("disks", &PoolContents::disks, short_text);
+  table.add("disks", &PoolContents::disks, short_text | long_list);
   table.add("free_bytes", &PoolContents::free_bytes);
   table.add("access", &PoolContents::access);
-  table.add("importing", &PoolContents::importing, short_text);
+  table.add("importing", &PoolContents::importing, short_text | long_list);
 }
 
 void describe(Table<GatewayReport>& table) {
   table.add("open", &GatewayReport::open);
-  table.add("guests", &GatewayReport::guests);
-  table.add("endpoints", &GatewayReport::endpoints);
+  table.add("guests", &GatewayReport::guests, long_list);
+  table.add("endpoints", &GatewayReport::endpoints, long_list);
 }
 
 void describe(Table<NetworkState>& table) {
@@ -297,7 +297,7 @@ void describe(Table<FilterReport>& table) {
   table.add("error", &FilterReport::error);
   table.add("dropping", &FilterReport::dropping);
   table.add("unfiltered", &FilterReport::unfiltered);
-  table.add("addresses", &FilterReport::addresses, short_text);
+  table.add("addresses", &FilterReport::addresses, short_text | long_list);
 }
 
 void describe(Table<SnapshotFiles>& table) { table.add("volumes", &SnapshotFiles::volumes); }
@@ -370,7 +370,7 @@ void describe(Table<VmPlatform>& table) {
 
 void describe(Table<VmsOnPlatform>& table) {
   table.add("platform", &VmsOnPlatform::platform);
-  table.add("instances", &VmsOnPlatform::instances);
+  table.add("instances", &VmsOnPlatform::instances, long_list);
 }
 
 void describe(Table<HostInventory>& table) {
@@ -379,27 +379,27 @@ void describe(Table<HostInventory>& table) {
   table.add("guard_error", &HostInventory::guard_error);
   table.add("capacity", &HostInventory::capacity);
   table.add("capabilities", &HostInventory::capabilities);
-  table.add("images", &HostInventory::images);
-  table.add("images_asked", &HostInventory::images_asked);
-  table.add("contents", &HostInventory::contents);
-  table.add("copies", &HostInventory::copies);
+  table.add("images", &HostInventory::images, long_list);
+  table.add("images_asked", &HostInventory::images_asked, long_list);
+  table.add("contents", &HostInventory::contents, long_list);
+  table.add("copies", &HostInventory::copies, long_list);
   table.add("networks", &HostInventory::networks);
   table.add("network_states", &HostInventory::network_states);
-  table.add("storage", &HostInventory::storage);
-  table.add("requirements", &HostInventory::requirements);
-  table.add("retained", &HostInventory::retained);
-  table.add("replicas", &HostInventory::replicas);
+  table.add("storage", &HostInventory::storage, long_list);
+  table.add("requirements", &HostInventory::requirements, long_list);
+  table.add("retained", &HostInventory::retained, long_list);
+  table.add("replicas", &HostInventory::replicas, long_list);
   table.add("pool", &HostInventory::pool);
   table.add("gateway", &HostInventory::gateway);
-  table.add("originals", &HostInventory::originals);
+  table.add("originals", &HostInventory::originals, long_list);
   table.add("filter", &HostInventory::filter);
-  table.add("snapshot_holders", &HostInventory::snapshot_holders);
-  table.add("foreign_vms", &HostInventory::foreign_vms);
-  table.add("disk_facts", &HostInventory::disk_facts);
-  table.add("unknown_files", &HostInventory::unknown_files);
+  table.add("snapshot_holders", &HostInventory::snapshot_holders, long_list);
+  table.add("foreign_vms", &HostInventory::foreign_vms, long_list);
+  table.add("disk_facts", &HostInventory::disk_facts, long_list);
+  table.add("unknown_files", &HostInventory::unknown_files, note);
   table.add("platform", &HostInventory::platform);
   table.add("vm_platforms", &HostInventory::vm_platforms);
-  table.add("unsaved_variables", &HostInventory::unsaved_variables);
+  table.add("unsaved_variables", &HostInventory::unsaved_variables, long_text | long_list);
   table.add("standbys", &HostInventory::standbys);
   table.add("space_shortages", &HostInventory::space_shortages);
   table.add("disk_health", &HostInventory::disk_health);
@@ -418,16 +418,16 @@ void describe(Table<Report>& table) {
   table.add("state_id", &Report::state_id);
   table.add("process", &Report::process);
   table.add("lease_epoch", &Report::lease_epoch);
-  table.add("unfinished", &Report::unfinished);
+  table.add("unfinished", &Report::unfinished, long_list);
   table.add("polled", &Report::polled);
   table.add("disks_unreadable", &Report::disks_unreadable);
   table.add("safe_mode", &Report::safe_mode);
   table.add("crashed_for", &Report::crashed_for);
-  table.add("crashed_again", &Report::crashed_again);
+  table.add("crashed_despite_quarantine", &Report::crashed_despite_quarantine);
   table.add_base<HostInventory>("inventory");
-  table.add("instances", &Report::instances);
+  table.add("instances", &Report::instances, long_list);
   table.add("software", &Report::software);
-  table.add("failovers", &Report::failovers);
+  table.add("failovers", &Report::failovers, long_text);
   table.add("console_url", &Report::console_url);
   table.add("http_problem", &Report::http_problem);
   table.add("certificate_problem", &Report::certificate_problem);
@@ -450,7 +450,8 @@ std::string report_digest(const Report& report) {
 
 Action as_reported(const Action& action) {
   wire::Action message;
-  codec::write_message(action, message, codec::Purpose::message);
+  codec::Encoding encoding{codec::Purpose::message};
+  codec::write_message(action, message, encoding);
   std::string ignored;  // The action's validity is a matter for whoever performs it.
   codec::Checker check(ignored);
   Action reported;

@@ -17,13 +17,13 @@ static_assert(has_same_order(GuestAccess::none, wire::GuestAccess_MAX, 0));
 static_assert(has_same_order(PolicyKind::program, wire::PolicyKind_MAX));
 
 void describe(Table<CloudInit>& table) {
-  table.add("user_data", &CloudInit::user_data);
+  table.add("user_data", &CloudInit::user_data, long_text);
   table.add("ssh_keys", &CloudInit::ssh_keys, payload);
 }
 
 void describe(Table<Ssh>& table) {
   table.add("user", &Ssh::user);
-  table.add("key", &Ssh::key);
+  table.add("key", &Ssh::key, long_text);
 }
 
 void describe(Table<Volume>& table) {
@@ -57,7 +57,7 @@ void describe(Table<ReplicationPolicy>& table) {
 void describe(Table<VmSettings>& table) {
   table.add("memory_kib", &VmSettings::memory_kib, required);
   table.add("vcpus", &VmSettings::vcpus, at_least(1));
-  table.add("domain_template", &VmSettings::domain_template, payload);
+  table.add("domain_template", &VmSettings::domain_template, payload | long_text);
   table.add("pool", &VmSettings::pool);
   table.add("disk", &VmSettings::disk);
   table.add("on_isolation", &VmSettings::on_isolation);
@@ -174,10 +174,10 @@ void describe(Table<VmOverrides>& table) {
 }
 
 void describe(Table<RoleSpec>& table) {
-  table.add("slots", &RoleSpec::slots);
+  table.add("slots", &RoleSpec::slots, long_list);
   table.add("count", &RoleSpec::count, not_negative);
   table.add("scaled", &RoleSpec::scaled, not_negative);
-  table.add("spared", &RoleSpec::spared);
+  table.add("spared", &RoleSpec::spared, long_list);
   table.add("rules", &RoleSpec::rules);
   table.add("stateful", &RoleSpec::stateful);
   table.add("overrides", &RoleSpec::overrides);
@@ -198,8 +198,8 @@ void describe(Table<BackupPolicy>& table) {
 
 void describe(Table<PreviousSettings>& table) {
   table.add("type_digest", &PreviousSettings::type_digest);
-  table.add("attributes", &PreviousSettings::attributes);
-  table.add("instances", &PreviousSettings::instances);
+  table.add("attributes", &PreviousSettings::attributes, long_text);
+  table.add("instances", &PreviousSettings::instances, long_list);
 }
 
 void describe(Table<Rollout>& table) {
@@ -217,29 +217,29 @@ void describe(Table<Resource>& table) {
   table.add("ensure", &Resource::ensure);
   table.add_base<VmSettings>("settings");
   table.add("roles", &Resource::roles);
-  table.add("leaving", &Resource::leaving);
+  table.add("leaving", &Resource::leaving, long_list);
   table.add("first_mac", &Resource::first_mac);
   table.add("update", &Resource::update);
   table.add("priority", &Resource::priority);
   table.add("recover_within", &Resource::recover_within, duration);
   table.add("purge", &Resource::purge);
   table.add("is_protected", &Resource::is_protected);
-  table.add("inherited_disks", &Resource::inherited_disks);
+  table.add("inherited_disks", &Resource::inherited_disks, long_list);
   table.add("rollout", &Resource::rollout);
   table.add("revision", &Resource::revision);
-  table.add("attributes", &Resource::attributes);
-  table.add("secrets", &Resource::secrets);
+  table.add("attributes", &Resource::attributes, long_text);
+  table.add("secrets", &Resource::secrets, long_text);
   table.add("default_disk", &Resource::default_disk);
   table.add("default_scsi", &Resource::default_scsi);
-  table.add("in_cloud", &Resource::in_cloud);
+  table.add("in_cloud", &Resource::in_cloud, long_list);
   table.add("backup", &Resource::backup);
   table.add("temporary", &Resource::temporary);
   table.add("imported_from", &Resource::imported_from);
-  table.add("removed", &Resource::removed);
+  table.add("removed", &Resource::removed, long_list);
   table.add("renamed_from", &Resource::renamed_from);
   table.add("former_names", &Resource::former_names);
-  table.add("leases", &Resource::leases);
-  table.add("grants", &Resource::grants);
+  table.add("leases", &Resource::leases, long_list);
+  table.add("grants", &Resource::grants, long_list);
   table.add("pinned_machine_version", &Resource::pinned_machine_version);
 }
 

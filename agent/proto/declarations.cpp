@@ -38,7 +38,12 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
   Declarations to;
   for (const wire::ResourceRecord& record : from.resources()) {
     auto resource = decode_record<Resource>(record.SerializeAsString(), error);
-    if (!resource) return std::nullopt;
+    if (!resource) {
+      const auto places = from.locations().find(record.name());
+      if (places != from.locations().end() && !places->second.title().empty())
+        error = places->second.title() + ": " + record.name() + ": " + error;
+      return std::nullopt;
+    }
     to.resources.push_back(std::move(*resource));
   }
   for (const auto& [name, record] : from.types()) {

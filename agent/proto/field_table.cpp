@@ -4,6 +4,9 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "manifests/utf8.hpp"
+#include "resources/common/digest.hpp"
+
 namespace cierzo::codec {
 namespace {
 
@@ -34,6 +37,36 @@ Value load(const FieldReader& from,
 // Returns the number of the first enumerator that has a meaning.
 int first_enumerator(const Field& field) {
   return field.enum_type()->value(0)->name().ends_with("_UNSPECIFIED") ? 1 : 0;
+}
+
+std::size_t text_bound(const Field& field, const Rule& rule) {
+  const auto declared = static_cast<std::size_t>(rule.max);
+  if (field.type() == Field::TYPE_STRING) return std::min(declared, name_bytes_max);
+  return rule.is_long_text ? declared : std::min(declared, text_bytes_max);
+}
+
+std::string describe_field(const Field& field) {
+  return field.containing_type()->name() + "." + field.name() + ": ";
+}
+
+// These two return why a value is beyond its bound, or an empty string.
+std::string find_text_excess(const Field& field, const Rule& rule, const std::string& text) {
+  if (const std::size_t bound = text_bound(field, rule); text.size() > bound)
+    return describe_field(field) + "has more than " + std::to_string(bound) + " bytes";
+  if (field.type() == Field::TYPE_BYTES || manifests::is_utf8(text)) return {};
+  return describe_field(field) + "is not UTF-8";
+}
+
+std::string find_list_excess(const Field& field, const Rule& rule, std::size_t size) {
+  if (rule.is_long_list || size <= list_elements_max) return {};
+  return describe_field(field) + "has more than " + std::to_string(list_elements_max) + " elements";
+}
+
+// The digest keeps different texts different, so an abridged key is no duplicate, and an abridged
+// name is not taken for that of a declared object.
+std::string abridge_text(std::string_view text, std::size_t bound) {
+  const std::string ending = "...#" + sha256(text).substr(0, 32);
+  return manifests::replace_invalid_utf8(text.substr(0, bound - ending.size())) + ending;
 }
 
 }  // namespace
@@ -73,7 +106,20 @@ void FieldWriter::write_real(double value) const {
 }
 
 void FieldWriter::write_text(const std::string& value) const {
-  store(*this, value, &pb::Reflection::SetString, &pb::Reflection::AddString);
+  const std::string excess = find_text_excess(field, rule, value);
+  const bool may_abridge =
+      rule.is_note || (encoding.purpose != Purpose::with_secrets && !rule.is_long_text);
+  if (!may_abridge && encoding.excess.empty()) encoding.excess = excess;
+  store(*this,
+        may_abridge && !excess.empty() ? abridge_text(value, text_bound(field, rule)) : value,
+        &pb::Reflection::SetString, &pb::Reflection::AddString);
+}
+
+// Only a note loses elements, because the receiver would take a missing element for absent.
+std::size_t FieldWriter::begin_list(std::size_t size) const {
+  if (rule.is_note) return std::min<std::size_t>(size, list_elements_max);
+  if (encoding.excess.empty()) encoding.excess = find_list_excess(field, rule, size);
+  return size;
 }
 
 void FieldWriter::write_enumerator(int index) const {
@@ -89,7 +135,12 @@ pb::Message& FieldWriter::add_message() const {
 
 void FieldReader::require(bool condition, const char* problem) const {
   if (condition) return;
-  check.require(false, field.containing_type()->name() + "." + field.name() + ": " + problem);
+  check.require(false, describe_field(field) + problem);
+}
+
+void FieldReader::check_list_size() const {
+  const std::string excess = find_list_excess(field, rule, static_cast<std::size_t>(count()));
+  check.require(excess.empty(), excess);
 }
 
 int FieldReader::count() const {
@@ -136,9 +187,8 @@ double FieldReader::read_real() const {
 std::string FieldReader::read_text() const {
   std::string text = load(*this, &pb::Reflection::GetString, &pb::Reflection::GetRepeatedString);
   require(!text.empty() || !rule.is_required, "is missing");
-  require(std::cmp_less_equal(text.size(), rule.max) &&
-              (field.type() == Field::TYPE_BYTES || text.size() <= name_bytes_max),
-          "is too long");
+  const std::string excess = find_text_excess(field, rule, text);
+  check.require(excess.empty(), excess);
   return text;
 }
 

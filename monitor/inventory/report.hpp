@@ -63,7 +63,8 @@ struct Report : HostInventory {
   // The resource or route whose work has ended the last run of the agent; usually empty.
   // (rule 31: quarantine)
   std::string crashed_for{};
-  bool crashed_again = false;  // It may have been work for a quarantined resource.
+  // That crash may have come from the steps that a quarantined resource still gets.
+  bool crashed_despite_quarantine = false;
   std::string console_url{};   // Empty unless other computers can open its web console.
   std::string http_problem{};  // Why its HTTP port is closed, with advice; usually empty.
 

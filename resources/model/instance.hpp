@@ -2,6 +2,7 @@
 #pragma once
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -115,5 +116,6 @@ struct ScriptInput {
   Secret json;  // Written to /run/cierzo/resource.json in the guest.
   // Covers the script, the attributes and the subscribed roles. `start` runs again when it changes.
   std::string digest;
+  std::set<std::string> secret_variables{};  // The variables with secret attributes and outputs.
 };
 }  // namespace cierzo

@@ -68,5 +68,37 @@ TEST(AgentTest, RemovesItsListenerWhenDestroyed) {
   EXPECT_FALSE(provider.listened);
 }
 
+TEST(CatalogWriters, RefuseWhatTheVotersCouldNotReceive) {
+  struct Listener : ElectionListener {
+    void before_election_step() override {}
+    void on_fact(const election::Fact&) override {}  // So an accepted write stays pending.
+    void after_election_step() override {}
+  } listener;
+  VirtualExecutor executor;
+  MemoryStore store(executor);
+  NoGuard guard;
+  LoneProcess network;
+  election::Config config;
+  config.self = config.members.emplace_back().id = {1};
+  config.members[0].voter = true;
+  config.timing = election::default_timing();
+  ElectionDriver election(executor, store, guard, network, listener, config);
+  EventLog events(
+      "process", "node1", [] { return Duration{}; }, [](const Event&) {});
+  ReplicatedCatalogWriter writer(executor, election, events, "node1");
+  std::optional<WriteOutcome> refusal;
+  const auto write = [&](const std::string& key, const std::optional<std::string>& value) {
+    writer.write({{key, value}},
+                 [&](WriteOutcome outcome, const std::string&) { refusal = outcome; });
+    return std::exchange(refusal, std::nullopt);
+  };
+  EXPECT_EQ(write(std::string(256, 'k'), ""), WriteOutcome::rejected);
+  EXPECT_EQ(write("\xff", std::nullopt), WriteOutcome::rejected);
+  EXPECT_EQ(write("a", std::string(catalog_bytes_max, 'x')), WriteOutcome::full);
+  EXPECT_EQ(write("a", std::string(catalog_bytes_max - 1, 'x')), std::nullopt);
+  EXPECT_EQ(write("b", ""), WriteOutcome::full) << "a pending write counts";
+  EXPECT_EQ(write("b", std::nullopt), std::nullopt) << "a deletion always fits";
+}
+
 }  // namespace
 }  // namespace cierzo::agent_test

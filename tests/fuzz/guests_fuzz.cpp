@@ -1,11 +1,12 @@
 // Fuzzes untrusted guest output: the guest agent's responses and the output of scripts. The results
-// must be readable text of bounded length, and valid exit statuses.
+// must be readable text of bounded length, and valid exit statuses, and must arrive in a report.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
 #include <string_view>
 
+#include "agent/proto/codec.hpp"
 #include "manifests/utf8.hpp"
 #include "resources/common/base64.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
@@ -21,6 +22,25 @@ void check(bool holds, const char* what) {
   std::abort();
 }
 
+void check_report(const ProbeResult& probed, std::string_view printed) {
+  Report report;
+  Observed& guest = report.instances.emplace_back();
+  guest.name = {"vm"};
+  guest.host = report.host = {1};
+  guest.guest_error = printed;
+  guest.network_digest = probed.network_digest;
+  guest.joined = probed.joined;
+  for (const auto& [role, digest] : probed.configured) guest.roles[role].configured_digest = digest;
+  for (const auto& [role, digest] : probed.stopped) guest.roles[role].stopped_digest = digest;
+  for (const auto& [role, outputs] : probed.outputs) guest.roles[role].outputs = outputs;
+  guest.roles[{"role"}].load = read_load(printed);
+  guest.roles[{"role"}].metrics = parse_metrics(printed);
+  std::string error;
+  const auto received = decode(encode(report), error);
+  check(received.has_value(), error.c_str());
+  check(std::get<Report>(*received).instances.at(0).joined == guest.joined, "the reported members");
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -34,6 +54,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   (void)decode_base64(input);
   const ProbeResult known = read_probe(input);
+  check_report(known, input);
   check(known.joined.size() <= 1024, "a list of members");
   for (const Joined& joined : known.joined) {
     // They become words and file names of scripts, and parts of a report.

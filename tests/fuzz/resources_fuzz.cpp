@@ -1,5 +1,6 @@
 // Fuzzes manifests of the built-in types, with their address, image and template files. An accepted
-// manifest must expand to VMs with unique names and addresses, and with valid domain XML.
+// manifest must expand to VMs with unique names and addresses, and with valid domain XML. What
+// admission accepts must survive the catalog, a command and a report.
 //
 // A line such as "== /ips" ends the manifest or the previous file, and begins the named file.
 #include <cstdint>
@@ -10,7 +11,10 @@
 #include <string>
 #include <string_view>
 
+#include "agent/proto/codec.hpp"
+#include "agent/proto/resource_bounds.hpp"
 #include "manifests/parse.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/model/instance.hpp"
@@ -60,9 +64,42 @@ Input split(std::string_view text) {
   return input;
 }
 
+void check_arrival(const PeerMessage& message) {
+  std::string error;
+  const std::string bytes = encode(message);
+  const auto received = decode(bytes, error);
+  check(received && encode(*received) == bytes, "a message does not arrive", error);
+}
+
+void check_round_trip(const Resource& resource, const Type& type) {
+  const DesiredResource desired =
+      make_desired(std::make_shared<const Resource>(resource), std::make_shared<const Type>(type));
+  if (!find_exceeded_bound(desired).empty()) return;
+  std::string error;
+  check(decode_record<Resource>(encode_record(resource), error) == resource,
+        "the catalog changes its record", error);
+  Report report;
+  report.host = {1};
+  // Admission has looked at the first VMs, so this takes the last ones.
+  const std::size_t count = desired.instances.size();
+  for (std::size_t which = count - std::min(count, domains_max); which < count; ++which) {
+    const Instance& instance = desired.instances[which];
+    for (const ActionSpec& work :
+         std::vector<ActionSpec>{StartVm{instance, {}}, make_configure(desired, instance, {}),
+                                 make_set_health_checks(desired, which, {})}) {
+      Command command;
+      command.action = {instance.name, report.host, work, {}};
+      check_arrival(command);
+      report.unfinished.push_back({{}, command.action});
+    }
+  }
+  check_arrival(report);
+}
+
 void check_vms(const Resource& resource, const Type& type) {
   for (const std::string& error : find_record_errors(resource, type))
     check(false, "the leader would refuse its record", error);
+  check_round_trip(resource, type);
   std::set<std::string> seen;
   std::size_t domains = 0;
   for (const Instance& instance : expand(resource, type)) {

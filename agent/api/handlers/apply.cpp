@@ -25,6 +25,7 @@
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/codec.hpp"
+#include "agent/proto/resource_bounds.hpp"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
@@ -392,7 +393,7 @@ struct Admission {
     const std::string place = title.empty() ? "" : title + ": ";
     if (const std::string error = find_unsafe_name(resource); !error.empty())
       return made.errors.push_back(place + error);
-    if (const std::string error = find_oversized_questions(resource); !error.empty())
+    if (const std::string error = find_exceeded_bound(resource); !error.empty())
       return made.errors.push_back(place + error);
     if (identity.role == Role::admin) return;
     const ResourceName& name = resource.resource->name;

@@ -328,7 +328,7 @@ TEST_F(ChangeTest, ALargeHistoryDisplacesNoOther) {
   apply(plain("shop", "10.0.0.12"));
   for (const char* address : {"10.0.1.1", "10.0.1.2", "10.0.1.3"}) {
     Declarations large = plain("wiki", address);
-    large.resources[0].cloud_init.ssh_keys = {std::string(600'000, 'x')};
+    large.resources[0].cloud_init.ssh_keys.assign(60, std::string(10'000, 'x'));
     apply(large);
   }
   EXPECT_EQ(history_of(catalog_, {"wiki"}).size(), 1U);

@@ -316,7 +316,7 @@ TEST_F(Hostile, a_flooding_host_is_rate_limited) {
     bad.set(zmq::sockopt::sndtimeo, 100);
     bad.connect(endpoint);
     const std::string small = encode(result("flood"));
-    const std::string large = encode(result(std::string(4 << 20, 'x')));
+    const std::string large = encode(JobMessage{std::string(4 << 20, 'x')});
     for (int i = 0; !over; ++i) {
       const std::string& bytes = i % 500 == 0 ? large : small;
       (void)bad.send(zmq::const_buffer(bytes.data(), bytes.size()), zmq::send_flags::none);

@@ -180,7 +180,7 @@ TEST(Codec, the_rules_of_the_rows_are_enforced) {
             "Replica.port: is out of range");
   EXPECT_EQ(
       after([](auto& host, auto&) { host.mutable_copies(0)->set_image(std::string(256, 'x')); }),
-      "ImageCopy.image: is too long");
+      "ImageCopy.image: has more than 255 bytes");
 }
 
 TEST(Codec, output_of_programs_need_not_be_text) {
@@ -234,7 +234,7 @@ TEST(Codec, invalid_messages_are_rejected_with_a_reason) {
 
   bad = envelope(Hello{});
   bad.mutable_hello()->set_process(std::string(256, 'x'));
-  EXPECT_EQ(refusal(bad), "Hello.process: is too long");
+  EXPECT_EQ(refusal(bad), "Hello.process: has more than 255 bytes");
 
   Report report;
   Filler().fill(report);

@@ -74,7 +74,7 @@ auto all(T& x) {
     return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
                     x.term, x.lease_epoch, x.executed, x.unfinished, x.polled, x.disks_unreadable,
                     x.instances, x.software, x.wall_seconds, x.failovers, x.shared_digest,
-                    x.certificate_problem, x.safe_mode, x.crashed_for, x.crashed_again,
+                    x.certificate_problem, x.safe_mode, x.crashed_for, x.crashed_despite_quarantine,
                     x.console_url, x.http_problem, x.digest);
   } else
   CIERZO_BIND(1, a)
