@@ -562,11 +562,9 @@ void ActionRunner::configure_failed(const Configure& configure, const GuestProgr
 void ActionRunner::begin(const RunScript& run) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
-  GuestCommand command;
-  command.script = role_script(run, context_.disks.volumes);
-  command.environment = reveal(run.input.environment);
-  command.log = run.role.value + "-" + std::string(to_string(run.kind));
-  command.timeout = run.timeout;
+  GuestCommand command =
+      make_role_command(role_script(run, context_.disks.volumes), run.input,
+                        run.role.value + "-" + std::string(to_string(run.kind)), run.timeout);
   watch->run(std::move(command), [self = shared_from_this(), run](const GuestProgress& progress) {
     self->script_ended(run, progress);
   });

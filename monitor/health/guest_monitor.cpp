@@ -48,12 +48,8 @@ GuestProgress failed(Outcome outcome) {
 GuestProgress no_answer(const std::string& text) { return failed({FailureKind::timeout, text}); }
 
 GuestCommand command_of(const RoleCheck& check, std::string script, const char* log_suffix) {
-  GuestCommand command;
-  command.script = std::move(script);
-  command.environment = reveal(check.input.environment);
-  command.log = check.role.value + log_suffix;
-  command.timeout = check.timeout;
-  return command;
+  return make_role_command(std::move(script), check.input, check.role.value + log_suffix,
+                           check.timeout);
 }
 
 // Compares everything except the uptime.
@@ -328,8 +324,9 @@ void GuestMonitor::finish_check(const RoleName& role, const Checks::Result& resu
 }
 
 void GuestMonitor::run_metrics(const RoleCheck& metrics) {
-  start_command(command_of(metrics, metrics_script(metrics), "-metrics"),
-                while_running([this, metrics](const GuestProgress& progress) {
+  GuestCommand command = command_of(metrics, metrics_script(metrics), "-metrics");
+  command.secrets.clear();  // The output is parsed, and a number may contain a short secret.
+  start_command(std::move(command), while_running([this, metrics](const GuestProgress& progress) {
                   handle_metrics_result(metrics, progress);
                   run_next_step();
                 }));

@@ -1,6 +1,7 @@
 #include "resources/common/text.hpp"
 
 #include <algorithm>
+#include <sstream>
 #include <vector>
 
 #include "manifests/ascii.hpp"
@@ -86,6 +87,21 @@ std::string redact(std::string text, const std::string& secret) {
        at = text.find(secret, at + hidden.size())) {
     text.replace(at, secret.size(), hidden);
   }
+  return text;
+}
+
+std::string redact_lines(std::string text, const std::vector<Secret>& secrets) {
+  constexpr std::size_t line_bytes_min = 4;
+  std::vector<std::string> lines;
+  for (const Secret& secret : secrets) {
+    std::istringstream stream(secret.reveal());
+    for (std::string line; std::getline(stream, line);) {
+      const std::string_view content = trimmed(line, " \t\r");
+      if (content.size() >= line_bytes_min) lines.emplace_back(content);
+    }
+  }
+  std::ranges::sort(lines, std::greater(), &std::string::size);  // One may contain another.
+  for (const std::string& line : lines) text = redact(std::move(text), line);
   return text;
 }
 

@@ -2,8 +2,10 @@
 #pragma once
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/common/secret.hpp"
 
 namespace cierzo {
 
@@ -20,6 +22,9 @@ inline constexpr std::size_t brief_lines = 3, brief_line_bytes = 160;
 
 // Replaces each occurrence of the secret with "***". An empty secret has none.
 [[nodiscard]] std::string redact(std::string text, const std::string& secret);
+// Does that for each line of each secret, except for lines of less than four bytes. Those also
+// occur by chance, and the gaps would then give them away.
+[[nodiscard]] std::string redact_lines(std::string text, const std::vector<Secret>& secrets);
 
 // Removes these characters from both ends.
 [[nodiscard]] std::string_view trimmed(std::string_view text, std::string_view blanks = " \t");

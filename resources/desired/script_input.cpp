@@ -211,8 +211,10 @@ ScriptInput script_input(const Resource& resource, const Type& type,
         append(names, member->name.value);
       }
       for (const auto& [key, value] : value_or(outputs, {member->name, other.name})) {
-        environment.emplace("CIERZO_OUTPUT_" + variable(other.name.value) + "_" + variable(key),
-                            value);
+        const std::string name =
+            "CIERZO_OUTPUT_" + variable(other.name.value) + "_" + variable(key);
+        environment.emplace(name, value);
+        if (value_or(other.outputs, key)) input.secret_variables.insert(name);
       }
     }
     environment["CIERZO_ADDRESSES_" + variable(other.name.value)] = addresses;
@@ -221,7 +223,9 @@ ScriptInput script_input(const Resource& resource, const Type& type,
       environment.emplace(name, text);
   }
   for (const auto& [name, text] : attributes_of(resource, type, role)) {
-    environment["CIERZO_ATTRIBUTE_" + variable(name)] = text;
+    const std::string variable_name = "CIERZO_ATTRIBUTE_" + variable(name);
+    environment[variable_name] = text;
+    if (resource.secrets.contains(name)) input.secret_variables.insert(variable_name);
   }
   input.json = json_text(resource, type, all, instance, role, outputs);
   ScriptDigests start;

@@ -3,9 +3,11 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "resources/common/ids.hpp"
 #include "resources/common/outcome.hpp"
+#include "resources/common/secret.hpp"
 
 namespace cierzo {
 
@@ -21,6 +23,7 @@ struct GuestCommand {
   // supply standard input.
   bool separate_streams = false;
   std::string input{};
+  std::vector<Secret> secrets{};  // They are removed from GuestProgress::last_lines.
 };
 
 inline constexpr std::size_t command_token_digits = 16;  // Of GuestHandle::token.
@@ -29,7 +32,8 @@ struct GuestHandle {  // A command that runs in a guest.
   std::int64_t pid = 0;
   std::string token{};  // The command prints it first, because a rebooted guest reuses pids.
   bool whole = false;   // The command has no log, so its whole output is returned.
-  bool separate_streams = false;  // As in GuestCommand.
+  bool separate_streams = false;  // These two are as in GuestCommand.
+  std::vector<Secret> secrets{};
 };
 
 struct GuestProgress {

@@ -301,7 +301,9 @@ GuestProgress progress_of(const ExecStatus& status, const GuestHandle& handle) {
     progress.output = *output;
     progress.errors = status.errors;
   } else {
-    progress.last_lines = last_lines(*output, handle.whole);
+    // A secret that has been cut cannot be found. The inner cut only bounds a hostile guest.
+    progress.last_lines =
+        last_lines(redact_lines(last_lines(*output, true), handle.secrets), handle.whole);
   }
   return progress;
 }

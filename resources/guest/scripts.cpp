@@ -463,6 +463,14 @@ std::string monitoring_script(const std::string& kind, const RoleCheck& check) {
 
 }  // namespace
 
+GuestCommand make_role_command(std::string script, const ScriptInput& input, std::string log,
+                               Duration timeout) {
+  GuestCommand command{std::move(script), reveal(input.environment), std::move(log), timeout};
+  for (const std::string& name : input.secret_variables)
+    command.secrets.push_back(value_or(input.environment, name));
+  return command;
+}
+
 std::string check_script(const RoleCheck& check) { return monitoring_script("check", check); }
 
 std::string metrics_script(const RoleCheck& metrics) {

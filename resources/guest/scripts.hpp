@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "resources/guest/command.hpp"
 #include "resources/guest/volumes.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/network/network.hpp"
@@ -37,6 +38,11 @@ namespace cierzo {
 // GuestCommand::environment instead. The scripts of one role run one at a time in a guest. A start
 // fails unless the VM's `volumes` are mounted: the guest may have rebooted since it was configured.
 [[nodiscard]] std::string role_script(const RunScript& run, const Volumes& volumes = {});
+
+// Returns the command that runs a role's script with its input. The other arguments are members of
+// GuestCommand.
+[[nodiscard]] GuestCommand make_role_command(std::string script, const ScriptInput& input,
+                                             std::string log, Duration timeout);
 
 // Runs a health check. It records nothing and, for a shell script, starts no extra process.
 [[nodiscard]] std::string check_script(const RoleCheck& check);

@@ -24,8 +24,6 @@ struct DoctorOptions {
 constexpr const char* reported_paths[] = {"/v1/version", "/v1/status", "/v1/cluster/timing",
                                           "/v1/jobs",    "/v1/images", "/v1/disks",
                                           "/v1/events"};
-// A shorter text also occurs by chance, and the gaps would then give it away.
-constexpr std::size_t redacted_bytes_min = 4;
 
 // Returns the text as it appears inside a string of the API's JSON.
 std::string escape_like_api(const std::string& text) {
@@ -36,21 +34,18 @@ std::string escape_like_api(const std::string& text) {
   return json.substr(begin, json.rfind('"') - begin);
 }
 
-// Cierzo logs no secret, but it quotes the last lines of a failed script. Returns each line of each
-// secret attribute, the longest first, because one may contain another.
-std::vector<std::string> list_secret_lines(const Declarations& declared) {
-  std::set<std::string> found;
+// A host redacts only the secrets that it has given to a script, which may also know others.
+// Returns each line of each secret attribute, both plain and escaped.
+std::vector<Secret> list_secret_lines(const Declarations& declared) {
+  std::vector<Secret> found;
   for (const Resource& resource : declared.resources) {
     for (const auto& [name, secret] : resource.secrets) {
       std::istringstream lines(secret.reveal());
-      for (std::string line; std::getline(lines, line);) {
-        if (line.size() >= redacted_bytes_min) found.insert({line, escape_like_api(line)});
-      }
+      for (std::string line; std::getline(lines, line);)
+        found.insert(found.end(), {line, escape_like_api(line)});
     }
   }
-  std::vector<std::string> sorted(found.begin(), found.end());
-  std::ranges::sort(sorted, std::greater(), &std::string::size);
-  return sorted;
+  return found;
 }
 
 // Replaces the user, the password and the query of each URL, such as that of an imported image.
@@ -74,9 +69,7 @@ std::string redact_secret_attributes(Context& context, std::string text) {
   if (const auto* refusal = std::get_if<Refusal>(&catalog)) {
     error = refusal->message;
   } else if (const auto declared = read_declarations(std::get<0>(catalog).declared(), error)) {
-    for (const std::string& line : list_secret_lines(*declared))
-      text = redact(std::move(text), line);
-    return text;
+    return redact_lines(std::move(text), list_secret_lines(*declared));
   }
   context.err << "warning: secrets that your scripts have printed cannot be removed: " << error
               << "\n";

@@ -148,9 +148,9 @@ BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& 
   for (const RoleName& name : instance.roles) {
     const RoleType& role = *desired.type->role(name);
     const auto command = [&](const Program& program, const std::string& kind) {
-      return GuestCommand{backup_script(name, kind, desired.type->scripts.at(program.script)),
-                          reveal(script_input(desired, instance, name).environment),
-                          name.value + "-" + kind, program.timeout};
+      return make_role_command(backup_script(name, kind, desired.type->scripts.at(program.script)),
+                               script_input(desired, instance, name), name.value + "-" + kind,
+                               program.timeout);
     };
     if (role.pre_backup) scripts.before.push_back(command(*role.pre_backup, "pre-backup"));
     if (role.post_backup)

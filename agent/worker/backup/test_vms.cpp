@@ -141,8 +141,8 @@ class Verifier {
   void run_script(const Instance& instance, const RunScript& script) {
     const std::string kind(to_string(script.kind));
     require(instance.name, "the " + kind + " script of " + script.role.value,
-            {role_script(script, mounted_volumes(instance.volumes)),
-             reveal(script.input.environment), script.role.value + "-" + kind, script.timeout});
+            make_role_command(role_script(script, mounted_volumes(instance.volumes)), script.input,
+                              script.role.value + "-" + kind, script.timeout));
   }
 
   // Starts the role wherever its inputs have changed, and waits until it is healthy.
@@ -189,9 +189,9 @@ class Verifier {
 
   std::string run_check(const Instance& instance, const RoleCheck& one) {
     if (!one.from_host) {
-      return record_error(
-          sandbox_.run(instance.name, {check_script(one), reveal(one.input.environment),
-                                       one.role.value + "-check", one.timeout}));
+      return record_error(sandbox_.run(
+          instance.name,
+          make_role_command(check_script(one), one.input, one.role.value + "-check", one.timeout)));
     }
     (void)sandbox_.answers(instance.name);  // It throws if the VM has ended.
     return send_check(instance, *one.from_host, one.timeout);
@@ -227,8 +227,8 @@ class Verifier {
         control_.begin_step("running the check command in the test VM of " + vm->name.value);
         const RoleCheck script{*role, last.command, script_input(desired_, *vm, *role)};
         const GuestProgress end =
-            sandbox_.run(vm->name, {check_script(script), reveal(script.input.environment),
-                                    "final-check", final_check_limit});
+            sandbox_.run(vm->name, make_role_command(check_script(script), script.input,
+                                                     "final-check", final_check_limit));
         output_ = end.last_lines;  // It may show the data, and every reader sees the error.
         if (end.outcome.ok() && end.exit_code == 0) return;
         refuse(

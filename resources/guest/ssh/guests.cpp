@@ -200,7 +200,7 @@ GuestHandle SshGuests::start(const InstanceName& name, const std::string& uuid,
                              const GuestCommand& command) {
   if (const auto error = command_error(command)) refuse(*error);
   GuestHandle handle{0, random_hex(command_token_digits), command.log.empty(),
-                     command.separate_streams};
+                     command.separate_streams, command.secrets};
   const Until until = steady_clock::now() + start_timeout;
   with_connection(name, uuid, until, [&](Guest& guest) {
     handle.pid = guest.link->start(shell_of(guest.user), shell_input(command, handle.token), until);

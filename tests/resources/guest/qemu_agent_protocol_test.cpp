@@ -148,5 +148,12 @@ TEST(GuestAgent, secrets_are_not_in_process_arguments) {
   EXPECT_NE(request.find("hidden1"), std::string::npos);
 }
 
+TEST(ScriptOutput, LosesEachLineOfEachSecret) {
+  const std::string key(5000, 'k');
+  const GuestHandle handle{.token = "token", .secrets = {"abc", "hunter", "hunter2\r\n" + key}};
+  const ExecStatus status{true, 1, "token\nabc hunter2 hunter\nkey=" + key + "\n", ""};
+  EXPECT_EQ(progress_of(status, handle).last_lines, "abc *** ***\nkey=***");
+}
+
 }  // namespace
 }  // namespace cierzo::qemu_agent_protocol_test

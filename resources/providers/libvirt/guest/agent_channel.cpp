@@ -118,7 +118,7 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
       hypervisor_.throw_last_libvirt_error(domain.connection, "starting a command in the guest");
     const auto pid = read_exec(answer.get());
     if (!pid) refuse("the guest agent sent an invalid response");
-    handle = {*pid, token, command.log.empty(), command.separate_streams};
+    handle = {*pid, token, command.log.empty(), command.separate_streams, command.secrets};
   });
 }
 
