@@ -193,7 +193,7 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
   desired_.update(catalog);
   if (planning_) planning_->is_void = true;
   for (ControllerEntry& entry : controllers_)
-    call_controller(entry, [&](Controller& one) { one.catalog_changed(catalog); });
+    call_controller(entry, [&](Controller& controller) { controller.catalog_changed(catalog); });
   update_images_wanted();
   SharedState shared{shared_.addresses, api_tokens(catalog), notify_target_records(catalog),
                      value_or(catalog.entries, networks_key),
@@ -210,14 +210,7 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
 }
 
 void Leader::update_images_wanted() {
-  std::set<std::string> images;
-  for (const auto& [name, resource] : desired_.resources()) {
-    // A backup stores the images of surplus instances too.
-    for (const Instance* instance : resource.instances_and_surplus()) {
-      if (instance->image.starts_with('/') && instance->image.size() <= image_path_bytes_max)
-        images.insert(instance->image);
-    }
-  }
+  const std::set<std::string>& images = storage_->image_paths();
   images_wanted_.assign(images.begin(), images.end());
   for (const std::string& image : images) {
     images_awaited_.emplace(image, now() + image_report_timeout);

@@ -189,6 +189,11 @@ struct ClusterState {
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
   std::map<Requirement, Time> requirements_awaited;  // The same for templates.
+  // The resources whose images, disks and requirements do not fit into the hosts' reports.
+  std::set<ResourceName> unasked;
+  // By how many bytes the catalog may grow for the outputs of a resource that has many, and for
+  // those of a resource that has few.
+  std::int64_t room_for_large_outputs = INT64_MAX, room_for_small_outputs = INT64_MAX;
   // The hosts that Ceph does not answer while it answers another one, and since when.
   std::map<HostId, Time> cut_from_ceph;
   // Failover is suspended if a larger share of the hosts is away. From 0 to 1.

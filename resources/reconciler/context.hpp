@@ -65,6 +65,8 @@ class Context {
   const int lowest_priority;  // Among the desired resources.
   Reservations reservations;
   Plan plan;  // Steps write every member directly, except `actions`, `blocked` and `requeue_at`.
+  std::set<InstanceName> refused_outputs;  // The instances whose outputs are too large to store.
+  std::int64_t outputs_growth = 0;         // The bytes that Plan::new_outputs add to the catalog.
 
   [[nodiscard]] CapacityLedger& ledger() { return reservations.ledger(); }
   [[nodiscard]] const CapacityLedger& ledger() const { return reservations.ledger(); }

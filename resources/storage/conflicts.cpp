@@ -133,6 +133,8 @@ HostQuestions collect_host_queries(const std::vector<const DesiredResource*>& re
   for (const DesiredResource* desired : resources) {
     for (const Instance* instance : desired->instances_and_surplus()) {
       images.insert(instance->image);
+      if (instance->image.starts_with('/') && instance->image.size() <= image_path_bytes_max)
+        asked.images.insert(instance->image);
       asked.requirements.insert(instance->requirements.begin(), instance->requirements.end());
       for (const ExternalDisk& disk : instance->external_disks) {
         if (!is_network_source(disk.source)) asked.disks.insert(disk.source);
@@ -158,6 +160,7 @@ std::size_t question_bytes(const Requirement& requirement) {
 std::size_t question_bytes(const HostQuestions& questions) {
   std::size_t bytes = 0;
   for (const std::string& source : questions.sources) bytes += question_bytes(source);
+  for (const std::string& image : questions.images) bytes += 2 * question_bytes(image);
   for (const Requirement& requirement : questions.requirements)
     bytes += question_bytes(requirement);
   return bytes;

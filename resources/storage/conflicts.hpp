@@ -28,6 +28,8 @@ struct HostQuestions {
   // an external disk. That reveals an external disk that is a base image under another name.
   std::set<std::string> sources{};
   std::set<Requirement> requirements{};
+  std::set<std::string>
+      images{};  // The absolute paths of images. A request does not wait for them.
   [[nodiscard]] bool empty() const { return sources.empty() && requirements.empty(); }
 };
 [[nodiscard]] HostQuestions collect_host_queries(
@@ -36,7 +38,8 @@ struct HostQuestions {
 // Every request for a report and every report has the questions of all resources, so each resource
 // gets a share of them. These sizes estimate a question with its answer, in bytes.
 inline constexpr std::size_t question_bytes_max = 16 * 1024,
-                             resource_questions_bytes_max = 512 * 1024;
+                             resource_questions_bytes_max = 512 * 1024,
+                             cluster_questions_bytes_max = 2 * 1024 * 1024;
 [[nodiscard]] std::size_t question_bytes(const std::string& source);
 [[nodiscard]] std::size_t question_bytes(const Requirement& requirement);
 [[nodiscard]] std::size_t question_bytes(const HostQuestions& questions);

@@ -227,6 +227,7 @@ struct Admission {
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
     if (!forbidden.empty()) return;
+    check_room_for_questions();
     if (source && source->is_generated && made.errors.empty()) {
       check_new_images(made.resources[0]);
       check_new_memory(made.resources[0]);
@@ -246,6 +247,28 @@ struct Admission {
       if (!identity.resources.empty() && !questions.disks.empty())
         questions.sources.merge(list_files_read_by_vms(resource, allowed));
     }
+  }
+
+  // A request must not push another resource out of the hosts' reports. A limited token also leaves
+  // room for the requests of others.
+  void check_room_for_questions() {
+    std::vector<const DesiredResource*> before, after;
+    std::set<ResourceName> replaced;
+    for (const DesiredResource& changed : made.resources) {
+      after.push_back(&changed);
+      replaced.insert(changed.resource->name);
+    }
+    for (const auto& [name, stored] : desired.resources()) {
+      before.push_back(&stored);
+      if (!replaced.contains(name)) after.push_back(&stored);
+    }
+    const std::size_t limit =
+        cluster_questions_bytes_max / 8 * (identity.resources.empty() ? 7 : 4);
+    const std::size_t bytes = question_bytes(collect_host_queries(after));
+    if (bytes <= limit || bytes <= question_bytes(collect_host_queries(before))) return;
+    made.errors.emplace_back(
+        "the resources together would name more files, devices and networks than the hosts can "
+        "report on; delete unused resources, or use shorter paths");
   }
 
   // A manifest may come before its images, but a setting that names a missing one is a typing

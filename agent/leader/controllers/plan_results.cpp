@@ -102,10 +102,16 @@ class PlanResultsController final : public Controller {
       : desired_(desired), catalog_(catalog) {}
 
   void catalog_changed(const election::Catalog& catalog) override {
+    catalog_bytes_ = static_cast<std::int64_t>(catalog_bytes(catalog));
     stored_types_.clear();
     for (const CatalogEntry& entry : entries_under(catalog, type_key(""))) {
       stored_types_.insert(entry.name);
     }
+  }
+
+  void fill_cluster_state(ClusterState& cluster) const override {
+    cluster.room_for_large_outputs = std::int64_t{untrusted_catalog_bytes_max} - catalog_bytes_;
+    cluster.room_for_small_outputs = std::int64_t{small_outputs_catalog_bytes_max} - catalog_bytes_;
   }
 
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
@@ -196,6 +202,7 @@ class PlanResultsController final : public Controller {
   const Desired& desired_;
   CatalogWriter& catalog_;
   std::set<std::string> stored_types_;  // Digests.
+  std::int64_t catalog_bytes_ = 0;
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/storage/driver.hpp"
@@ -23,9 +24,8 @@ Duration timeout_of(const std::string& source) {
 }
 Duration timeout_of(const Requirement&) { return report_timeout; }
 
-// The questions of all resources, and those of the recent requests of each kind. Together they
-// take less than half of a message.
-constexpr std::size_t declared_bytes_max = 2 * 1024 * 1024;
+// The questions of the recent requests of each kind. With those of all resources, they take less
+// than half of a message.
 constexpr std::size_t probed_bytes_max = resource_questions_bytes_max;
 
 // Forgets the oldest questions, so that many requests cannot make the reports too large.
@@ -55,20 +55,25 @@ void update_questions(std::set<Question> wanted, std::map<Question, Time>& probe
 void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
   std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) resources.push_back(&resource);
-  for (const auto& [name, one] : desired_.quarantined()) {
-    if (!one.is_inert) resources.push_back(&one.desired);
+  for (const auto& [name, quarantined] : desired_.quarantined()) {
+    if (!quarantined.is_inert) resources.push_back(&quarantined.desired);
   }
+  unasked_.clear();
   declared_ = collect_host_queries(resources);
-  if (question_bytes(declared_) > declared_bytes_max) {
-    // The largest resources are left out. Their VMs keep running, but start on no host.
-    std::map<const DesiredResource*, std::size_t> sizes;
-    for (const DesiredResource* one : resources)
-      sizes[one] = question_bytes(collect_host_queries({one}));
-    std::ranges::stable_sort(resources, {}, [&](const DesiredResource* one) { return sizes[one]; });
-    std::size_t bytes = 0;
-    std::erase_if(resources, [&](const DesiredResource* one) {
-      return (bytes += sizes[one]) > declared_bytes_max;
-    });
+  if (question_bytes(declared_) > cluster_questions_bytes_max) {
+    // Admission prevents this, but later changes such as DHCP leases add questions. The largest
+    // resources are then left out. Their VMs keep running, but start on no host.
+    std::multimap<std::size_t, const DesiredResource*> by_size;
+    for (const DesiredResource* desired : std::exchange(resources, {}))
+      by_size.emplace(question_bytes(collect_host_queries({desired})), desired);
+    std::size_t total = 0;
+    for (const auto& [bytes, desired] : by_size) {
+      if ((total += bytes) <= cluster_questions_bytes_max) {
+        resources.push_back(desired);
+      } else {
+        unasked_.insert(desired->resource->name);
+      }
+    }
     declared_ = collect_host_queries(resources);
   }
   refresh_questions();
@@ -81,6 +86,7 @@ void StorageController::before_plan() {
 void StorageController::fill_cluster_state(ClusterState& cluster) const {
   cluster.storage_awaited = sources_;
   cluster.requirements_awaited = requirements_;
+  cluster.unasked = unasked_;
   cluster.cut_from_ceph = cut_from_ceph_;
 }
 

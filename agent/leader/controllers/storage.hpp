@@ -32,6 +32,8 @@ class StorageController final : public Controller {
   [[nodiscard]] ReportRequest make_request() const;
   // Returns whether the report answers exactly the current questions.
   [[nodiscard]] bool is_answered_by(const Report& report) const;
+  // Returns the absolute paths of the declared images.
+  [[nodiscard]] const std::set<std::string>& image_paths() const { return declared_.images; }
 
  private:
   void refresh_questions();
@@ -39,6 +41,7 @@ class StorageController final : public Controller {
   const Desired& desired_;
   const Executor& executor_;
   HostQuestions declared_;
+  std::set<ResourceName> unasked_;  // ClusterState::unasked
   // When a request first named each source and requirement.
   std::map<std::string, Time> probed_sources_;
   std::map<Requirement, Time> probed_requirements_;

@@ -3,6 +3,7 @@
 
 #include "agent/leader/controllers/storage.hpp"
 #include "agent/leader/planning/aside.hpp"
+#include "agent/proto/resource_bounds.hpp"
 #include "monitor/inventory/report_shares.hpp"
 #include "resources/guest/scripts.hpp"
 #include "tests/agent/leader/fixture.hpp"
@@ -162,6 +163,36 @@ TEST_F(LeaderTest, HostileGuestsCostOnlyTheirOwnFacts) {
   EXPECT_EQ(received.instances[0].roles.at({"app"}).configured_digest, "started");
   EXPECT_EQ(received.instances[1].presence, Presence::present);
   EXPECT_FALSE(received.instances[1].is_up());
+}
+
+TEST_F(LeaderTest, NamesTheResourceWhoseImagesDoNotFitIntoTheReports) {
+  Resource large = *leader_->desired().find({"shop"})->resource;
+  large.name = {"large"};
+  std::vector<Slot>& slots = large.roles[{"app"}].slots = {};
+  for (int i = 1; i <= 1400; ++i)
+    slots.push_back(
+        {fmt::format("10.1.{}.{}", i / 200, i % 200 + 1), fmt::format("/{:0250}", i), i});
+  catalog_.entries[resource_key(large.name)] = encode_record(large);
+  commit_writes();
+  all_report_nothing();
+  executor_.run_for(100ms);
+  EXPECT_EQ(starts().at(0).action.instance, app1);
+  const std::string reason = plan(leader_->cluster()).blocked.at(0).reason.text;
+  EXPECT_NE(reason.find("large is among the largest"), reason.npos) << reason;
+}
+
+TEST_F(LeaderTest, AResourceMustFitIntoItsCommandsAndIntoAReport) {
+  const DesiredResource& shop = *leader_->desired().find({"shop"});
+  const auto error_with = [&](std::size_t hosts, std::size_t attribute_bytes) {
+    auto resource = std::make_shared<Resource>(*shop.resource);
+    resource->pool.resize(hosts, std::string(30, 'h'));
+    resource->attributes["text"].resize(attribute_bytes, 'x');
+    return find_exceeded_bound(make_desired(resource, shop.type));
+  };
+  EXPECT_EQ(error_with(1000, 1'000'000), "");
+  EXPECT_EQ(error_with(5000, 0), "shop: VmSettings.pool: has more than 4096 elements");
+  EXPECT_NE(error_with(4000, 0).find("too many hosts"), std::string::npos);
+  EXPECT_NE(error_with(0, 3'000'000).find("attributes are too large"), std::string::npos);
 }
 
 TEST(StorageQuestions, OfManyPlansFitIntoAMessage) {

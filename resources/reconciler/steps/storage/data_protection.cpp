@@ -180,6 +180,13 @@ Decision reset_disk(Context& ctx, const Subject& s) {
 }
 
 Decision await_storage_reports(Context& ctx, const Subject& s) {
+  if (ctx.cluster.unasked.contains(s.instance.resource)) {
+    return ctx.block(s.name, ReasonCode::requirement_unmet,
+                     "the resources together name more files, devices and networks than the hosts "
+                     "can report on, and " +
+                         s.instance.resource.value +
+                         " is among the largest; delete or shrink one of those");
+  }
   const std::vector<Requirement>& requirements = s.instance.requirements;
   if (s.instance.external_disks.empty() && requirements.empty()) return Decision::pass();
   for (const HostView& host : ctx.cluster.hosts) {
