@@ -306,7 +306,7 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<delete_image, ImageDeletionAnswer>},
     {"GET", "/v1/host", "Show this host's name and directories.", Role::operating,
      ServedBy::any_host, Mutates::no, adapt<get_local_host, LocalHostView>},
-    {"POST", "/v1/host/reload-key", "Use the key in this host's key file, for its rotation.",
+    {"POST", "/v1/host/reload-key", "Use the key in this host's key file (control socket only).",
      Role::admin, ServedBy::any_host, Mutates::yes, adapt<reload_host_key, LocalHostView>},
     {"GET", "/v1/types", "List this host's resource types.", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<list_types, TypesView>, Scope::any},
@@ -507,7 +507,7 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<drain_host, DrainView>},
     {"POST", "/v1/hosts/shutdown", "Take the VMs off a host that is being powered off.",
      Role::operating, ServedBy::leader, Mutates::yes, adapt<shut_down_host, HostShutdownView>},
-    {"POST", "/v1/host/cancel-migrations", "Cancel this host's migrations, for its shutdown.",
+    {"POST", "/v1/host/cancel-migrations", "Cancel this host's migrations (control socket only).",
      Role::operating, ServedBy::any_host, Mutates::no, adapt<cancel_migrations, ApplyAnswer>,
      Scope::cluster, Query::none, Audit::always},
     {"POST", "/v1/cluster/shutdown", "Stop all resources until the cluster is back.",
@@ -572,8 +572,8 @@ inline constexpr Route route_table[] = {
      Query::none, Audit::always},
     {"GET", "/v1/audit", "List the audit log.", Role::admin, ServedBy::leader_or_local, Mutates::no,
      adapt<list_audit_entries, AuditView>},
-    {"POST", "/v1/cluster/recover", "Recover the cluster after quorum loss.", Role::admin,
-     ServedBy::any_host, Mutates::yes, adapt<recover_from_this_host, RecoverView>},
+    {"POST", "/v1/cluster/recover", "Recover the cluster after quorum loss (control socket only).",
+     Role::admin, ServedBy::any_host, Mutates::yes, adapt<recover_from_this_host, RecoverView>},
 };
 
 }  // namespace cierzo::api

@@ -34,10 +34,11 @@ std::vector<FieldError> find_token_errors(const ApiTokenRequest& request) {
     errors.push_back({"seconds", "the lifetime must be from 1 s to 100 years, or 0 for no limit"});
   if (role == Role::admin && !request.resources().empty())
     errors.push_back({"resources", "an admin can become root, so its token cannot be limited"});
-  if (static_cast<std::size_t>(request.resources_size()) > token_resources_max ||
-      !std::ranges::all_of(request.resources(), is_name)) {
+  if (static_cast<std::size_t>(request.resources_size()) > token_resources_max)
     errors.push_back({"resources", "must be at most 64 names"});
-  }
+  if (!std::ranges::all_of(request.resources(), is_name))
+    errors.push_back(
+        {"resources", "each must be the name of one resource; for several, repeat --resource"});
   return errors;
 }
 

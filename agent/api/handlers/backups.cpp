@@ -184,6 +184,9 @@ void submit_backup_job(const Call& call, const Leader& leader, const jobs::Job& 
   if (is_long(job.resource()) || is_long(job.only_instance()) || is_long(details.id()) ||
       details.ByteSizeLong() > backup_job_bytes_max)
     return call.answer(usage("a name, an ID or the list of confirmed backups is too long"));
+  if ((job.resource() + job.only_instance() + details.id()).find_first_of("\n\r") !=
+      std::string::npos)
+    return call.answer(usage("a name or an ID contains a line break"));
   submit_job(call, leader, job, [&](const JobRow& row) {
     *answer.mutable_job() = row;
     return to_json(answer);

@@ -8,9 +8,9 @@
 namespace cierzo::api {
 namespace {
 
-ApiResponse catalog_is_full() {
+ApiResponse catalog_is_full(std::size_t limit = requested_catalog_bytes_max) {
   return refused("the catalog would exceed its size limit of " +
-                     std::to_string(requested_catalog_bytes_max / (1024 * 1024)) + " MiB",
+                     std::to_string(limit / (1024 * 1024)) + " MiB",
                  {}, "delete unused resources for good: agentctl delete --purge NAME");
 }
 
@@ -79,6 +79,14 @@ Call with_planned_view(const Call& call, std::function<std::string()> make_json)
   return described;
 }
 
+bool refuse_revocable_client(const Call& call) {
+  const Identity& client = call.request.identity;
+  if (client.token.empty() && client.session.empty()) return false;
+  call.answer(failure(403, "only the control socket accepts this request",
+                      "run agentctl on " + call.host.config().name));
+  return true;
+}
+
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted) {
   write_changes(call, std::move(changes), to_json(accepted));
@@ -88,13 +96,16 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
                    std::string body) {
   if (changes.empty()) return call.answer({200, std::move(body)});
   const election::Catalog& catalog = call.cluster.committed();
+  const bool is_limited = !call.request.identity.resources.empty(),
+             deletes = call.request.method == "DELETE";
+  const std::size_t limit =
+      is_limited && !deletes ? untrusted_catalog_bytes_max : requested_catalog_bytes_max;
   const auto is_too_large = [&] {
     const std::ptrdiff_t growth = catalog_growth(catalog, changes);
-    return growth > 0 && call.cluster.catalog_bytes() + static_cast<std::size_t>(growth) >
-                             requested_catalog_bytes_max;
+    return growth > 0 && call.cluster.catalog_bytes() + static_cast<std::size_t>(growth) > limit;
   };
-  if (is_too_large()) drop_history(catalog, changes);
-  if (is_too_large() && call.request.method != "DELETE") return call.answer(catalog_is_full());
+  if (is_too_large() && !is_limited) drop_history(catalog, changes);
+  if (is_too_large() && (is_limited || !deletes)) return call.answer(catalog_is_full(limit));
   store_changes(call, std::move(changes), std::move(body));
 }
 

@@ -27,13 +27,18 @@ namespace cierzo::api {
 // from the present catalog, and neither waits for the plan that describes it nor fails with it.
 [[nodiscard]] Call with_planned_view(const Call& call, std::function<std::string()> make_json);
 
-// Writes the changes and then answers with `body`.
+// Answers with 403 and returns true if the client has a token or a login. It guards the changes
+// that a host makes without the leader, because a host that is cut off learns of no revocation.
+[[nodiscard]] bool refuse_revocable_client(const Call& call);
+
+// Writes the changes and then answers with `body`. They may take from the catalog's reserve, so
+// this is only for orders whose number and size are bounded.
 void store_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    std::string body);
 
 // The same for changes that may enlarge the catalog. If they would take from its reserve, the
-// history is dropped, and if that is not enough any call but a deletion is refused. Without changes
-// it answers at once.
+// history is dropped, and if that is not enough any call but a deletion is refused. A limited token
+// gets neither exception, and a lower limit. Without changes it answers at once.
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted);
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,

@@ -115,8 +115,8 @@ void record_decision(const Call& call, Leader& leader, const DiskRequest& reques
     }
   }
   if (request.dry_run()) return call.reply(accepted);
-  write_changes(with_disk_event(call, name.value, decision.text),
-                {store_disk_record(decision.record)}, accepted);
+  store_changes(with_disk_event(call, name.value, decision.text),
+                {store_disk_record(decision.record)}, to_json(accepted));
 }
 
 // A retained disk may have the only data of an instance that is scaled in.

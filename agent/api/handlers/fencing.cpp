@@ -114,11 +114,11 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   if (!record.vacated && leader->desired().maintenance().shutdowns.contains(host))
     return call.answer(refused("this host is shutting down, and may still have VMs", {}));
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
-  write_changes(call,
+  store_changes(call,
                 {{election::stopped_key(host), run},
                  {instances_at_stop_key(host), encode_record(record)},
                  {election::fencing_record_key(host), std::nullopt}},
-                accepted_answer());
+                to_json(accepted_answer()));
 }
 
 }  // namespace cierzo::api

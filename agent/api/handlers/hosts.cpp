@@ -177,7 +177,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   }
   if (host && host->state != cierzo::HostState::lost)
     record.instances = leader.possible_instances(id);
-  write_changes(call, {{maintenance_key(id), encode_record(record)}}, accepted);
+  store_changes(call, {{maintenance_key(id), encode_record(record)}}, to_json(accepted));
 }
 
 // Answers first, because this host cannot answer as the leader afterwards.

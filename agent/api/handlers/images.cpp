@@ -8,6 +8,7 @@
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/proto/image_rows.hpp"
+#include "manifests/ascii.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/cloud_images.hpp"
 #include "resources/storage/image_format.hpp"
@@ -131,6 +132,8 @@ void claim_image(const Call& call, Leader& leader, const ImageClaim& request) {
     return call.answer(usage("the name of an image " + error));
   if (request.origin().size() > digest_bytes_max || request.sha256().size() > digest_bytes_max)
     return call.answer(usage("a digest is too long"));
+  if (!std::ranges::all_of(request.sha256(), manifests::is_alnum))
+    return call.answer(usage("sha256 is not a checksum"));
   const ClusterState cluster = leader.cluster();
   const ImageClaim stored = stored_claim(call.cluster.committed(), image);
   // Whether the file with this checksum is the requested image.
@@ -183,7 +186,7 @@ void claim_image(const Call& call, Leader& leader, const ImageClaim& request) {
   view.set_change(ChangeKind::created);
   view.set_sha256(request.sha256());
   if (request.sha256().empty()) return call.reply(view);
-  store_changes(call, claim_changes(call.cluster.committed(), cluster, request), to_json(view));
+  write_changes(call, claim_changes(call.cluster.committed(), cluster, request), to_json(view));
 }
 
 }  // namespace cierzo::api

@@ -2,6 +2,7 @@
 #include <limits>
 
 #include "agent/api/access/login.hpp"
+#include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/type_list.hpp"
@@ -70,6 +71,7 @@ void get_local_host(const Call& call) {
 }
 
 void reload_host_key(const Call& call) {
+  if (refuse_revocable_client(call)) return;
   const std::string error = call.host.reload_key();
   error.empty() ? get_local_host(call)
                 : call.answer(refused(error, {}, "run: agentctl host rotate-key"));

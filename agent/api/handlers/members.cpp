@@ -147,6 +147,14 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
     return usage_of(leader, call.cluster.hosts(), host);
   });
   if (!judged.errors.empty()) {
+    // The usual advice is to bring the host back.
+    if (change.compromised() && !change.force() && judged.leaving != HostId{} &&
+        usage_of(leader, call.cluster.hosts(), judged.leaving).lost) {
+      judged.next =
+          "no token is revoked yet. If the host is gone from your networks, run: agentctl host "
+          "remove " +
+          change.name() + " --compromised --force";
+    }
     return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
                                judged.errors, judged.next));
   }

@@ -2,6 +2,7 @@
 // (rule 22: bootstrap and recovery)
 #include <algorithm>
 
+#include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/membership.hpp"
 #include "manifests/join.hpp"
@@ -53,6 +54,7 @@ void answer_when_leading(const Call& call, std::string text, Time give_up) {
 }  // namespace
 
 void recover_from_this_host(const Call& call, const RecoverRequest& request) {
+  if (refuse_revocable_client(call)) return;
   const election::Members members = call.cluster.members();
   RecoveryMembers judged = validate_recovery(request, members, call.host.config().name);
   const std::string failed = "recover on " + call.host.config().name + ": nothing was changed";

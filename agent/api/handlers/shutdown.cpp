@@ -74,6 +74,7 @@ void shut_down_host(const Call& call, Leader& leader, const HostShutdownRequest&
 }
 
 void cancel_migrations(const Call& call) {
+  if (refuse_revocable_client(call)) return;
   call.host.cancel_migrations();
   call.reply(accepted_answer());
 }

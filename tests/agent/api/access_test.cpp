@@ -261,6 +261,8 @@ TEST_F(AccessTest, AScopedTokenChangesNoClosedAttribute) {
          const VmSettings unlimited;
          set_override(app_of(r).overrides, *find_built_in("disk_iops"), &unlimited);
        }},
+      {"priority", [](Resource& r) { r.priority = 1000; }},
+      {"on_isolation", [](Resource& r) { r.on_isolation = OnIsolation::ignore; }},
       {"starting_mac_address", [=](Resource& r) { r.first_mac = router; }},
       {"MAC address", [=](Resource& r) { app_of(r).slots[0].mac = router; }},
       {"MAC address",
@@ -297,11 +299,40 @@ TEST_F(AccessTest, NobodyStoresWhatTheHostsCannotBeAskedAbout) {
   EXPECT_EQ(apply_as(root_, with_image("/" + std::string(254, 'x'))), 200);
 }
 
+TEST_F(AccessTest, AScopedTokenLeavesRoomInTheCatalogAndErasesNoHistory) {
+  const auto with_cpus = [](int count) {
+    return edited(plain("shop", "10.0.0.11"), [=](Resource& r) { r.vcpus = count; });
+  };
+  for (int count = 1; count <= 3; ++count) ASSERT_EQ(apply_as(root_, with_cpus(count)), 200);
+  const api::Identity token = token_for_shop();
+  catalog_bytes_ = untrusted_catalog_bytes_max;
+  EXPECT_EQ(apply_as(token, with_cpus(4)), 409);
+  EXPECT_EQ(apply_as(ana_, with_cpus(4)), 200);
+  EXPECT_EQ(ask_as(token, "DELETE", "/v1/manifests/shop", "").status, 200);
+}
+
+TEST_F(AccessTest, NoRequestPushesAResourceOutOfTheReports) {
+  const auto apply_large = [&](int number) {
+    std::string disks;
+    for (int i = 0; i < 20; ++i) {
+      disks += "<disk><source file='/" + std::to_string(100 * number + i) + std::string(4000, 'x') +
+               "'/><readonly/></disk>";
+    }
+    const std::string name = std::to_string(number);
+    return ask_as(root_, "POST", "/v1/apply",
+                  test::json(edited(plain("r" + name, "10.0.0." + name), with_devices(disks))));
+  };
+  for (int number = 1; number <= 7; ++number) ASSERT_EQ(apply_large(number).status, 200);
+  const auto answer = apply_large(8);
+  EXPECT_NE(answer.body.find("than the hosts can report on"), std::string::npos) << answer.body;
+  EXPECT_EQ(apply_large(7).status, 200);
+}
+
 TEST_F(AccessTest, AScopedTokenKeepsWhatAnOperatorHasStored) {
   Declarations request = edited(plain("shop", "10.0.0.11"), with_allowed("any"));
   app_of(request.resources[0]).rules.anti_affinity = {"bank"};
   ASSERT_EQ(apply_as(ana_, request), 200);
-  request.resources[0].priority = 1;
+  request.resources[0].vcpus = 2;
   EXPECT_EQ(apply_as(token_for_shop(), request), 200);
 }
 
@@ -311,7 +342,7 @@ TEST_F(AccessTest, AScopedTokenKeepsASharedDiskButAddsNone) {
   const auto request = edited(plain("shop", "10.0.0.11"), with_shared_disk("/srv/base.qcow2"));
   EXPECT_EQ(apply_as(token, request), 403);
   ASSERT_EQ(apply_as(ana_, request), 200);
-  EXPECT_EQ(apply_as(token, edited(request, [](Resource& r) { r.priority = 1; })), 200);
+  EXPECT_EQ(apply_as(token, edited(request, [](Resource& r) { r.vcpus = 2; })), 200);
 }
 
 TEST_F(AccessTest, ARenameThatSeemsToExceedTheAddressLimitIsValidated) {

@@ -1,7 +1,9 @@
 """The users and the observations that the security tests share."""
 
 import contextlib
+import http.client
 import json
+import ssl
 import subprocess
 
 from .cluster import CommandFailed
@@ -26,6 +28,15 @@ def agentctl_as(cluster, role, *arguments, host=None):
     if done.returncode != 0:
         raise CommandFailed(arguments, done)
     return done.stdout
+
+
+def ask(host, token, target="/v1/version", body=None, method="POST"):
+    """Returns the status and the body of one HTTPS request."""
+    connection = http.client.HTTPSConnection(host.address, 7480, timeout=60, context=ssl._create_unverified_context())
+    connection.request("GET" if body is None else method, target, None if body is None else json.dumps(body),
+                       {"Authorization": f"Bearer {token}"} if token else {})
+    response = connection.getresponse()
+    return response.status, json.loads(response.read())
 
 
 def in_guest(cluster, instance, script, seconds=60):

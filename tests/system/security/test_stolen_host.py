@@ -1,23 +1,11 @@
 """`host remove --compromised` on a cluster from `cluster init`."""
 
-import http.client
-import json
-import ssl
-
 import pytest
 
 from harness import backups, samples
 from harness.cluster import CommandFailed
 from harness.joined import JoinedCluster
-
-
-def ask(host, token, target="/v1/version", body=None):
-    """Returns the status and the body of one request."""
-    connection = http.client.HTTPSConnection(host.address, 7480, timeout=20, context=ssl._create_unverified_context())
-    connection.request("POST" if body else "GET", target, body and json.dumps(body),
-                       {"Authorization": f"Bearer {token}"} if token else {})
-    response = connection.getresponse()
-    return response.status, json.loads(response.read())
+from harness.security import ask
 
 
 def log_in(cluster, host):
@@ -36,6 +24,12 @@ def test_the_removal_of_a_stolen_host_ends_all_access():
         tokens = [cluster.agentctl(first, "token", "create", name, "--role", "admin").strip() for name in ("a", "b")]
         invitation = cluster.agentctl(first, "host", "invite").strip()
         logins = [(host, log_in(cluster, host)) for host in (first, second)]
+        for target in "/v1/cluster/recover", "/v1/host/reload-key", "/v1/host/cancel-migrations":
+            for credential in tokens[0], logins[0][1]:  # A host that is cut off would not know of their revocation.
+                status, answer = ask(first, credential, target, {})
+                assert status == 403 and "control socket" in answer["error"], answer
+        samples.apply(cluster, first, "generic: {lone: {ensure: running, vm_mem: 128 MiB, vm: {"
+                      "ip: 10.77.9.9, image: mini.qcow2, stateful: true, disk: local, pool: [node3]}}}")
         stolen.power_cut()
         cluster.wait_until(lambda: cluster.status(first)["hosts"][2]["state"] == "lost", 60, "the host is lost")
         assert "not confirmed by node3" in cluster.agentctl(first, "token", "revoke", "b")
@@ -43,7 +37,8 @@ def test_the_removal_of_a_stolen_host_ends_all_access():
         credentials = logins + [(host, tokens[0]) for host in (first, second)]
         assert [ask(*one)[0] for one in credentials] == [200] * 4
 
-        output = cluster.agentctl(first, "host", "remove", "node3", "--compromised")
+        refusal = samples.expect_failure(cluster, first, "host", "remove", "node3", "--compromised").errors
+        output = cluster.agentctl(first, *refusal.rpartition("run: agentctl")[2].split())
         assert [ask(*one)[0] for one in credentials] == [401] * 4
         assert "repository nas" in output and "database_password of shop" in output, output
         assert "hunter2" not in output and "not confirmed" not in output
