@@ -66,6 +66,8 @@ void EventLog::push(Event event, bool note) {
     event.message.resize(event_bytes_max);
     event.message += "...";
   }
+  // A quoted name must not look like a further event.
+  for (std::string* text : {&event.subject, &event.message}) std::ranges::replace(*text, '\n', ' ');
   if (!note) numbers_[event.process].insert(event.number);
   rows_.push_back({next_++, std::move(event), note});
   if (rows_.size() > events_kept_max) {

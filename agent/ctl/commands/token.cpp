@@ -32,8 +32,8 @@ int run_token_create(Context& context, const TokenOptions& options) {
 int run_token_list(Context& context) {
   const auto view = api_get<api::ApiTokensView>(context, "/v1/tokens");
   if (!view.pending_hosts().empty())
-    context.err << "warning: not confirmed by " << manifests::join(view.pending_hosts(), ", ")
-                << "\n";
+    context.err << "warning: revoked tokens may still work, because this list is not confirmed by "
+                << manifests::join(view.pending_hosts(), ", ") << "\n";
   std::vector<Row> rows;
   for (const api::ApiTokenRow& token : view.tokens()) {
     rows.push_back({{token.name()},
