@@ -57,16 +57,17 @@ std::vector<std::string> evict_largest(const election::Catalog& catalog,
   const auto weight = [&](const std::vector<StoredRevision>& revisions) {
     std::set<std::string> types;
     std::size_t bytes = 0;
-    for (const StoredRevision& one : revisions)
-      bytes += one.bytes + (types.insert(one.type).second ? type_bytes(one.type) : 0);
+    for (const StoredRevision& revision : revisions)
+      bytes +=
+          revision.bytes + (types.insert(revision.type).second ? type_bytes(revision.type) : 0);
     return bytes;
   };
   std::size_t total = 0;
   std::set<std::pair<std::size_t, ResourceName>> by_weight;
   for (const auto& [name, revisions] : kept) {
     by_weight.emplace(weight(revisions), name);
-    for (const StoredRevision& one : revisions)
-      total += one.bytes + (type_uses[one.type]++ == 0 ? type_bytes(one.type) : 0);
+    for (const StoredRevision& revision : revisions)
+      total += revision.bytes + (type_uses[revision.type]++ == 0 ? type_bytes(revision.type) : 0);
   }
   std::vector<std::string> keys;
   while (total > history_bytes_max) {

@@ -304,13 +304,13 @@ void probe_rest_server(Context& context, api::RepositoryRow& repository) {
 int run_repo_list(Context& context) {
   auto view = api_get<api::RepositoriesView>(context, "/v1/backups/repositories");
   std::vector<Row> rows;
-  for (api::RepositoryRow& one : *view.mutable_repositories()) {
-    if (is_rest_url(one.url())) probe_rest_server(context, one);
-    rows.push_back({{one.name()},
-                    {one.url()},
-                    {one.hosts_can_delete()},
-                    {one.rate() > 0 ? size_text(one.rate()) + "/s" : "-"},
-                    {or_dash(join(one.resources(), ","))}});
+  for (api::RepositoryRow& repository : *view.mutable_repositories()) {
+    if (is_rest_url(repository.url())) probe_rest_server(context, repository);
+    rows.push_back({{repository.name()},
+                    {repository.url()},
+                    {repository.hosts_can_delete()},
+                    {repository.rate() > 0 ? size_text(repository.rate()) + "/s" : "-"},
+                    {or_dash(join(repository.resources(), ","))}});
   }
   return print_answer(
       context, view,

@@ -49,7 +49,7 @@ TEST(AttributeKinds, OnlyTheHeadHasTheVolumeOfHome) {
 }
 
 TEST(AttributeKinds, SurviveAnExport) {
-  const Type& type = test::built_in("slurm");
+  const Type type = test::built_in("slurm");
   const Resource resource =
       read_slurm("home: 2G, users: {bob: {uid: 1500}, alice: /alice.pub}").resource.value();
   const auto again = read_resource(export_declaration(resource, type), type, {}).resource.value();
