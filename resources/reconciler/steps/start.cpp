@@ -110,6 +110,14 @@ std::optional<HostId> find_home_to_reserve(Context& ctx, const Subject& s) {
   return can_return_to(*ctx.ledger().of(*home), s.instance) ? home : std::nullopt;
 }
 
+// True when the instance's disk was a replica until the loss of a host that is still away.
+bool has_failed_over_to_replica(const Context& ctx, const Subject& s) {
+  return std::ranges::any_of(ctx.disk_record(s).replication.former, [&](const FormerCopy& copy) {
+    const HostView* host = ctx.index.host(copy.host);
+    return copy.is_disk && host != nullptr && host->state == HostState::lost;
+  });
+}
+
 InstancesPerHost instances_per_host(Context& ctx, std::size_t resource) {
   return [&ctx, resource](const RoleName& role) -> const std::map<HostId, int>& {
     return ctx.reservations.siblings(resource, role);
@@ -435,13 +443,16 @@ void reserve_restart_capacity(Context& ctx, std::optional<int> priority) {
   if (returning.empty()) return;
   for (const std::size_t resource : resource_indexes_by_priority(ctx.cluster.desired)) {
     const DesiredResource& desired = ctx.cluster.desired[resource];
-    if (priority && desired.resource->priority != *priority) continue;
+    if (priority && desired.resource->priority > *priority) continue;
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
       if (!returning.contains(instance.name.value) || ctx.cluster.stopped.contains(instance.name))
         continue;
-      const auto home = find_home_to_reserve(ctx, ctx.subject(resource, which));
+      const Subject s = ctx.subject(resource, which);
+      if (priority && desired.resource->priority < *priority && !has_failed_over_to_replica(ctx, s))
+        continue;
+      const auto home = find_home_to_reserve(ctx, s);
       if (home) ctx.reservations.reserve_for_restart(*home, instance);
     }
   }

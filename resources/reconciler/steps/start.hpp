@@ -20,7 +20,8 @@ Decision start_vm(Context& ctx, ImageDistribution& images, const Subject& s);
 
 // Reserves capacity for every instance that is to restart on its present host, for this priority or
 // for all. Otherwise a new instance could take that capacity in the moment between a VM's stop and
-// its start.
+// its start. An instance that has failed over from a lost host to its replica can start nowhere
+// else, so it keeps its capacity against higher priorities too, as it did before the promotion.
 void reserve_restart_capacity(Context& ctx, std::optional<int> priority);
 
 // Protects the capacity that waiting instances have claimed from the lower priorities that follow.
