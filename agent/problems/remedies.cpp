@@ -43,7 +43,12 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::disk_unavailable:
       // The host of a released VM must be confirmed lost first, which its own problem offers.
       if (instance.state() == api::InstanceState::unknown) return {};
-      if (instance.has_replication()) return {{"promote_disk", {name}}, {"abandon_disk", {name}}};
+      if (instance.has_replication()) {
+        // The planner withholds that advice while a current replica is within reach.
+        if (instance.reason().find("disk abandon") == std::string::npos)
+          return {{"promote_disk", {name}}};
+        return {{"promote_disk", {name}}, {"abandon_disk", {name}}};
+      }
       [[fallthrough]];
     case ReasonCode::storage_mismatch:
       return {{"abandon_disk", {name}}};

@@ -264,7 +264,12 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
     return ctx.block(s.name, ReasonCode::no_eligible_host,
                      why + ", and its replica is on " + replica->host->name + ", which " + lacks);
   }
-  if (ctx.cluster.maintenance) return Decision::pass();
+  if (ctx.cluster.maintenance) {
+    if (s.vm || s.ensure != Ensure::running) return Decision::pass();
+    return ctx.block(s.name, ReasonCode::maintenance,
+                     why + ". Its replica on " + replica->host->name + " has its data, but " +
+                         cluster_maintenance_text);
+  }
   if (!find_ready_standby(ctx, s, replica->host->id)) {
     if (const Decision decision = delay_failover(ctx, s)) return decision;
   }

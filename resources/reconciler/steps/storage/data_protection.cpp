@@ -30,12 +30,24 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
          s.name.value + " --force";
 }
 
+// True when a host that is not lost has reported a replica with every acknowledged write.
+bool has_current_replica_in_reach(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.disk_record(s);
+  const auto is_in_reach = [&](const RecordedReplica& copy) {
+    const HostedReplica* hosted = copy.in_sync ? find_replica(ctx.index, s.name, copy) : nullptr;
+    return hosted != nullptr && hosted->host->state != HostState::lost;
+  };
+  return std::ranges::any_of(record.replication.replicas, is_in_reach) ||
+         find_replica_with_all_writes(ctx.cluster, ctx.index, record) != nullptr;
+}
+
 // Describes the ways to go on without the disk on that host. The one that loses least is first.
 std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId host) {
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const std::string abandon = abandon_command(s.name), replica = replica_advice(ctx, s);
   if (record.state == ReplicationState::in_sync)
-    return ", or give up the data: " + abandon + replica;
+    return has_current_replica_in_reach(ctx, s) ? replica
+                                                : ", or give up the data: " + abandon + replica;
   const Observed* older = s.copies.disks.empty() ? nullptr : s.copies.disks.front();
   const FormerCopy* copy = older ? find_by(record.former, &FormerCopy::host, older->host) : nullptr;
   if (copy && copy->is_disk && copy->host != host) {
@@ -101,10 +113,12 @@ Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk)
                                  : ". It also starts as soon as " +
                                        ctx.index.host_name(record.replication.replica) +
                                        " can run it on its replica";
+  const std::string last_resort = has_current_replica_in_reach(ctx, s)
+                                      ? ""
+                                      : ", or give up its data: " + abandon_command(s.name);
   return ctx.block(s.name, ReasonCode::disk_unavailable,
                    "its disk on " + ctx.index.host_name(disk.host) +
-                       " is not used: " + disk.start.error +
-                       ". Repair it, or give up its data: " + abandon_command(s.name) + advice);
+                       " is not used: " + disk.start.error + ". Repair it" + last_resort + advice);
 }
 
 Decision restore_disk(Context& ctx, const Subject& s) {
