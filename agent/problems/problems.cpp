@@ -266,6 +266,20 @@ void add_differing_disks(const api::StatusView& view, std::vector<Problem>& foun
   }
 }
 
+void add_overdue_maintenance(const api::StatusView& view, std::vector<Problem>& found) {
+  for (const std::string& host : view.overdue_maintenance()) {
+    found.push_back(
+        titled(host.empty() ? "maintenance" : "maintenance/" + host,
+               (host.empty() ? "the cluster" : host) + " has been in maintenance for over an hour",
+               "its VMs are neither repaired nor failed over"));
+    found.back().hint = "to end it, run: agentctl maintenance off" + appended(" ", host) +
+                        "; to give it an end, run: agentctl maintenance on " +
+                        (host.empty() ? "--cluster" : host) + " --for 2h";
+    // The console's banner has that button for the cluster.
+    if (!host.empty()) found.back().remedies = {{"end_maintenance", {host}}};
+  }
+}
+
 void add_quarantine(const api::ResourceRow& resource, std::vector<Problem>& found) {
   if (resource.quarantine().empty()) return;
   found.push_back(titled("quarantine/" + resource.name(), resource.name() + " is quarantined",
@@ -425,6 +439,7 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
 std::vector<Problem> find_problems(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
+  add_overdue_maintenance(view, found);
   if (!view.clock_problem().empty()) {
     found.push_back({view.clock_problem(),
                      "synchronize the clocks with NTP; see: timedatectl",

@@ -102,6 +102,7 @@ struct ClusterShutdownRecord {
 struct MaintenanceRecord {
   std::vector<InstanceName> instances;  // The host's instances when maintenance began.
   Duration left{};                      // Counted from the write. Zero means no end.
+  std::int64_t began_at = 0;            // In seconds since 1970.
   bool operator==(const MaintenanceRecord&) const = default;
 };
 

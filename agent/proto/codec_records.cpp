@@ -87,6 +87,7 @@ void describe(Table<Move>& table) {
 void describe(Table<MaintenanceRecord>& table) {
   table.add("instances", &MaintenanceRecord::instances, long_list);
   table.add("left", &MaintenanceRecord::left, not_negative);
+  table.add("began_at", &MaintenanceRecord::began_at, not_negative);
 }
 
 void describe(Table<DegradedRecord>& table) {

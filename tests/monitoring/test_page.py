@@ -28,6 +28,10 @@ def test_the_page_shows_the_loss_of_the_leader(running):
         page.shows("#headline", "Cluster healthy")
         page.shows("#facts", leader.name, "is the leader")
         page.screenshot("healthy")
+        for subject, headline in ("--cluster", "Cluster in maintenance"), (leader.name, "1 host in maintenance"):
+            running.agentctl(leader, "maintenance", "on", subject)
+            page.shows("#headline", headline)
+            running.agentctl(leader, "maintenance", "off", subject)
         leader.power_cut()
         try:
             page.shows("#wrong", f"{leader.name} is lost")

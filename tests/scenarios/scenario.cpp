@@ -737,6 +737,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     api::DrainRequest body;
     body.set_host(command.words.at(1));
     body.set_undo(subcommand == "undrain");
+    body.set_force(command.option("force") == "yes");
     body.set_for_reboot(command.option("for-reboot") == "yes");
     body.set_keep_disks(command.option("keep-disks") == "yes");
     body.set_dry_run(command.option("dry-run") == "yes");

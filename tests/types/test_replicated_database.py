@@ -101,7 +101,7 @@ def replica(cluster, database, client):
 def begin_resync(cluster, database, client, replica):
     """Kills a replica's server, waits until the next sync has made progress, and returns its host."""
     # A resync sends only the changes, so it is held back until there are enough of them.
-    cluster.agentctl(cluster.leader(), "maintenance", "on")
+    cluster.agentctl(cluster.leader(), "maintenance", "on", "--cluster")
     os.kill(replica.server, signal.SIGKILL)
     client.wait_for_writes()
     database.write_ballast(BALLAST_MIB)

@@ -11,7 +11,10 @@ namespace cierzo::api {
 
 FailoverFacts failover_facts(const Call& call) {
   FailoverFacts facts{call.cluster.members(), call.cluster.hosts()};
+  const Leader* leader = call.cluster.active_leader();
   for (const HostFacts& host : facts.hosts) {
+    const bool is_stopping = leader && leader->desired().maintenance().shutdowns.contains(host.id);
+    facts.absences[host.id] = describe_absence(host.name, host.state, is_stopping);
     if (find_fence_device(call.host.config(), facts.members, host.id))
       facts.with_fence_agent.insert(host.id);
   }

@@ -5,6 +5,7 @@
 
 #include "agent/api/child.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -104,12 +105,27 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   }
   there->set_drain(order);
   const bool is_same = order == before && !ends_shutdown && changes.empty();
+  const FailoverFacts facts = failover_facts(call);
+  const std::string quorum_loss =
+      request.undo() || hosts.size() == 1 ? "" : facts.quorum_loss_without({host->id});
+  unknown.set_quorum_loss(quorum_loss);
+  // A cluster with too few voters can never spare this host, so only a reboot is refused there.
+  const bool is_always_needed = !predict_quorum_loss(facts.members, {}, {host->id}).empty();
+  const bool needs_force =
+      !quorum_loss.empty() && !request.force() && (request.for_reboot() || !is_always_needed);
+  if (needs_force && !request.dry_run()) {
+    return call.answer(refused(quorum_loss, {},
+                               "without quorum, the other hosts pause their VMs. To drain " +
+                                   host->name + " anyway, add --force"));
+  }
   std::optional<std::string> mark;
   if (!request.undo()) mark = encode_drain(order);
-  auto make_view = [then = std::move(cluster), id = host->id,
+  auto make_view = [then = std::move(cluster), id = host->id, quorum_loss, needs_force,
                     not_drained = request.dry_run() && before.vms == HostDrain::no] {
     DrainView view = drain_view(then, cierzo::plan(then), id);
     view.set_not_drained(not_drained);
+    view.set_quorum_loss(quorum_loss);
+    view.set_needs_force(needs_force);
     return to_json(view);
   };
   // A user's drain takes over that of an upgrade, which then no longer undrains the host.
@@ -169,6 +185,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   }
   MaintenanceRecord record;
   record.left = std::chrono::seconds(to_integer(request.seconds()));
+  record.began_at = known != under.end() ? known->second.began_at : leader.wall_seconds();
   // A host that is lost by now keeps the instances that it had when its maintenance began.
   if (known != under.end()) record.instances = known->second.instances;
   if (host && host->state == cierzo::HostState::online && leader.report_of(id) == nullptr) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/proto/codec.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
@@ -22,9 +23,11 @@ Duration shutdown_timeout_of(const ClusterState& cluster, const InstanceName& na
 }
 
 HostShutdownView shutdown_view(const ClusterState& cluster, const Plan& planned,
-                               const HostFacts& host, bool is_stored) {
+                               const HostFacts& host, bool is_stored,
+                               const std::string& quorum_loss) {
   HostShutdownView view;
   view.set_host(host.name);
+  view.set_quorum_loss(quorum_loss);
   Duration longest{};
   for (const InstanceName& name : reconciler::instances_delaying_shutdown(cluster, host.id)) {
     EvacuationRow& row = *view.add_instances();
@@ -64,10 +67,14 @@ void shut_down_host(const Call& call, Leader& leader, const HostShutdownRequest&
   const bool is_stored = known != records.end() && known->second.boot == wanted.boot &&
                          (wanted.migrate_for > Duration::zero() || wanted == known->second);
   ClusterState cluster = leader.cluster();
-  const std::string plain = to_json(shutdown_view(cluster, {}, *host, is_stored));
+  // After a shutdown of the cluster or of its only host, the end of the quorum is intended.
+  const std::string quorum_loss = cluster.shutting_down || hosts.size() == 1
+                                      ? ""
+                                      : failover_facts(call).quorum_loss_without({host->id});
+  const std::string plain = to_json(shutdown_view(cluster, {}, *host, is_stored, quorum_loss));
   const Call described =
-      with_planned_view(call, [now = std::move(cluster), facts = *host, is_stored] {
-        return to_json(shutdown_view(now, cierzo::plan(now), facts, is_stored));
+      with_planned_view(call, [now = std::move(cluster), facts = *host, is_stored, quorum_loss] {
+        return to_json(shutdown_view(now, cierzo::plan(now), facts, is_stored, quorum_loss));
       });
   if (is_stored) return described.answer({200, plain});
   store_changes(described, {{shutdown_key(host->id), encode_record(wanted)}}, plain);

@@ -39,6 +39,11 @@ StatusView status_without_resources(const Call& call, Leader* leader) {
     if (leader->desired().maintenance().maintenance.contains(HostId{})) {
       view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
     }
+    for (const auto& [host, record] : leader->desired().maintenance().maintenance) {
+      const std::chrono::seconds age(leader->wall_seconds() - record.began_at);
+      if (record.left == Duration::zero() && age >= std::chrono::hours(1))
+        view.add_overdue_maintenance(host == HostId{} ? "" : leader->host_name(host));
+    }
     for (const auto& [name, delivery] : leader->deliveries()) {
       if (delivery.failures == 0) continue;
       NotifyFailureRow& row = *view.add_failing_notify_targets();

@@ -28,13 +28,6 @@ bool would_stay_down(const api::LossRow& row) {
   return row.effect() == api::LossEffect::no_host || row.effect() == api::LossEffect::unavailable;
 }
 
-bool keeps_quorum_without(const FailoverFacts& facts, const std::set<HostId>& lost) {
-  return facts.members.has_quorum([&](HostId id) {
-    const HostFacts* host = find_by(facts.hosts, &HostFacts::id, id);
-    return host && host->state == HostState::online && !lost.contains(id);
-  });
-}
-
 // Adds what would keep the leader from failing over at all. Leaves `cluster` as it was.
 void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
                             const std::set<HostId>& lost, api::LossView& view) {
@@ -50,7 +43,7 @@ void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
   for (const auto& [host, state] : real) host->state = state;
   if (facts.in_network_maintenance)
     view.add_warnings("nothing would fail over until the network maintenance ends");
-  if (!keeps_quorum_without(facts, lost)) {
+  if (!facts.quorum_loss_without(lost).empty()) {
     view.add_warnings(
         std::string(quorum_loss_text) +
         ". The remaining hosts would "
@@ -62,6 +55,8 @@ void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
         "confirm-lost " +
         manifests::join(view.hosts(), " "));
   }
+  if (cluster.maintenance)
+    view.add_warnings("nothing would fail over until the maintenance of the cluster ends");
 }
 
 api::LossView judge_loss(const FailoverFacts& facts, ClusterState& cluster,
@@ -206,7 +201,7 @@ std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& f
   }
   // Without quorum the VMs pause, even if the lost host has none of them.
   for (const HostFacts& host : facts.hosts) {
-    if (keeps_quorum_without(facts, {host.id})) continue;
+    if (facts.quorum_loss_without({host.id}).empty()) continue;
     for (const auto& entry : worst)
       consider(entry.first, host.id,
                {RecoveryTimeline::State::never, "the cluster would lose quorum"});

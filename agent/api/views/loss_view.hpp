@@ -5,6 +5,7 @@
 #include <set>
 #include <vector>
 
+#include "agent/cluster/quorum_forecast.hpp"
 #include "agent/proto/api.pb.h"
 #include "election/membership/members.hpp"
 #include "resources/model/cluster_state.hpp"
@@ -17,6 +18,12 @@ struct FailoverFacts {
   std::vector<HostFacts> hosts;  // Including the witnesses.
   std::set<HostId> with_fence_agent{};
   bool in_network_maintenance = false;
+  Absences absences{};
+
+  // See predict_quorum_loss().
+  [[nodiscard]] std::string quorum_loss_without(const std::set<HostId>& leaving) const {
+    return predict_quorum_loss(members, absences, leaving);
+  }
 };
 
 [[nodiscard]] api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,

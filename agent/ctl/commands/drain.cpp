@@ -13,7 +13,7 @@ namespace {
 
 struct DrainOptions : WaitOptions {
   std::string host;
-  bool for_reboot = false, keep_disks = false, dry_run = false, yes = false;
+  bool for_reboot = false, keep_disks = false, dry_run = false, yes = false, force = false;
   std::optional<std::vector<std::string>> restarts;  // The confirmed ones. None allows all.
 };
 
@@ -22,7 +22,8 @@ constexpr Duration stuck_timeout = std::chrono::seconds(5);
 constexpr Duration sync_report_interval = std::chrono::seconds(10);
 
 std::string drain_words(const DrainOptions& options) {
-  return "host drain " + quote_argument(options.host) + (options.for_reboot ? " --for-reboot" : "");
+  return "host drain " + quote_argument(options.host) +
+         (options.for_reboot ? " --for-reboot" : "") + (options.force ? " --force" : "");
 }
 
 std::string body_of(const DrainOptions& options, bool dry_run) {
@@ -30,6 +31,7 @@ std::string body_of(const DrainOptions& options, bool dry_run) {
   request.set_host(options.host);
   request.set_keep_disks(options.keep_disks);
   request.set_for_reboot(options.for_reboot);
+  request.set_force(options.force);
   request.set_dry_run(dry_run);
   request.set_limit_restarts(options.restarts.has_value());
   if (options.restarts) api::append(*request.mutable_restarts(), *options.restarts);
@@ -65,6 +67,16 @@ Refusal needs_yes(const Context& context, const DrainOptions& options, const api
           "to confirm, run: " + command + " --yes; to leave these VMs in place, run: " + command +
               " --keep-disks",
           std::move(details)};
+}
+
+void require_quorum_without_host(const Context& context, const DrainOptions& options,
+                                 const api::DrainView& view) {
+  if (!view.needs_force()) return;
+  throw Refusal{
+      exit_failed, view.quorum_loss(),
+      "keep " + view.host() + " on, or the other hosts pause their VMs. To drain it anyway, run: " +
+          command_hint(context, drain_words(options) + (options.keep_disks ? " --keep-disks" : "") +
+                                    " --force")};
 }
 
 // Prints the changes since the last poll. `known` holds the last state of each instance.
@@ -138,6 +150,8 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     if (std::ranges::any_of(rows, is_in_progress)) {
       moved = waiting.elapsed();
     } else if (std::ranges::none_of(rows, is_blocked)) {
+      // Another voter may have failed meanwhile, and a script is about to reboot this one.
+      if (options.for_reboot) require_quorum_without_host(context, options, view);
       return print_answer(context, view, show_drain);
     }
     if (waiting.elapsed() - moved >= stuck_timeout) {
@@ -177,6 +191,8 @@ std::vector<std::string> announce_restarts(Context& context, const api::DrainVie
 int run_drain(Context& context, const DrainOptions& given) {
   DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
+  if (!options.dry_run) require_quorum_without_host(context, options, preview);
+  if (!preview.quorum_loss().empty()) context.err << "warning: " << preview.quorum_loss() << "\n";
   print_warnings(context, preview.snapshots_weakened());
   print_warnings(context, preview.snapshots_left_behind());
   if (std::ranges::any_of(preview.instances(), &api::EvacuationRow::live) &&
@@ -241,6 +257,7 @@ std::vector<Option> declare_drain(DrainOptions& options) {
       Option("--for-reboot", &options.for_reboot, "Leave replicas and their snapshots in place"),
       Option("--keep-disks", &options.keep_disks,
              "Leave VMs in place if they would lose their disks"),
+      Option("--force", &options.force, "Drain it although the quorum depends on it"),
       dry_run_option(options.dry_run),
       yes_option(options.yes),
       no_wait_option(options),

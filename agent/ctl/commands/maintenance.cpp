@@ -11,7 +11,7 @@ struct MaintenanceOptions {
   std::string mode;  // "on" or "off".
   std::string host;
   std::uint64_t seconds = 0;
-  bool network = false;
+  bool cluster = false, network = false;
 };
 
 int run_maintenance(Context& context, const MaintenanceOptions& options) {
@@ -23,6 +23,12 @@ int run_maintenance(Context& context, const MaintenanceOptions& options) {
   if (!request.on() && request.seconds() > 0) {
     throw Refusal{exit_usage, "--for can be used only with 'on'"};
   }
+  // A forgotten host name must not turn off the failover of the whole cluster.
+  const int subjects = !options.host.empty() + options.cluster + options.network;
+  if (subjects > 1 || (request.on() && subjects == 0)) {
+    throw Refusal{exit_usage, "give one of a host, --cluster and --network",
+                  "for example: agentctl maintenance " + options.mode + " HOST"};
+  }
   const auto answer = api_post(context, "/v1/maintenance", request);
   return print_answer(context, answer, show_changes);
 }
@@ -30,7 +36,8 @@ int run_maintenance(Context& context, const MaintenanceOptions& options) {
 std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
   return {
       Option("on|off", &options.mode, "Start or end maintenance").accept({"on", "off"}).require(),
-      Option("HOST", &options.host, "Host name (default: the whole cluster)"),
+      Option("HOST", &options.host, "Host name"),
+      Option("--cluster", &options.cluster, "The whole cluster, which is the default for `off`"),
       Option("--network", &options.network, "Keep VMs running through a network outage"),
       Option("--for TIME", &options.seconds, "End maintenance after this time, such as 2h or 1d")
           .accept_time("smhd")};
@@ -41,7 +48,8 @@ const Registration maintenance_subcommand(
      .summary = "Turn maintenance mode on or off",
      .description = R"(
 Cierzo keeps monitoring, but does not start, stop, repair or fail over VMs
-there. Self-fencing stays active.
+there. Self-fencing stays active. Without --for, it is reported as a problem
+after an hour.
 
 With --network, the host leases last until the time of --for is up, so that
 work on a switch pauses no VM. A host that fails meanwhile is not failed over

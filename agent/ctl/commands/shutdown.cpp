@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <climits>
 #include <map>
+#include <utility>
 
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/output/format.hpp"
@@ -76,6 +77,7 @@ int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
   request.set_host(self.name());
   Waiting waiting(context, Duration::zero());
   std::map<std::string, bool> known;  // The awaited instances, and whether each is live-migrated.
+  std::string quorum_loss;
   Duration answered{}, progressed = migrate_for;
   do {
     const bool may_migrate = waiting.elapsed() < migrate_for;
@@ -94,12 +96,18 @@ int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
     answered = waiting.elapsed();
     waiting.report_problem({});
     const auto& view = std::get<api::HostShutdownView>(answer);
+    if (std::exchange(quorum_loss, view.quorum_loss()).empty() && !quorum_loss.empty())
+      context.err << "warning: " << quorum_loss << "\n";
     // A migration that was not cancelled has the only current copy, and ends if it stalls.
     const bool migrates = std::ranges::any_of(view.instances(), &api::EvacuationRow::live);
     if (report_shutdown_progress(waiting, view, known) || migrates)
       progressed = std::max(progressed, answered);
     if (view.done()) {
-      return print_answer(context, view, view.host() + " runs no VMs, and can be powered off\n");
+      return print_answer(
+          context, view,
+          view.host() + (quorum_loss.empty()
+                             ? " runs no VMs, and can be powered off\n"
+                             : " runs no VMs, and can be powered off, which ends the quorum\n"));
     }
     // The next round repeats it, so its failure does not matter.
     if (!may_migrate) (void)waiting.ask<api::ApplyAnswer>("POST", "/v1/host/cancel-migrations");

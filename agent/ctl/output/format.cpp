@@ -403,12 +403,10 @@ std::string show_drain(const api::DrainView& view) {
   const bool syncs = std::ranges::any_of(
       view.instances(), [](const auto& row) { return row.state() == api::Evacuation::syncing; });
   if (!out.empty() || syncs) return view.host() + ":\n" + out + disks;
-  if (view.for_reboot()) {
-    return view.host() +
-           " runs no VMs and can be rebooted; afterward, run: agentctl host undrain " +
-           view.host() + "\n" + disks;
-  }
-  return view.host() + " runs no VMs and can be shut down\n" + disks;
+  std::string verdict = view.for_reboot() ? " and can be rebooted" : " and can be shut down";
+  if (!view.quorum_loss().empty()) verdict = ", but " + view.quorum_loss();
+  if (view.for_reboot()) verdict += "; afterward, run: agentctl host undrain " + view.host();
+  return view.host() + " runs no VMs" + verdict + "\n" + disks;
 }
 
 std::string show_rebalance(const api::RebalanceView& view) {

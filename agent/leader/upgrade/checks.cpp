@@ -4,6 +4,7 @@
 #include <set>
 #include <tuple>
 
+#include "agent/cluster/quorum_forecast.hpp"
 #include "agent/leader/drain_view.hpp"
 #include "agent/leader/selftest/plan.hpp"
 #include "manifests/join.hpp"
@@ -23,25 +24,18 @@ std::string with_reason(const std::string& text, const std::string& reason) {
 
 // Returns why the host's vote cannot be counted on; usually empty.
 std::string absence_of(const Host& host) {
-  if (host.state != HostState::online) return host.name + " is " + to_string(host.state);
-  if (host.is_stopping) return host.name + " is shutting down";
+  if (std::string absence = describe_absence(host.name, host.state, host.is_stopping);
+      !absence.empty())
+    return absence;
   if (host.report && host.report->is_rebooting()) return host.name + " is about to reboot";
   return host.report ? "" : host.name + " does not answer";
 }
 
 void check_quorum(const Facts& facts, const Host& host, Findings& found) {
-  std::set<HostId> staying;
-  std::vector<std::string> absent;
-  for (const Host& other : facts.hosts) {
-    if (other.id == host.id) continue;
-    const std::string absence = absence_of(other);
-    if (absence.empty()) staying.insert(other.id);
-    if (!absence.empty() && facts.members.is_voter(other.id)) absent.push_back(absence);
-  }
-  if (facts.members.has_quorum([&](HostId id) { return staying.contains(id); })) return;
-  found.obstacles.push_back("the cluster would lose quorum without " + host.name +
-                            (absent.empty() ? "; it needs three voters, such as with a witness"
-                                            : ", because " + manifests::join(absent, " and ")));
+  Absences absences;
+  for (const Host& other : facts.hosts) absences[other.id] = absence_of(other);
+  if (std::string loss = predict_quorum_loss(facts.members, absences, {host.id}); !loss.empty())
+    found.obstacles.push_back(std::move(loss));
 }
 
 // Checks everything but the VMs and the disks.

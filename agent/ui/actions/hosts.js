@@ -12,7 +12,8 @@ export const host_actions = {
       text: "The VMs leave the host, and it accepts none until you undrain it.",
       fields: [
         checkbox("for_reboot", "Only for a reboot: leave replicas and their snapshots in place"),
-        checkbox("keep_disks", "Move only the VMs that keep their disks")
+        checkbox("keep_disks", "Move only the VMs that keep their disks"),
+        checkbox("force", "Even if the quorum depends on this host")
       ],
       preview: (values) => post("v1/hosts/drain", {host, ...values, dry_run: true}),
       show: show_drain,

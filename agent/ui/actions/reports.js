@@ -53,6 +53,7 @@ export function show_drain({
   host,
   instances,
   unreported,
+  quorum_loss,
   single_copy,
   full_copy,
   snapshots_left_behind,
@@ -74,6 +75,7 @@ export function show_drain({
         row.reason))) ||
       note("No VM has to move."),
     warnings([
+      ...(quorum_loss ? [quorum_loss] : []),
       ...disks(single_copy, `have one copy and cannot fail over while ${host} is down`),
       ...disks(full_copy, "are copied in full if another host can take them"),
       ...snapshots_left_behind, ...snapshots_weakened,

@@ -26,6 +26,10 @@ export function headline() {
       first.critical ? "bad" : "warn",
       others.length ? `${others.length + 1} problems need attention` : first.title
     ];
+  if (seen.status.maintenance) return ["warn", "Cluster in maintenance, no failover"];
+  if (seen.status.network_maintenance) return ["warn", "Network in maintenance, no failover"];
+  const unmanaged = seen.status.hosts.filter((host) => host.maintenance).length;
+  if (unmanaged) return ["warn", `${count(unmanaged, "host")} in maintenance`];
   const busy =
     seen.vms.filter(({vm, resource}) => !["ok", "off"].includes(classify_vm(vm, resource)[0]))
       .length;

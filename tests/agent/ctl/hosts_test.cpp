@@ -280,6 +280,28 @@ TEST_F(Ctl, DrainForARebootNamesTheDisksWithOneCopyBeforeItBegins) {
   EXPECT_NE(last_request().body.find(R"("for_reboot":true)"), std::string::npos);
 }
 
+TEST_F(Ctl, DrainForARebootFailsIfTheQuorumHasComeToDependOnTheHost) {
+  api::DrainView view = draining({});
+  const api::ApiResponse before{200, api::to_json(view)};
+  view.set_quorum_loss("the cluster would lose quorum without node2, because node3 is lost");
+  view.set_needs_force(true);
+  script("POST /v1/hosts/drain", {before, before, {200, api::to_json(view)}});
+  EXPECT_EQ(run({"host", "drain", "node2", "--for-reboot"}), exit_failed);
+  EXPECT_NE(err_.find("host drain node2 --for-reboot --force"), std::string::npos) << err_;
+  view.set_needs_force(false);
+  script("POST /v1/hosts/drain", {{200, api::to_json(view)}});
+  EXPECT_EQ(run({"host", "drain", "node2", "--force"}), exit_done);
+  EXPECT_EQ(out_, "node2 runs no VMs, but " + view.quorum_loss() + "\n");
+}
+
+TEST_F(Ctl, MaintenanceOfTheClusterIsNoDefault) {
+  script("POST /v1/maintenance", {{200, "{}"}});
+  EXPECT_EQ(run({"maintenance", "on"}), exit_usage);
+  EXPECT_EQ(run({"maintenance", "on", "node2", "--cluster"}), exit_usage);
+  EXPECT_EQ(run({"maintenance", "on", "--cluster"}), exit_done);
+  EXPECT_EQ(run({"maintenance", "off"}), exit_done);
+}
+
 TEST_F(Ctl, DrainDoesNotTakeAHostWithoutAReportForEmpty) {
   api::DrainView view = draining({});
   view.set_unreported(true);

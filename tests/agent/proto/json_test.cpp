@@ -50,7 +50,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("network_maintenance":"","network_maintenance_ends_at":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
-      R"("problems":[],"failover_hosts":0,"failing_controllers":[]})");
+      R"("problems":[],"failover_hosts":0,"failing_controllers":[],"overdue_maintenance":[]})");
 }
 
 TEST(CodecApi, WritesAMissingLeaderAsNull) {
@@ -65,7 +65,7 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
       R"("maintenance":"","network_maintenance":"","network_maintenance_ends_at":"",)"
       R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
-      R"("problems":[],"failover_hosts":0,"failing_controllers":[]})");
+      R"("problems":[],"failover_hosts":0,"failing_controllers":[],"overdue_maintenance":[]})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
   EXPECT_FALSE(std::get<StatusView>(back).has_leader());

@@ -130,6 +130,7 @@ void Operator::drain(HostId host, bool drained) {
   wanted.set_for_reboot(host.value % 2 == 0);
   (void)ask(
       [&](HostId at) {
+        wanted.set_force(true);
         return cluster_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted));
       },
       change_limit);

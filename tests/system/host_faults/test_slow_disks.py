@@ -62,7 +62,7 @@ def test_a_write_that_outlasts_the_leases_causes_no_election_and_pauses_no_vm(ru
         with contextlib.ExitStack() as stalls:
             for host in running.hosts:
                 stalls.enter_context(stalled(host))
-            change = pool.submit(running.agentctl, leader, "maintenance", "on")
+            change = pool.submit(running.agentctl, leader, "maintenance", "on", "--cluster")
             time.sleep(3)  # The length of the fault: more than a host lease.
             assert not change.done(), change.result()
         change.result()
@@ -76,7 +76,7 @@ def test_a_leader_whose_disk_hangs_is_replaced(running):
     leader = running.leader()
     other = next(host for host in running.hosts if host is not leader)
     with stalled(leader):
-        with subprocess.Popen(running.agentctl_command(leader, "maintenance", "on")) as change:
+        with subprocess.Popen(running.agentctl_command(leader, "maintenance", "on", "--cluster")) as change:
             running.wait_until(
                 lambda: (running.status(other).get("leader") or {}).get("name")
                 not in (None, leader.name), 30, "another host leads")

@@ -54,7 +54,7 @@ def test_a_replicated_vm_restarts_with_its_data_and_one_event_says_why(cluster):
     process = vm.pid()
     with RecordWriter(cluster, ADDRESSES["replicated"]) as writer:
         writer.wait_for_writes()
-        cluster.agentctl(cluster.leader(), "maintenance", "on")
+        cluster.agentctl(cluster.leader(), "maintenance", "on", "--cluster")
         try:
             close_disk(vm)
         finally:
@@ -70,7 +70,7 @@ def test_a_guest_that_runs_without_its_disk_is_not_healthy_and_restarts(cluster)
     process = vm.pid()
     with RecordWriter(cluster, ADDRESSES[disk]) as writer:
         writer.wait_for_writes()
-        cluster.agentctl(cluster.leader(), "maintenance", "on")
+        cluster.agentctl(cluster.leader(), "maintenance", "on", "--cluster")
         try:
             assert "return" in close_disk(vm)
             cluster.wait_until(lambda: "closed its disk" in str(cluster.status()["problems"]), 30,

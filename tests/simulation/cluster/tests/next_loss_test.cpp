@@ -10,9 +10,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-ClusterOptions with_replication() {
+ClusterOptions with_replication(const std::int64_t& clock_error) {
   ClusterOptions options;
   options.replicates = true;
+  options.clock_error = [&clock_error](HostId) { return clock_error; };
   return options;
 }
 
@@ -47,7 +48,8 @@ class NextLoss : public testing::Test {
     EXPECT_EQ(survives, next.survival() == api::Survival::safe);
   }
 
-  Simulator cluster{with_replication()};
+  std::int64_t clock_error = 0;  // Of all hosts, in seconds.
+  Simulator cluster{with_replication(clock_error)};
 };
 
 TEST_F(NextLoss, the_simplest_vm_survives_one_loss_and_the_quorum_no_second) {
@@ -94,6 +96,55 @@ TEST_F(NextLoss, a_host_is_not_called_drained_while_it_runs_a_vm) {
   const auto status = ask<api::StatusView>("/v1/status");
   EXPECT_TRUE(status.hosts(1).reason().starts_with("draining;")) << status.hosts(1).reason();
   EXPECT_TRUE(status.hosts(2).reason().starts_with("drained;")) << status.hosts(2).reason();
+}
+
+TEST_F(NextLoss, in_cluster_maintenance_is_not_promised_and_the_advice_keeps_the_data) {
+  declare("");
+  ask<api::ApplyAnswer>("/v1/maintenance", R"({"on":true})");
+  expect_state("at_risk if node1 were lost, nothing would fail over until the maintenance");
+  cluster.inject(fault::PowerCut{HostId{2}});
+  cluster.run_for(30s);
+  const auto status = ask<api::StatusView>("/v1/status");
+  EXPECT_EQ(api::to_json(status).find("abandon"), std::string::npos);
+  const api::ProblemRow* problem =
+      find_by(status.problems(), &api::ProblemRow::key, "instance/crm-vm-1");
+  ASSERT_NE(problem, nullptr);
+  EXPECT_TRUE(problem->text().ends_with("run: agentctl maintenance off")) << problem->text();
+  ask<api::ApplyAnswer>("/v1/maintenance", R"({"on":false})");
+  cluster.run_for(20s);
+  EXPECT_EQ(cluster.host_of_vm({"crm-vm-1"}), HostId{3});
+}
+
+TEST_F(NextLoss, a_maintenance_without_an_end_becomes_a_problem_also_under_a_new_leader) {
+  declare("");
+  ask<api::ApplyAnswer>("/v1/maintenance", R"({"host":"node2","on":true})");
+  clock_error = 3500;
+  ask<api::ApplyAnswer>("/v1/leader/handover", "{}");
+  cluster.run_for(60s);
+  EXPECT_EQ(ask<api::StatusView>("/v1/status").problems_size(), 0);
+  cluster.run_for(60s);
+  const auto status = ask<api::StatusView>("/v1/status");
+  ASSERT_EQ(status.problems_size(), 1);
+  EXPECT_EQ(status.problems(0).title(), "node2 has been in maintenance for over an hour");
+  ask<api::ApplyAnswer>("/v1/maintenance", R"({"host":"node2","on":true,"seconds":7200})");
+  EXPECT_EQ(ask<api::StatusView>("/v1/status").problems_size(), 0);
+}
+
+TEST_F(NextLoss, of_the_quorum_is_refused_by_a_drain_and_named_by_a_shutdown) {
+  declare("");
+  cluster.inject(fault::PowerCut{HostId{3}});
+  cluster.run_for(30s);
+  const std::string loss = "the cluster would lose quorum without node2, because node3 is lost";
+  const auto reply = cluster.request(HostId{1}, "POST", "/v1/hosts/drain", R"({"host":"node2"})");
+  cluster.run_for(1s);
+  EXPECT_EQ(reply->value().status, 409);
+  EXPECT_NE(reply->value().body.find(loss), std::string::npos);
+  EXPECT_EQ(ask<api::DrainView>("/v1/hosts/drain", R"({"host":"node3"})").quorum_loss(), "");
+  EXPECT_EQ(
+      ask<api::DrainView>("/v1/hosts/drain", R"({"host":"node2","force":true})").quorum_loss(),
+      loss);
+  EXPECT_EQ(ask<api::HostShutdownView>("/v1/hosts/shutdown", R"({"host":"node2"})").quorum_loss(),
+            loss);
 }
 
 }  // namespace
