@@ -72,6 +72,7 @@ class LossSimulation {
   void put(const Placed& placed, HostId on, int count);
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool can_fetch_image(const Instance& instance) const;
+  [[nodiscard]] std::optional<HostId> find_standby_host(const Instance& instance) const;
   Placement find(const Placed& placed, bool is_new = false);
   [[nodiscard]] const Overflow* overflow_of(const Placed& placed) const {
     return find_overflow(*cluster_.desired[placed.resource].resource, *placed.instance);
@@ -151,6 +152,16 @@ bool LossSimulation::can_fetch_image(const Instance& instance) const {
          });
 }
 
+std::optional<HostId> LossSimulation::find_standby_host(const Instance& instance) const {
+  if (!instance.standby) return std::nullopt;
+  for (const HostedStandby& hosted : index_.standbys(instance.name)) {
+    if (hosted.standby->state == Standby::State::ready && hosted.standby->spec == instance.spec &&
+        StateIndex::answers(*hosted.host))
+      return hosted.host->id;
+  }
+  return std::nullopt;
+}
+
 Placement LossSimulation::find(const Placed& placed, bool is_new) {
   static const std::vector<const Observed*> nothing_failed;
   const Instance& instance = *placed.instance;
@@ -158,6 +169,7 @@ Placement LossSimulation::find(const Placed& placed, bool is_new) {
                            &nothing_failed};
   request.spares_standbys = is_new;
   request.is_displaced = !is_new;
+  request.towards = find_standby_host(instance);
   evaluations_ += cluster_.hosts.size();
   Placement placement = place(request, ledger_);
   if (!placement.host && can_fetch_image(instance))
@@ -482,6 +494,11 @@ Locations LossSimulation::locate() {
       if (host != HostId{}) put(placed, host, 1);
     }
   }
+  // A takeover does not wait for the failover delay, so it precedes the others of its priority.
+  std::ranges::stable_sort(all, std::greater{}, [&](const auto& located) {
+    return std::pair(cluster_.desired[located.first.resource].resource->priority,
+                     find_standby_host(*located.first.instance).has_value());
+  });
   // As in the planner, instances that can use a cloud leave the hosts to the others.
   std::stable_partition(all.begin(), all.end(),
                         [&](const auto& one) { return !overflow_of(one.first); });
