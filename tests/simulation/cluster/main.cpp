@@ -1,5 +1,6 @@
 // cluster_simulation: runs whole clusters of production agents in virtual time. Seeds replay
 // exactly.
+#include <fmt/core.h>
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -10,6 +11,7 @@
 #include "tests/simulation/cluster/crowd.hpp"
 #include "tests/simulation/cluster/directed.hpp"
 #include "tests/simulation/cluster/full_cluster.hpp"
+#include "tests/simulation/cluster/prediction.hpp"
 #include "tests/simulation/cluster/recovery.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
 #include "tests/simulation/cluster/storage/storage_run.hpp"
@@ -34,6 +36,7 @@ constexpr const char* usage =
     "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"
     "  --clouds 1         Run small clusters that overflow to a faulty cloud\n"
     "  --storage 1        Run small clusters whose local and RBD disks are changed\n"
+    "  --predictions 1    Compare the predicted loss of a host with the real one\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
     "  --full 1           Fill clusters, and lose each host or zone in turn\n"
     "  --year 1           Run a year of backups, updates and failovers; nothing may grow\n"
@@ -111,6 +114,23 @@ Tally change_disks(std::uint64_t seed, const Arguments& arguments) {
   return judge(schedule, run(schedule), arguments.single);
 }
 
+int run_predictions(const Arguments& arguments) {
+  const Tally totals = run_seeds(arguments, [&](std::uint64_t seed) {
+    const PredictionEnd end = check_prediction(seed, arguments.single);
+    for (const std::string& failure : end.failures)
+      fmt::print("FAILED seed {}: {}\n", seed, failure);
+    Tally tally;
+    tally.failed = end.failures.empty() ? 0 : 1;
+    tally.counts = {end.affected, end.promised, end.too_gloomy};
+    return tally;
+  });
+  fmt::print(
+      "{} of {} schedules failed; {} instances lost their host, {} were promised to run, and {} "
+      "others ran too\n",
+      totals.failed, arguments.seeds, totals.counts[0], totals.counts[1], totals.counts[2]);
+  return totals.failed == 0 ? 0 : 2;
+}
+
 int run_scale_test(const Arguments& arguments) {
   const std::uint64_t instances = arguments.numbers.at("--crowd");
   Crowd crowd;
@@ -130,12 +150,13 @@ int main(int argc, char** argv) {
   const Arguments arguments =
       parse_arguments(argc, argv, usage, 500,
                       {"--clouds", "--crowd", "--full", "--hit-leaders", "--recoveries",
-                       "--storage", "--mutations", "--year"},
+                       "--storage", "--mutations", "--year", "--predictions"},
                       [](const std::string& rule) {
                         return rule == mass_failure_rule || rule == arrival_rule ||
                                guard::mutation_named(rule).has_value();
                       });
   log::start(log::Level::error);  // The trace has the agents' events, with virtual times.
+  if (arguments.numbers.contains("--predictions")) return run_predictions(arguments);
   if (arguments.numbers.contains("--crowd")) return run_scale_test(arguments);
   if (arguments.numbers.contains("--full") || arguments.numbers.contains("--year")) {
     const auto simulate = arguments.numbers.contains("--full") ? run_full_clusters : run_year;
