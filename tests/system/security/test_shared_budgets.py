@@ -21,6 +21,8 @@ from harness.vms import qemu_pids
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
 
 ADDRESS, BYSTANDER, EVIL = "10.77.9.1", "bystander-vm-1", "evil-vm-1"
+# A VM that ends sooner than this several times in a row is restarted with a growing delay.
+EARLY_END_SECONDS = 20
 
 
 def manifest(name, address, role=None, **attributes):
@@ -88,7 +90,8 @@ def survive(cluster, client, attack, rounds=10, attackers=1):
     leader, since = cluster.leader(), time.monotonic()
     before = cluster.status(leader)["leader"]["term"], fencings(cluster)
     with repeating(attack, attackers) as results:
-        cluster.wait_until(lambda: len(results) >= rounds, 180, "the attack is in progress")
+        cluster.wait_until(lambda: len(results) >= rounds and time.monotonic() - since > EARLY_END_SECONDS, 180,
+                           "the attack is in progress")
         client.wait_for_writes()
         assert client.longest_stall(since) < 3
         old = qemu_pids()[BYSTANDER]
