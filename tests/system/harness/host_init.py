@@ -14,6 +14,8 @@ import subprocess
 import sys
 import uuid
 
+REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
+
 # The directories that libvirt writes, and their locations on the host's disk.
 PRIVATE = {
     "/etc/libvirt": "etc",
@@ -47,6 +49,18 @@ def add_accounts(directory):
             mount("--bind", str(copy), path)
 
 
+def mount_private(source, path):
+    """Mounts `source` on `path`. A checkout below `path` stays visible, because the host runs from it."""
+    os.makedirs(path, exist_ok=True)
+    if pathlib.Path(path) not in REPOSITORY.parents:
+        mount("--bind", source, path)
+        return
+    checkout = source / REPOSITORY.relative_to(path)
+    checkout.mkdir(parents=True, exist_ok=True)
+    mount("--rbind", REPOSITORY, checkout)
+    mount("--rbind", source, path)
+
+
 def main(name, directory):
     """Never returns: the host runs until this process is killed."""
     subprocess.run(["hostname", name], check=True)
@@ -54,8 +68,7 @@ def main(name, directory):
     private.update(line.split("\t") for line in
                    (directory / "own").read_text(encoding="utf-8").splitlines())
     for path, source in private.items():
-        os.makedirs(path, exist_ok=True)
-        mount("--bind", source, path)
+        mount_private(source, path)
     add_accounts(directory)
     for path in ("/run", "/dev/shm"):
         mount("-t", "tmpfs", "tmpfs", path)
