@@ -33,7 +33,7 @@ std::set<std::string> list_macs(const Resource& resource) {
   };
   for (const auto& [name, role] : resource.roles) std::ranges::for_each(role.slots, add);
   for (const auto* former : {&resource.leaving, &resource.removed}) {
-    for (const LeavingSlot& one : *former) add(one.slot);
+    for (const LeavingSlot& leaving : *former) add(leaving.slot);
   }
   macs.erase("");
   return macs;

@@ -169,7 +169,9 @@ std::size_t question_bytes(const HostQuestions& questions) {
 std::string find_oversized_questions(const DesiredResource& resource) {
   const HostQuestions questions = collect_host_queries({&resource});
   const std::string& name = resource.resource->name.value;
-  const auto is_long = [](const auto& one) { return question_bytes(one) > question_bytes_max; };
+  const auto is_long = [](const auto& question) {
+    return question_bytes(question) > question_bytes_max;
+  };
   if (std::ranges::any_of(questions.sources, is_long) ||
       std::ranges::any_of(questions.requirements, is_long))
     return name + ": a path, a name or a list of features in its domain template is too long";

@@ -92,7 +92,7 @@ TEST_F(Lanes, HaltAnEndlessLoop) {
   EXPECT_EQ(error.cause, Cause::limit);
   EXPECT_EQ(error.subject, "shop");
   const std::uint64_t at_halt = rounds;
-  ::malloc_trim(0);           // It would hang if the thread had kept the lock of its arena.
+  ::malloc_trim(0);           // This call hangs if the halted thread holds its arena's lock.
   (void)fail(::pause, 20ms);  // Some time passes.
   EXPECT_EQ(rounds, at_halt);
 }

@@ -48,7 +48,7 @@ class NextLoss : public testing::Test {
     EXPECT_EQ(survives, next.survival() == api::Survival::safe);
   }
 
-  std::int64_t clock_error = 0;  // Of all hosts, in seconds.
+  std::int64_t clock_error = 0;  // The seconds by which every host's wall clock is ahead.
   Simulator cluster{with_replication(clock_error)};
 };
 
