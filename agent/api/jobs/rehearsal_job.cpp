@@ -3,6 +3,8 @@
 
 #include "agent/api/handlers/composer.hpp"
 #include "agent/api/jobs/submit.hpp"
+#include "agent/api/manifests/parser.hpp"
+#include "agent/api/manifests/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/leader/rehearsal/assignment.hpp"
 
@@ -13,13 +15,24 @@ namespace {
 constexpr std::ptrdiff_t open_rehearsals_max = 8;
 constexpr std::size_t rehearsal_check_bytes_max = 16 * 1024;
 
-// Runs in the child process. `row` is the body of a success.
-Verdict decide_rehearsal(const std::string& body, jobs::Job job, const std::string& row,
-                         const AdmissionState& state, const JudgeDeclarations& judge) {
+// Returns the request with the resource of its manifest in `declared`, or the refusal. It blocks.
+std::variant<RehearsalRequest, ApiResponse> parse_rehearsal(
+    const std::string& body, const std::string& name, const std::vector<std::string>& type_roots) {
   RehearsalRequest request;
-  std::string error = parse_json(body, request, UnknownFields::refuse).value_or(JsonError{}).text;
-  std::optional<Declarations> requested;
-  if (error.empty()) requested = read_declarations(request.declared(), error);
+  if (const auto invalid = parse_json(body, request, UnknownFields::refuse))
+    return usage("invalid request body: " + invalid->text);
+  if (!request.has_manifest()) return request;
+  const auto parsed = parse_manifest_request(to_request_json(request.manifest()), name, type_roots);
+  if (const auto* refusal = std::get_if<ApiResponse>(&parsed)) return *refusal;
+  request.mutable_declared()->MergeFrom(to_request(std::get<ParsedManifest>(parsed).declarations));
+  return request;
+}
+
+// Runs in the child process. `row` is the body of a success.
+Verdict decide_rehearsal(const RehearsalRequest& request, jobs::Job job, const std::string& row,
+                         const AdmissionState& state, const JudgeDeclarations& judge) {
+  std::string error;
+  std::optional<Declarations> requested = read_declarations(request.declared(), error);
   if (!requested) return usage("invalid request body: " + error);
   if (request.check().size() > rehearsal_check_bytes_max)
     return usage("the check command is longer than 16 KiB; put the script into the image");
@@ -57,21 +70,35 @@ Verdict decide_rehearsal(const std::string& body, jobs::Job job, const std::stri
   return verdict;
 }
 
-}  // namespace
-
-void rehearse_change(const Call& call, Leader* leader) {
+void admit_rehearsal(const Call& call, Leader& leader, const RehearsalRequest& request,
+                     Time give_up) {
   const auto is_open = [](const auto& entry) {
     return entry.second.has_rehearsal() && !has_ended(entry.second.state());
   };
-  if (std::ranges::count_if(leader->jobs().records(), is_open) >= open_rehearsals_max)
+  if (std::ranges::count_if(leader.jobs().records(), is_open) >= open_rehearsals_max)
     return call.answer(refused("too many rehearsals are waiting", {}, "see: agentctl job list"));
-  jobs::Job job = make_user_job(call, *leader, jobs::REHEARSAL);
+  jobs::Job job = make_user_job(call, leader, jobs::REHEARSAL);
   job.set_resource(call.target.name);
   job.mutable_rehearsal();
-  admit_composed(
-      call,
-      std::bind_front(decide_rehearsal, call.request.body, job, to_json(job_row(*leader, job))),
-      false, call.executor.now() + planning_limit);
+  admit_composed(call,
+                 std::bind_front(decide_rehearsal, request, job, to_json(job_row(leader, job))),
+                 false, give_up);
+}
+
+}  // namespace
+
+void rehearse_change(const Call& call, Leader*) {
+  const Time give_up = call.executor.now() + planning_limit;
+  const auto parsed = std::make_shared<std::variant<RehearsalRequest, ApiResponse>>();
+  parse_aside(
+      call, Lane::change, give_up,
+      [parsed, body = call.request.body, name = call.target.name,
+       roots = call.host.config().types] { *parsed = parse_rehearsal(body, name, roots); },
+      [call, parsed, give_up](Leader& leader) {
+        if (const auto* refusal = std::get_if<ApiResponse>(parsed.get()))
+          return call.answer(*refusal);
+        admit_rehearsal(call, leader, std::get<RehearsalRequest>(*parsed), give_up);
+      });
 }
 
 }  // namespace cierzo::api

@@ -2,6 +2,7 @@
 // error its place. Main loop only, except for locate_fields(), which is pure.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -19,6 +20,11 @@ struct GeneratedManifest {
   std::shared_ptr<const Type> type{};
   std::vector<std::string> warnings{};
 };
+
+// Runs `parse`, which may wait for a child process, on another thread, and `then` on the main loop.
+// A timeout or a change of the leader answers the call instead.
+void parse_aside(const Call& call, Lane lane, Time give_up, std::function<void()> parse,
+                 std::function<void(Leader&)> then);
 
 // Submits the body of the call with the options in its target, and answers with a PlanView or an
 // ApplyAnswer. A `generated` text is not stored, and the PlanView has it.

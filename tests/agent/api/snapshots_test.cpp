@@ -183,5 +183,13 @@ TEST_F(SnapshotRequests, ARehearsalPassesTheAdmissionAndStoresOnlyItsJob) {
   EXPECT_TRUE(*leader_->desired().find({"shop"})->resource == before);
 }
 
+TEST_F(SnapshotRequests, ARehearsalParsesManifestText) {
+  const auto answer =
+      request("POST", "/v1/resources/shop/rehearse", R"({"manifest": {"manifest": "a: [\n"}})");
+  EXPECT_EQ(answer.status, 400);
+  EXPECT_NE(answer.body.find("the manifest is invalid"), std::string::npos) << answer.body;
+  EXPECT_TRUE(leader_->jobs().records().empty());
+}
+
 }  // namespace
 }  // namespace cierzo::snapshots_test
